@@ -1,5 +1,5 @@
 /*
- * The MD5s of values that are written at the same time, two by two (common/base/md5_two.h). Whoever
+ * The MD5s of values that are written at the same time, two by two (common/base/md5.h). Whoever
  * has bytes offers them, and writes them to the disk meanwhile; whoever comes next hashes them
  * together with his own. Nobody waits for one to come: what was not taken is hashed by who offered
  * it, after the write. Whose bytes were taken waits until both are hashed, as far as the shorter
@@ -8,7 +8,7 @@
 #ifndef LARDER_VOLUME_DIGESTS_H
 #define LARDER_VOLUME_DIGESTS_H
 
-#include "common/base/md5_two.h"
+#include "common/base/md5.h"
 
 /* Bytes that are offered; the caller's. It stays, with what `more` points to, until
  * digests_collect(). `more` then is empty. */

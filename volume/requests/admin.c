@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/hash.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
+#include "common/base/table.h"
 #include "common/base/version.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"

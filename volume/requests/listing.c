@@ -21,10 +21,10 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/grow.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/table.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolume.h"
 #include "volume/requests/conditions.h"
