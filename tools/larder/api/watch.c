@@ -94,6 +94,7 @@ static enum status look(struct client *client, struct watch_state *state)
         .replicas = watch_number(json, "replicas"),
         .sweeping = json_bool(json_member(sweep, "running"), false),
         .auditing = json_bool(json_member(audit, "running"), false),
+        .restored = json_bool(json_member(json, "restored"), false),
         .sweep_keys = watch_number(sweep, "keys"),
         .sweep_flagged = watch_number(sweep, "flagged"),
         .audit_keys = watch_number(audit, "keys"),
@@ -165,6 +166,15 @@ static bool is_stuck(struct client *client, const struct watch_state *state, uin
     return few || stuck;
 }
 
+/* True where waiting is of no use, however long; has said so then. */
+static bool is_halted(const struct watch_state *state)
+{
+    if (state->restored)
+        say_error("the master compares, repairs and moves nothing while its index counts as "
+                  "restored: 'larder status' says what to do");
+    return state->restored;
+}
+
 /* --- waiting --- */
 
 /* A look that failed has said why, but for an interruption. */
@@ -180,7 +190,8 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
     while (!st && (left = job->left(job->arg, state, progress)) > 0) {
         uint64_t stall = stalled_ms(&pace, (uint64_t)left, state->rounds);
         (void)snprintf(what, sizeof what, "%" PRId64 " %s", left, job->what ? job->what : "");
-        if (job->what && is_stuck(client, state, stall, job->patience_ms, what)) {
+        if (is_halted(state) ||
+            (job->what && is_stuck(client, state, stall, job->patience_ms, what))) {
             end = WATCH_STUCK;
             break;
         }

@@ -22,6 +22,7 @@ struct watch_state {
     uint64_t rounds;        /* through all of the work */
     uint64_t replicas;
     bool sweeping, auditing;
+    bool restored; /* the master does none of this for as long as its index is */
     uint64_t sweep_keys, sweep_flagged;
     uint64_t audit_keys, audit_suspects, audit_files, audit_orphans;
 };
