@@ -20,6 +20,7 @@
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "common/base/thread.h"
 #include "common/format/key.h"
 #include "common/format/record.h"
@@ -39,6 +40,7 @@ enum {
     BATCH_BYTES = 128 * 1024, /* of records in one request, each of which is one commit */
     REST_MS = 100,
     REST_TRIES = 600, /* for writes that are under way */
+    READY_MS = 5000,  /* for the master to claim its disks */
     NAMED = 20        /* keys of which the last copies are in quarantine */
 };
 
@@ -313,10 +315,23 @@ static enum status visit_all(struct reunion *reunion, const struct scan *scan)
 
 /* --- all of it --- */
 
-static void report(const struct reunion *reunion)
+/* The master claims the disks with its next health checks. False where it goes on refusing. */
+static bool wait_for_writes(struct client *client)
+{
+    uint64_t until_ms = loop_now_ms() + READY_MS;
+    while (loop_now_ms() < until_ms && !interrupt_seen()) {
+        if (!client_request(client, "GET", "/admin/ready") && client_status(client) == 200)
+            return true;
+        interrupt_sleep(REST_MS);
+    }
+    return false;
+}
+
+static void report(const struct reunion *reunion, bool writes)
 {
     const uint64_t *counts = reunion->counts;
-    say("Index and volumes are together again; writes are taken.\n");
+    say("Index and volumes are together again; %s.\n",
+        writes ? "writes are taken" : "'larder status' says why writes are not taken yet");
     progress_row(12, "new", counts[RESOLVE_NEW], "keys that came after the backup");
     progress_row(12, "overwritten", counts[RESOLVE_VERSION], "keys that have a newer version");
     progress_row(12, "unlinked", counts[RESOLVE_HIDDEN], "keys that were unlinked since");
@@ -362,7 +377,7 @@ enum status reunite_run(struct reunion *reunion, const struct inventory *invento
     progress_free(reunion->progress);
     *well = reunion->laid_aside == 0;
     if (!st)
-        report(reunion);
+        report(reunion, wait_for_writes(reunion->client));
     resolver_free(reunion->resolver);
     buf_free(&reunion->batch);
     return st;
