@@ -96,8 +96,10 @@ static void look_at_backup(struct master *master, struct verdict *verdict)
 {
     if (index_restored(master->index))
         verdict_add(verdict, VERDICT_WRITES,
-                    "Run 'larder verify --repair', which brings the two together",
-                    "the index was restored from a backup, and may not be what the volumes have");
+                    "Where a newer index is left, stop this master and use that; else run 'larder "
+                    "verify --repair', which brings the two together",
+                    "the index was restored from a backup or is an older copy, and may not be what "
+                    "the volumes have");
 }
 
 /* Another master may write where this one does not: then it is sent all changes. */
@@ -197,6 +199,7 @@ struct tally {
     struct group plain;       /* volumes with disks that keep no attributes */
     struct group quarantines; /* … and with values that were set aside */
     uint64_t quarantined;     /* such values */
+    phrase foreign;           /* why one is not of this store, where that is known */
 };
 
 static const struct {
@@ -284,6 +287,14 @@ static void look_at_values(struct tally *tally, const struct volume *volume)
         add_name(&tally->plain, volume->name, "");
 }
 
+/* What is said of a volume, with its name once. */
+static void tell_why(phrase text, const struct volume *volume)
+{
+    if (!strstr(volume->why, volume->name))
+        append(text, "%s: ", volume->name);
+    append(text, "%s", volume->why);
+}
+
 static void count_volumes(struct tally *tally, struct volumes *volumes)
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
@@ -295,6 +306,8 @@ static void count_volumes(struct tally *tally, struct volumes *volumes)
         tally->members++;
         tally->readable += volume_readable(state);
         look_at_values(tally, volume);
+        if (state == VOLUME_FOREIGN && *volume->why && !*tally->foreign)
+            tell_why(tally->foreign, volume);
         if (volume_writable(state))
             look_at_disks(tally, volumes, volume);
         else
@@ -324,7 +337,8 @@ static const char *tell_reasons(const struct tally *tally, bool few, phrase text
         tell_group(text, volumes, "", reasons[i].text);
         tell_group(text, disks, disks->count == 1 ? " disk" : " disks", reasons[i].text);
         if (!advice && (volumes->count || disks->count))
-            advice = reasons[i].advice;
+            advice = reasons[i].state == VOLUME_FOREIGN && *tally->foreign ? tally->foreign
+                                                                           : reasons[i].advice;
     }
     return advice;
 }
@@ -333,6 +347,9 @@ static void judge(const struct tally *tally, unsigned replicas, unsigned least,
                   struct verdict *verdict)
 {
     static const char add[] = "Add a volume with 'larder add-volume HOST:PORT'";
+    static const char first[] =
+        "Add a volume with 'larder add-volume HOST:PORT'. If the store had volumes before, this is "
+        "not its index: is --db right? See larder-recovery(7)";
     phrase text = "";
     bool few = tally->whole < least;
     const char *advice = tell_reasons(tally, few, text);
@@ -341,8 +358,8 @@ static void judge(const struct tally *tally, unsigned replicas, unsigned least,
         verdict_add(verdict, VERDICT_WRITES, "Wait a moment",
                     "not every volume was asked yet how it is, or has had its disks claimed");
     else if (tally->members < least)
-        verdict_add(verdict, VERDICT_WRITES, add, "a write needs %u volumes, and the store has %zu",
-                    least, tally->members);
+        verdict_add(verdict, VERDICT_WRITES, tally->members ? add : first,
+                    "a write needs %u volumes, and the store has %zu", least, tally->members);
     else if (few)
         verdict_add(verdict,
                     !tally->readable                     ? VERDICT_ALL
@@ -384,7 +401,9 @@ static void explain(struct volumes *volumes, struct verdict *verdict)
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed || !*volume->why)
             continue;
-        verdict_add(verdict, VERDICT_CARE, NULL, "%s: %s", volume->name, volume->why);
+        phrase why = "";
+        tell_why(why, volume);
+        verdict_add(verdict, VERDICT_CARE, NULL, "%s", why);
         told++;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
