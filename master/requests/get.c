@@ -112,7 +112,9 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
     http_reply_field(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
     if (!copy) {
         http_reply_status(req, ST_UNAVAILABLE,
-                          "no volume with a copy of it is up; try again later");
+                          avoids_copy(found)
+                              ? "a copy of it is missing or damaged, and no other is within reach"
+                              : "no volume with a copy of it is up; try again later");
         return;
     }
     /* The view is not looked at any more, so the text beneath it may go. */

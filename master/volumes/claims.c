@@ -349,7 +349,8 @@ static void has_let_go(void *arg, struct http_call *call, enum status st)
             LOG_WARN, "claims",
             "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master waits "
             "until this one has been silent for a second\"",
-            claims->name, status, status_text(st ? st : ST_PEER));
+            claims->name, status,
+            st == ST_UNAVAILABLE ? "it does not answer" : status_text(st ? st : ST_PEER));
 }
 
 /* One request a volume: it knows best which disks we have. */

@@ -314,7 +314,8 @@ static void ended(void *arg, struct http_call *call, enum status st)
             LOG_WARN, "plain-owner",
             "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master waits "
             "until this one has been silent for two seconds\"",
-            plain->owner.place, status, status_text(st ? st : ST_PEER));
+            plain->owner.place, status,
+            st == ST_UNAVAILABLE ? "it does not answer" : status_text(st ? st : ST_PEER));
 }
 
 void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves)

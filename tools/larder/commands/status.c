@@ -137,7 +137,7 @@ static void add_room(struct buf *out, const struct json *room)
     }
     if (values > 0) {
         bool at_most = json_bool(json_member(room, "at_most"), false);
-        buf_addf(out, "%sone copy of each value takes %s ", total > 0 ? "; " : "",
+        buf_addf(out, "%sone copy of all values takes %s ", total > 0 ? "; " : "",
                  at_most ? "at most" : "about");
         add_bytes(out, values);
     }
