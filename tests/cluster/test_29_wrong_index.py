@@ -1,0 +1,82 @@
+"""A master whose index is not the one of its volumes: what its operator is told, and the way out."""
+import os
+import shutil
+import unittest
+
+from harness import SLOW, fetch, file_path, poll
+from test_29_findings import ToolTest
+
+
+class WrongIndexTest(ToolTest):
+    def advice(self, c):
+        """The line of `larder status` that says what to do."""
+        return self.tool(c, 1, "status").splitlines()[1]
+
+    def with_older_copy(self):
+        """Its index knows /before, which was deleted since, and not /after."""
+        c = self.new_cluster(volumes=2, replicas=1)
+        self.expect(c.put("/before", "x"), 201)
+        c.master.stop()
+        shutil.copytree(c.path("index"), c.path("copy"))
+        c.client.close()
+        c.start_master()
+        self.expect(c.put("/after", "x"), 201)
+        self.soon(lambda: c.delete("/before"), 204)
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        os.rename(c.path("copy"), c.path("index"))
+        c.client.close()
+        c.start_master(ready=False)
+        poll("it counts as restored", 20 * SLOW, lambda: c.admin("/admin/status")["restored"])
+        return c
+
+    def test_nobody_waits_for_a_master_that_does_nothing(self):
+        c = self.with_older_copy()
+        for command in ["repair"], ["scrub", "--master-only"]:
+            self.assertIn("counts as restored", self.tool(c, 1, *command, "--wait"))
+
+    def test_older_copy(self):
+        c = self.with_older_copy()
+        self.assertIn("newer index", self.advice(c))
+        poll("the volume is not said to be away", 20 * SLOW,
+             lambda: b"missing or damaged" in c.get("/before").body)
+
+    def test_writes_are_taken_when_that_is_said(self):
+        c = self.with_older_copy()
+        if "writes are not taken yet" in self.tool(c, 0, "verify", "--repair"):  # a busy machine
+            c.wait_master_ready()
+        self.expect(fetch("GET", c.url + "/admin/ready"), 200)
+
+    def test_empty_index(self):
+        """Whether or not the volumes are on the master's command line."""
+        c = self.new_cluster(volumes=1)
+        self.expect(c.put("/k", "x"), 201)
+        for volumes in [], c.names():
+            c.master.stop()
+            shutil.rmtree(c.path("index"))
+            c.master = c.new_master(volumes=volumes)
+            c.start_master(ready=False)
+            poll("it asks for the right index", 20 * SLOW, lambda: "is --db right?" in self.advice(c))
+        self.assertEqual(len(c.places_with("/k")), 1)
+
+    def test_rebuild_with_many_tombstones(self):
+        """Their list is far longer than one read: none is lost where it is cut."""
+        c = self.new_cluster(volumes=2, replicas=1, subvolumes=1, volume_options=["--sync", "none"])
+        self.expect(c.put("/kept", "x"), 201)
+        c.master.stop()
+        stale, buried = c.volumes
+        for i in range(400):
+            path = file_path("/%s/%d" % ("k" * 150, i))
+            self.expect(c.client.request("PUT", stale.url + path, b"x"), 201)
+            self.expect(c.client.request("DELETE", buried.url + path, None,
+                                         {"Larder-Tombstone": "1"}), 204)
+        shutil.rmtree(c.path("index"))
+        self.tool(c, 0, "rebuild", "--db", c.path("index"), "--volumes", ",".join(c.names()),
+                  "--replicas", "1", "--subvolumes", "1")
+        c.client.close()
+        c.start_master()
+        self.assertEqual(c.list()["keys"], ["/kept"])
+
+
+if __name__ == "__main__":
+    unittest.main()
