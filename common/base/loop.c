@@ -11,7 +11,9 @@
 
 #include <errno.h>
 #include <event2/event.h>
+#include <fcntl.h>
 #include <pthread.h>
+#include <setjmp.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <time.h>
@@ -79,6 +81,41 @@ static void woken(evutil_socket_t fd, short what UNUSED, void *arg)
         (void)event_base_loopbreak(loop->base);
 }
 
+/* libevent ends the process where a new base gets no descriptors for its signals' pipe, and volumes
+ * make loops while they run. So it is not asked while they are short. Where other threads take them
+ * in between, its "fatal" comes back here, and what it had made by then is lost. */
+static _Thread_local jmp_buf *way_back;
+
+static void gave_up(int err UNUSED)
+{
+    if (way_back)
+        longjmp(*way_back, 1);
+    abort();
+}
+
+static struct event_base *try_base(const struct event_config *config)
+{
+    jmp_buf here;
+    struct event_base *volatile base = NULL;
+    way_back = &here;
+    if (!setjmp(here))
+        base = event_base_new_with_config(config);
+    way_back = NULL;
+    return base;
+}
+
+static bool has_descriptors(int any)
+{
+    enum { WANTED = 6 }; /* twice what a base takes */
+    int taken[WANTED];
+    size_t count = 0;
+    while (count < WANTED && (taken[count] = fcntl(any, F_DUPFD_CLOEXEC, 0)) >= 0)
+        count++;
+    for (size_t i = 0; i < count; i++)
+        (void)close(taken[i]);
+    return count == WANTED;
+}
+
 /* One thread a loop needs no locks in libevent; the changelist saves epoll_ctl calls. With it
  * libevent takes a descriptor out of epoll after we have closed it: harmless, since the kernel did
  * so already, but where another thread has opened the same number again, ThreadSanitizer sees two
@@ -92,7 +129,7 @@ static struct event_base *new_base(void)
 #ifndef __SANITIZE_THREAD__
     (void)event_config_set_flag(config, EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
 #endif
-    struct event_base *base = event_base_new_with_config(config);
+    struct event_base *base = try_base(config);
     event_config_free(config);
     return base;
 }
@@ -103,9 +140,16 @@ static void complained(int severity, const char *text)
     log_event(severity >= EVENT_LOG_WARN ? LOG_WARN : LOG_DEBUG, "libevent", "error=\"%s\"", text);
 }
 
-struct loop *loop_new(void)
+static void set_callbacks(void)
 {
     event_set_log_callback(complained);
+    event_set_fatal_callback(gave_up);
+}
+
+struct loop *loop_new(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, set_callbacks);
     struct loop *loop = calloc(1, sizeof *loop);
     if (!loop)
         return NULL;
@@ -116,7 +160,7 @@ struct loop *loop_new(void)
         goto no_fd;
     if (pthread_mutex_init(&loop->lock, NULL))
         goto no_lock;
-    if (!(loop->base = new_base()))
+    if (!has_descriptors(loop->wake_fd) || !(loop->base = new_base()))
         goto no_base;
     loop->wake = event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, woken, loop);
     if (!loop->wake || event_add(loop->wake, NULL))

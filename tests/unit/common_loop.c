@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "tests/unit/suite.h"
@@ -361,6 +362,21 @@ START_TEST(clocks_go_forward)
 }
 END_TEST
 
+START_TEST(few_descriptors_do_not_end_the_process)
+{
+    struct rlimit was;
+    struct loop *another = NULL;
+    ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
+    for (rlim_t most = 0; !another && most < 256; most++) {
+        (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){most, was.rlim_max});
+        another = loop_new();
+        (void)setrlimit(RLIMIT_NOFILE, &was);
+    }
+    ck_assert_ptr_nonnull(another);
+    loop_free(another);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {messages_come_in_order,
@@ -375,6 +391,7 @@ int main(void)
                                   what_is_for_later_can_be_cleared,
                                   descriptors_are_watched,
                                   clocks_go_forward,
+                                  few_descriptors_do_not_end_the_process,
                                   NULL};
     Suite *suite = suite_create("loop");
     tcase_add_checked_fixture(suite_case(suite, "loop", tests), start, end);
