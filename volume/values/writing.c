@@ -205,7 +205,7 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     bool supported = true;
     (void)snprintf(number, sizeof number, "%" PRIu64, w->written);
     enum status st = set_attribute(w, "user.larder.size", number, &supported);
-    if (!st) { /* with a 0 before it where no store's master sent it (volume/values/owner.h) */
+    if (!st) { /* with a 0 before it where no store's master sent it (volume/disk/owner.h) */
         (void)snprintf(number, sizeof number, "%s%" PRIu64, w->at->by.id[0] ? "" : "0",
                        loop_wall_ms());
         st = set_attribute(w, "user.larder.created", number, &supported);
