@@ -92,12 +92,26 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
            created + master->config->orphan_after_ms <= loop_wall_ms();
 }
 
+/* Then a copy that the record does not know may be the last: on a volume that was given up as lost,
+ * and has come back under another name. */
+static bool lacks_copies(struct volumes *volumes, const struct record *rec)
+{
+    if (rec->few_copies || rec->suspect)
+        return true;
+    for (size_t i = 0; i < rec->place_count; i++)
+        if (volume_readable(volumes_state(volumes, rec->places[i])))
+            return false;
+    return true;
+}
+
 /* Naming is not compared: where two namings of a first version give two files, the one that the
  * record does not mean stays, which is better than the other way round. */
-static bool is_recorded(const struct orphans *orphans, const struct record *rec)
+static bool is_kept(const struct orphans *orphans, const struct record *rec)
 {
     bool visible = rec->state == KEY_LIVE || rec->state == KEY_UNLINKED;
-    if (visible && rec->generation == orphans->generation && record_has_place(rec, orphans->place))
+    if (visible && rec->generation == orphans->generation &&
+        (record_has_place(rec, orphans->place) ||
+         lacks_copies(orphans->worker->master->volumes, rec)))
         return true;
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (rec->garbage.list[i].generation == orphans->generation &&
@@ -129,7 +143,7 @@ static bool remove_orphan(struct orphans *orphans)
     struct record rec;
     record_init(&rec);
     bool removing = index_get_all(master->index, &orphans->key, &rec) == ST_OK &&
-                    !is_recorded(orphans, &rec) &&
+                    !is_kept(orphans, &rec) &&
                     fanout_start(orphans->worker, "audit", "DELETE", &orphans->key, &item, 1,
                                  DELETE_MS, removed, orphans) == ST_OK;
     record_free(&rec);

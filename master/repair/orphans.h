@@ -2,7 +2,7 @@
  * Walks the directories of all volumes, one listing at a time, and removes files that are in no
  * record: what was left by uploads that ended after they had been given up, or by volumes that were
  * away for long. A file that is younger than --orphan-after is left alone, and so is every file
- * that is no key's.
+ * that is no key's, or a copy of a value that lacks copies.
  */
 #ifndef LARDER_MASTER_ORPHANS_H
 #define LARDER_MASTER_ORPHANS_H

@@ -158,6 +158,18 @@ START_TEST(what_a_record_knows_stays)
 }
 END_TEST
 
+START_TEST(a_copy_that_may_be_needed_stays)
+{
+    static const char *const work[] = {"W1;few;", "W1;suspect;", "", ""};
+    static const enum volume_state other[] = {VOLUME_UP, VOLUME_UP, VOLUME_DOWN, VOLUME_FOREIGN};
+    index_holds(VALUE, work[_i]);
+    fake_volumes[1].state = other[_i];
+    walk_to_file(NAME ".7", STORED_MS);
+    ck_trace("lock unlock ");
+    walk_is_over(1, 0);
+}
+END_TEST
+
 START_TEST(too_young_or_older_than_the_index)
 {
     static const struct {
@@ -386,6 +398,7 @@ int main(void)
 {
     const struct played tests[] = {{a_file_in_no_record_is_removed, 6},
                                    {what_a_record_knows_stays, 6},
+                                   {a_copy_that_may_be_needed_stays, 4},
                                    {too_young_or_older_than_the_index, 8},
                                    {files_of_nobody_stay, 3},
                                    {somebody_works_on_the_key, 1},
