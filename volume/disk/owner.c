@@ -225,25 +225,30 @@ void owners_report(struct subvolumes *all, unsigned subvolume, struct owner *own
 
 /* --- Values on a disk that nobody owns --- */
 
-/* In the root of a disk values are below such a directory; DIR has those of its subvolumes, too. */
+/* Values are below such a directory: in the root of a disk, or below the path of the volume's URL,
+ * which may have been any. */
 static bool may_hold_values(const char *name)
 {
     return (strlen(name) == 2 && strspn(name, "0123456789abcdef") == 2) ||
            path_subvolume(name, strlen(name)) != 0;
 }
 
-/* Whether there is a file anywhere below the directory. What cannot be looked at may be one. */
-static bool has_files(int root, const char *path, unsigned depth)
+/* Whether there is a file below a directory that may hold values; `inside`: the path is or is in
+ * one. What cannot be looked at may be such a file, but for what is another user's beside them, as
+ * lost+found is. */
+static bool has_values(int root, const char *path, unsigned depth, bool inside)
 {
-    enum { DEPTH_MAX = 12 };
-    DIR *dir = depth > DEPTH_MAX ? NULL : disk_list(root, path, O_NOFOLLOW);
+    enum { DEPTH_MAX = 32 };
+    if (depth > DEPTH_MAX)
+        return true;
+    DIR *dir = disk_list(root, path, inside ? O_NOFOLLOW : 0);
     if (!dir)
-        return depth > DEPTH_MAX || errno != ENOENT;
+        return errno != ENOENT && (inside || depth == 0 || (errno != ENOTDIR && errno != EACCES));
     bool found = false;
     const struct dirent *entry;
     while (!found && (errno = 0, entry = readdir(dir)))
-        found = entry->d_name[0] != '.' && (depth > 0 || may_hold_values(entry->d_name)) &&
-                has_files(dirfd(dir), entry->d_name, depth + 1);
+        found = entry->d_name[0] != '.' && has_values(dirfd(dir), entry->d_name, depth + 1,
+                                                      inside || may_hold_values(entry->d_name));
     found = found || errno;
     (void)closedir(dir);
     return found;
@@ -269,7 +274,8 @@ static enum status take_new(const struct owners_change *change, struct disk_owne
     (void)pthread_rwlock_wrlock(&known->changes);
     enum status st = ST_OK;
     if (!known->owner.store[0]) {
-        st = has_files(change->root, ".", 0) ? ST_NOT_WRITER : write_file(change->root, &owner);
+        st = has_values(change->root, ".", 0, false) ? ST_NOT_WRITER
+                                                     : write_file(change->root, &owner);
         if (!st)
             set_owner(known, &owner, ST_OK);
     }
@@ -360,7 +366,7 @@ static enum status refuse(const struct owner *now, bool heard, const struct owne
     else if (!same && heard)
         (void)snprintf(why, OWNERS_WHY, "the master %s of store %s is using it", now->master,
                        now->store);
-    else if (claim->empty && has_files(root, ".", 0))
+    else if (claim->empty && has_values(root, ".", 0, false))
         (void)snprintf(why, OWNERS_WHY, "there are values on it");
     else
         return ST_OK;

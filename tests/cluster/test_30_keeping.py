@@ -1,0 +1,57 @@
+"""Values are kept where they lie in an unusual place, or come back by an unusual way."""
+import os
+import pathlib
+import unittest
+
+from harness import SLOW, ClusterTest, fetch, poll
+
+FAST = ("--orphan-after", "1ms", "--grace", "100ms")
+
+
+class KeepingTest(ClusterTest):
+    def says(self, c, text):
+        poll("it says " + text, 20 * SLOW,
+             lambda: text in c.admin("/admin/volumes")["volumes"][0]["why"])
+
+    def test_values_below_a_path(self):
+        """Such a volume is not empty for another store. One with other files is."""
+        c = self.new_cluster(volumes=1, master_options=FAST, start=False)
+        volume = c.volumes[0]
+        os.makedirs(os.path.join(volume.dir, "lost+found"))
+        for name in ("README", "lost+found/#12"):
+            pathlib.Path(volume.dir, name).write_text("no value")
+        base = volume.address + "/blobs/one"
+        volume.argv += ["--base", base]
+        volume.start()
+        c.master = c.new_master(volumes=[base])
+        c.start_master()
+        self.expect(c.put("/a/b", b"value"), 201)
+        c.master.stop()
+        os.rename(c.path("index"), c.path("first"))
+        c.start_master(ready=False)
+        self.says(c, "belongs to store")
+        self.expect(fetch("PUT", c.url + "/x/y", b"mine"), 503)
+
+    def test_lost_volume_returns_elsewhere(self):
+        """The last copy of a key is no unknown file."""
+        c = self.new_cluster(volumes=2, replicas=1, master_options=FAST)
+        self.expect(c.put("/a/b", b"value"), 201)
+        lost = c.volume_of(c.places_with("/a/b")[0])
+        files = c.files(lost)
+        lost.stop()
+        poll("it is removed", 20 * SLOW,
+             lambda: c.larder("remove-volume", "--lost", lost.address).returncode == 0)
+        back = c.new_volume(directory=lost.dir)
+        self.assertEqual(c.larder("add-volume", back.address).returncode, 0)
+        poll("it is used", 20 * SLOW, lambda: [
+            v["state"] for v in c.admin("/admin/volumes")["volumes"]].count("up") == 2)
+        for _ in range(2):  # the first may have begun without it
+            rounds = c.admin("/admin/status")["audit"]["rounds"]
+            self.expect(fetch("POST", c.url + "/admin/scrub"), 204)
+            poll("an audit is over", 60 * SLOW,
+                 lambda r=rounds: c.admin("/admin/status")["audit"]["rounds"] > r)
+        self.assertEqual(c.files(back), files)
+
+
+if __name__ == "__main__":
+    unittest.main()
