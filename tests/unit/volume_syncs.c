@@ -150,7 +150,7 @@ static void setup(void)
     }
     queues = disk_queues_new(1, 1, NULL);
     ck_assert_ptr_nonnull(queues);
-    queue = disk_queue_of(queues, 0);
+    queue = disk_queue_of(queues, disk_state.devices[0]);
 }
 
 static void teardown(void)
@@ -534,6 +534,17 @@ START_TEST(unknown_file_systems_have_fsyncs)
 }
 END_TEST
 
+/* Beyond 64 file systems queues are shared: a round there may be another one's syncfs. */
+START_TEST(guests_of_a_queue_have_fsyncs)
+{
+    for (unsigned i = 0; i < WRITERS; i++)
+        files[i] = (struct disk_sync){.fd = disk_state.fds[i]};
+    disk_queue_sync(disk_queue_of(queues, disk_state.devices[0] + 1), &disk, files, WRITERS);
+    ck_assert_uint_eq(disk_state.alls, 0);
+    ck_assert_uint_eq(disk_state.syncs, WRITERS);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {many_share,
@@ -552,6 +563,7 @@ int main(void)
                                   unknown_file_fails_alone,
                                   failed_fsync_fails_one_of_few,
                                   mixed_file_systems_are_all_durable,
+                                  guests_of_a_queue_have_fsyncs,
                                   without_syncfs_each_is_synced,
                                   NULL};
     Suite *suite = suite_create("volume syncs");

@@ -258,22 +258,22 @@ void disk_queue_large(struct disk_queue *queue)
 }
 
 /* Whether one syncfs does for all; `inside`: so many files are being synced now, by all threads. A
- * directory may be a link to another file system; a planted fault is an fsync that is forgotten,
- * for which nobody else's syncfs is to make up. */
+ * round is for the queue's own file system: others may share the queue, or be behind a link; a
+ * planted fault is an fsync that is forgotten, for which nobody else's syncfs is to make up. */
 static bool are_together(struct disk_queue *queue, const struct disk *disk,
                          const struct disk_sync *files, unsigned count, unsigned inside)
 {
-    struct stat first, other;
+    struct stat is;
     if (inside < ENOUGH || !disk->sync_all || loop_now_ms() < atomic_load(&queue->apart) ||
-        planted("skip-fsync") || planted("skip-dir-fsync") || fstat(files[0].fd, &first))
+        planted("skip-fsync") || planted("skip-dir-fsync"))
         return false;
     enum disk_sharing sharing = disk->sharing(files[0].fd);
     if (sharing == DISK_SHARES_NEVER)
         sync_apart(queue, UNFIT_APART_MS);
     if (sharing == DISK_SHARES_NEVER || (sharing == DISK_SHARES_THREAD && count < ENOUGH))
         return false;
-    for (unsigned i = 1; i < count; i++)
-        if (fstat(files[i].fd, &other) || other.st_dev != first.st_dev)
+    for (unsigned i = 0; i < count; i++)
+        if (fstat(files[i].fd, &is) || is.st_dev != queue->device)
             return false;
     return true;
 }
