@@ -1,6 +1,14 @@
 /* Tombstones, and going through all of them. */
 #include "volume/values/tombstone.h"
 
+#include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <pthread.h>
+#include <stddef.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
@@ -155,6 +163,40 @@ START_TEST(test_many)
 }
 END_TEST
 
+/* A thread for which directories can be opened, and not read. */
+static void *walk_on_bad_disk(void *arg)
+{
+    struct sock_filter rules[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_getdents64, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EIO),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+    const struct sock_fprog filter = {sizeof rules / sizeof rules[0], rules};
+    struct buf text = BUF_INIT;
+    bool more;
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) ||
+        prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter))
+        (void)fputs("no seccomp here: an unreadable directory is not tried\n", stderr);
+    else
+        ck_assert_int_eq(tombstone_walk_next(arg, &text, &more), ST_IO);
+    buf_free(&text);
+    return NULL;
+}
+
+START_TEST(test_unreadable_is_not_empty)
+{
+    struct key key = make_key("/some key");
+    struct store_at where = at("x");
+    struct tombstone_walk *begun;
+    pthread_t thread;
+    ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
+    ck_assert_int_eq(tombstone_walk_begin(&begun, &where), ST_OK);
+    ck_assert_int_eq(pthread_create(&thread, NULL, walk_on_bad_disk, begun), 0);
+    ck_assert_int_eq(pthread_join(thread, NULL), 0);
+    tombstone_walk_free(begun);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {test_put_and_drop,
@@ -163,6 +205,7 @@ int main(void)
                                   test_long_names,
                                   test_damaged,
                                   test_many,
+                                  test_unreadable_is_not_empty,
                                   NULL};
     Suite *suite = suite_create("volume tombstone");
     (void)dir_case(suite, "tombstone", tests);

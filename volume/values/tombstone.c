@@ -6,12 +6,14 @@
  */
 #include "volume/values/tombstone.h"
 
+#include <dirent.h>
 #include <errno.h>
-#include <fts.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/base/buf.h"
 #include "common/base/durable.h"
@@ -26,7 +28,10 @@
 #include "volume/disk/subvolume.h"
 
 #define TOMBSTONES ".larder/tombstones"
-enum { PIECE_BYTES = 64 * 1024 };
+enum {
+    PIECE_BYTES = 64 * 1024,
+    DEPTH_MAX = 12 /* of directories: names of 1,024 bytes are cut five times */
+};
 
 /* ST_NOT_FOUND; ST_CORRUPT where it is anything but a decimal number and a newline. */
 static enum status read_generation(int root, const char *path, uint64_t *generation)
@@ -177,21 +182,45 @@ enum status tombstone_drop(const struct store_at *at, const struct key *key)
 
 /* --- All of a subvolume --- */
 
-/* Directories are kept open while the answer leaves, as that of a listing is. Nothing is sorted. */
+/* Directories are kept open while the answer leaves, as that of a listing is. Nothing is sorted.
+ * Not by fts(3): glibc's takes a readdir that fails for the end of the directory. */
 struct tombstone_walk {
     const struct store_at *at; /* the caller's */
     struct subvolume *sub;
-    int root;           /* the subvolume's directory; -1: nothing was ever written there */
-    FTS *files;         /* NULL at the end */
-    size_t prefix;      /* of the paths that it tells: what stands before "aa/bb/" */
+    int root;        /* the subvolume's directory; -1: nothing was ever written there */
+    struct buf path; /* of the entry at hand, below `root` */
+    struct {
+        DIR *dir;
+        size_t len; /* of its path */
+    } open[DEPTH_MAX];
+    unsigned depth;     /* so many are open; 0 at the end */
     const char *before; /* what comes before the next one */
 };
+
+/* What cannot be read ends the walk with an error, so the connection is cut: a rebuild that missed
+ * a tombstone would bring a deleted key back. What is not there was dropped meanwhile. */
+static enum status unlisted(const struct tombstone_walk *walk, int err)
+{
+    return err == ENOENT
+               ? ST_OK
+               : subvolume_error(walk->sub, walk->at->request, "list", buf_text(&walk->path), err);
+}
+
+static enum status descend(struct tombstone_walk *walk)
+{
+    if (walk->depth == DEPTH_MAX)
+        return ST_OK; /* no key has such a name */
+    DIR *dir = disk_list(walk->root, buf_text(&walk->path), 0);
+    if (!dir)
+        return unlisted(walk, errno);
+    walk->open[walk->depth].dir = dir;
+    walk->open[walk->depth++].len = walk->path.len;
+    return ST_OK;
+}
 
 enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct store_at *at)
 {
     enum status st;
-    char path[64];
-    char *const paths[] = {path, NULL};
     struct tombstone_walk *w = calloc(1, sizeof *w);
     if (!w)
         return ST_NO_MEMORY;
@@ -199,9 +228,8 @@ enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct stor
     w->before = "{\"tombstones\": [\n";
     w->root = store_enter(at, SUBVOLUME_READ, &w->sub, &st);
     if (w->root >= 0) {
-        w->prefix = (size_t)snprintf(path, sizeof path, "/proc/self/fd/%d/" TOMBSTONES, w->root);
-        w->files = fts_open(paths, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
-        st = w->files ? ST_OK : ST_NO_MEMORY;
+        buf_adds(&w->path, TOMBSTONES);
+        st = buf_ok(&w->path) ? descend(w) : ST_NO_MEMORY;
     }
     if (st && st != ST_NOT_FOUND) {
         tombstone_walk_free(w);
@@ -211,30 +239,29 @@ enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct stor
     return ST_OK;
 }
 
-/* What cannot be read ends the walk with an error, so the connection is cut: a rebuild that missed
- * a tombstone would bring a deleted key back. */
-static enum status visit(struct tombstone_walk *walk, struct buf *out, const FTSENT *entry)
+static enum status visit(struct tombstone_walk *walk, struct buf *out, const char *name)
 {
-    const char *path = entry->fts_path + walk->prefix;
+    struct stat is;
     uint64_t generation = 0;
-    int info = entry->fts_info;
-    if (info == FTS_DNR || info == FTS_ERR || info == FTS_NS)
-        return entry->fts_errno == ENOENT /* dropped meanwhile */
-                   ? ST_OK
-                   : subvolume_error(walk->sub, walk->at->request, "list", path, entry->fts_errno);
-    if (info != FTS_F || entry->fts_name[0] == '.')
-        return ST_OK;
-    enum status st = read_generation(walk->root, path + 1 - sizeof TOMBSTONES, &generation);
+    buf_addf(&walk->path, "/%s", name);
+    if (!buf_ok(&walk->path))
+        return ST_NO_MEMORY;
+    if (fstatat(walk->root, buf_text(&walk->path), &is, AT_SYMLINK_NOFOLLOW))
+        return unlisted(walk, errno);
+    if (!S_ISREG(is.st_mode))
+        return S_ISDIR(is.st_mode) ? descend(walk) : ST_OK;
+    const char *path = buf_text(&walk->path) + sizeof TOMBSTONES; /* "aa/bb/NAME" */
+    enum status st = read_generation(walk->root, buf_text(&walk->path), &generation);
     if (st == ST_CORRUPT) {
         /* That something was deleted is all that it says: the first version, at least. */
         log_event(LOG_ERROR, "tombstone", "path=\"%s\" error=\"no number in it, taken as 0\"",
-                  path + 1);
+                  path);
         generation = 0;
     } else if (st) {
         return st == ST_NOT_FOUND ? ST_OK : st;
     }
     buf_addf(out, "%s{\"path\": ", walk->before);
-    json_add_string(out, path + 1, strlen(path + 1));
+    json_add_string(out, path, strlen(path));
     buf_addf(out, ", \"generation\": %" PRIu64 "}", generation);
     walk->before = ",\n";
     return ST_OK;
@@ -244,17 +271,19 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const FTS
 enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bool *more)
 {
     enum status st = ST_OK;
-    *more = walk->files != NULL;
-    while (!st && *more && out->len < PIECE_BYTES) {
+    while (!st && walk->depth > 0 && out->len < PIECE_BYTES) {
+        buf_truncate(&walk->path, walk->open[walk->depth - 1].len);
         errno = 0;
-        const FTSENT *entry = fts_read(walk->files);
-        *more = entry != NULL;
-        if (entry)
-            st = visit(walk, out, entry);
-        else if (errno)
-            st = subvolume_error(walk->sub, walk->at->request, "list", TOMBSTONES, errno);
+        const struct dirent *entry = readdir(walk->open[walk->depth - 1].dir);
+        if (!entry) {
+            st = errno ? unlisted(walk, errno) : ST_OK;
+            (void)closedir(walk->open[--walk->depth].dir);
+        } else if (entry->d_name[0] != '.') {
+            st = visit(walk, out, entry->d_name);
+        }
     }
-    if (!*more)
+    *more = walk->depth > 0;
+    if (!st && !*more)
         buf_adds(out, walk->before[0] == ',' ? "]}\n" : "{\"tombstones\": []}\n");
     return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
@@ -263,8 +292,9 @@ void tombstone_walk_free(struct tombstone_walk *walk)
 {
     if (!walk)
         return;
-    if (walk->files)
-        (void)fts_close(walk->files);
+    while (walk->depth > 0)
+        (void)closedir(walk->open[--walk->depth].dir);
+    buf_free(&walk->path);
     if (walk->root >= 0)
         (void)subvolume_disk(walk->sub)->close(walk->root);
     free(walk);
