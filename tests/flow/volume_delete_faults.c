@@ -153,6 +153,24 @@ START_TEST(test_tombstone)
 }
 END_TEST
 
+/* As when its temp file or a directory vanishes. */
+START_TEST(test_tombstone_meets_no_such_file)
+{
+    bool fired = true;
+    for (unsigned k = 1; fired; k++) {
+        begin();
+        faults_arm(FAULT_ERROR, ENOENT, k);
+        int status = ask("DELETE", path, NULL, 0, "Larder-Tombstone: 7");
+        faults_disarm();
+        fired = faults.failed[0] != 0;
+        ck_assert_msg(status >= 500 || is_on_disk(tombstone), "%d without a tombstone (%s)", status,
+                      faults.failed);
+        end();
+        ck_assert_uint_lt(k, MANY_CALLS);
+    }
+}
+END_TEST
+
 START_TEST(test_unlink)
 {
     struct scenario scenario = {.method = "UNLINK"};
@@ -268,6 +286,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_delete, 0, 2);
     tcase_add_loop_test(tcase, test_tombstone, 0, 2);
     tcase_add_loop_test(tcase, test_unlink, 0, 2);
+    tcase_add_test(tcase, test_tombstone_meets_no_such_file);
     tcase_add_test(tcase, test_get);
     tcase_add_test(tcase, test_list);
     tcase_add_test(tcase, test_list_of_links);

@@ -47,6 +47,8 @@ static void delete_with_tombstone(void *arg)
 {
     struct delete *del = arg;
     enum status st = tombstone_put(&del->flow.at, &del->key, del->generation);
+    if (st == ST_NOT_FOUND) /* its temp file or a directory has vanished: there is no tombstone */
+        st = ST_IO;
     if (!st)
         st = store_delete(&del->flow.at);
     del->flow.result = st == ST_NOT_FOUND ? ST_OK : st;
