@@ -113,19 +113,6 @@ const char *buf_text(const struct buf *b)
     return b->data ? b->data : "";
 }
 
-char *buf_take(struct buf *b)
-{
-    /* An empty text is a text too, not a failure. */
-    if (!b->data && !b->failed)
-        buf_add(b, "", 0);
-    char *data = b->failed ? NULL : b->data;
-    /* After a failure the beginning that is left is of no use to anybody. */
-    if (!data)
-        free(b->data);
-    *b = (struct buf)BUF_INIT;
-    return data;
-}
-
 void buf_free(struct buf *b)
 {
     free(b->data);

@@ -48,9 +48,6 @@ bool buf_ok(const struct buf *b) MUST_CHECK;
 /* The text; "" for an empty buffer, never NULL. The buffer keeps it. */
 const char *buf_text(const struct buf *b);
 
-/* Hands the memory to the caller (free() it) and leaves the buffer empty. NULL where it failed. */
-char *buf_take(struct buf *b) MUST_CHECK;
-
 /* Frees the memory; the buffer can be used again. */
 void buf_free(struct buf *b);
 

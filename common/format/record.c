@@ -213,11 +213,6 @@ void record_drop_holder(struct record *rec, const char *place)
     drop_string(rec->maybes, &rec->maybe_count, place);
 }
 
-void record_drop_place(struct record *rec, const char *place)
-{
-    drop_string(rec->places, &rec->place_count, place);
-}
-
 bool record_has_place(const struct record *rec, const char *place)
 {
     return has_string(rec->places, rec->place_count, place);

@@ -146,8 +146,6 @@ void record_drop_garbage(struct record *rec, uint64_t generation, const char *pl
 void record_drop_holder(struct record *rec, const char *place);
 /* Notes a volume that is about to be asked to keep a tombstone; no-op for one of either list. */
 enum status record_add_maybe(struct record *rec, const char *place) MUST_CHECK;
-/* No-op where it is not in the list. */
-void record_drop_place(struct record *rec, const char *place);
 
 /* True where one of the places is `place`. */
 bool record_has_place(const struct record *rec, const char *place);

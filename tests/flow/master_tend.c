@@ -236,7 +236,7 @@ START_TEST(other_work_than_before_is_written)
     index_holds(VALUE, "W1;few;");
     tend();
     spreading.rec->few_copies = false;
-    record_drop_place(spreading.rec, "v2:1");
+    ck_assert_int_eq(record_set_places(spreading.rec, (const char *[]){"v1:1"}, 1), ST_OK);
     ck_assert_int_eq(record_add_garbage(spreading.rec, 0, NAMING_MKV, "v2:1"), ST_OK);
     spreading_ends(ST_OK, 0);
     index_commits();

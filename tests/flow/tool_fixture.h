@@ -114,7 +114,8 @@ static UNUSED char *fake_url(const char *place, const char *key_text, uint64_t g
     buf_addf(&url, "http://%s", place);
     key_encode(&url, path.data, path.len);
     buf_free(&path);
-    return buf_take(&url);
+    ck_assert(buf_ok(&url));
+    return url.data;
 }
 
 /* A copy of `size` bytes. `md5` may be NULL; `more` is added to its members in a listing. */

@@ -101,22 +101,6 @@ START_TEST(clear_keeps_the_memory)
 }
 END_TEST
 
-START_TEST(take_hands_the_memory_over)
-{
-    struct buf b = BUF_INIT;
-    buf_adds(&b, "mine");
-    char *text = buf_take(&b);
-    ck_assert_str_eq(text, "mine");
-    ck_assert_uint_eq(b.len, 0);
-    ck_assert_str_eq(buf_text(&b), "");
-    buf_adds(&b, "new");
-    ck_assert_str_eq(buf_text(&b), "new");
-    ck_assert_str_eq(text, "mine");
-    free(text);
-    buf_free(&b);
-}
-END_TEST
-
 /* More than any memory has: the addition fails, is remembered, and nothing is added afterwards. */
 START_TEST(failure_is_remembered)
 {
@@ -128,7 +112,6 @@ START_TEST(failure_is_remembered)
     buf_adds(&b, "dropped");
     ck_assert(!buf_ok(&b));
     ck_assert_str_eq(buf_text(&b), "kept");
-    ck_assert_ptr_null(buf_take(&b));
     buf_free(&b);
 }
 END_TEST
@@ -156,7 +139,6 @@ int main(void)
                                   one_long_format_fits,
                                   truncate_shortens_only,
                                   clear_keeps_the_memory,
-                                  take_hands_the_memory_over,
                                   failure_is_remembered,
                                   clear_forgets_the_failure,
                                   NULL};

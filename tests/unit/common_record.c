@@ -346,13 +346,9 @@ START_TEST(lists_of_places)
     const char *const places[] = {"h:1", "h:2", "h:3"};
     ck_assert_int_eq(record_set_places(&rec, places, 3), ST_OK);
     ck_assert(record_has_place(&rec, "h:2"));
-    record_drop_place(&rec, "h:2");
-    record_drop_place(&rec, "h:9");
-    ck_assert(!record_has_place(&rec, "h:2"));
-    ck_assert_uint_eq(rec.place_count, 2);
-    ck_assert_str_eq(rec.places[1], "h:3");
+    ck_assert(!record_has_place(&rec, "h:4"));
     ck_assert_int_eq(record_add_place(&rec, "h:4"), ST_OK);
-    ck_assert_str_eq(rec.places[2], "h:4");
+    ck_assert_str_eq(rec.places[3], "h:4");
     ck_assert_int_eq(record_set_places(&rec, places, 1), ST_OK);
     ck_assert_uint_eq(rec.place_count, 1);
     record_free(&rec);
