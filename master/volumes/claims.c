@@ -320,7 +320,8 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
         if (disk->state < state)
             disk->state = state;
     }
-    if (idle) {
+    /* An index that is too old for one disk takes no other: that would lock the newer one out. */
+    if (idle && !(starting && claims->older)) {
         claims->next = 0;
         claim_next(claims);
     }

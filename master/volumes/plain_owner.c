@@ -23,11 +23,11 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    PERIOD_MS = 400,       /* a little less than two of health.c's */
-    FLUSH_LOOPS_MS = 1000, /* from a claim until it is read */
-    FRESH_MS = 1000,       /* what was read may be acted on for so long */
-    SILENT_MS = 2000,      /* an owner that has written nothing for so long is gone */
-    CLEAN_MS = 10000, /* from a claim until garbage is removed: others have noticed it by then */
+    PERIOD_MS = 400,     /* a little less than two of health.c's */
+    READ_BACK_MS = 1000, /* from a claim until it is read */
+    FRESH_MS = 1000,     /* what was read may be acted on for so long */
+    SILENT_MS = 2000,    /* an owner that has written nothing for so long is gone */
+    CLEAN_MS = 10000,    /* from a claim until garbage is removed: others have noticed it by then */
     COUNTS = 64
 };
 
@@ -38,6 +38,7 @@ struct plain_owner {
     char address[VOLUME_NAME_MAX + 1]; /* of which all below is known */
     enum step step;                    /* the next request, or the one under way */
     bool knows_id;
+    bool keeps;  /* an owner was read there once: it is never used without */
     int refused; /* status by which the server did not take the file: it is used without; 0: none */
     bool told;   /* … which was logged */
     bool fresh;  /* the owner was read, and nothing was decided about it yet */
@@ -120,7 +121,7 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
 static void forget(struct plain_owner *plain)
 {
     plain->step = HEALTH;
-    plain->knows_id = plain->claims = plain->ours = false;
+    plain->knows_id = plain->keeps = plain->claims = plain->ours = false;
     plain->refused = 0;
 }
 
@@ -155,10 +156,18 @@ struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address
 
 /* --- answers --- */
 
+/* Whether the status may mean that this server never keeps the file, and not "later". */
+static bool may_be_final(const struct plain_owner *plain, int status)
+{
+    return !plain->keeps && status != 408 && status != 429 && (status < 500 || status == 501);
+}
+
 static void refuse(struct plain_owner *plain, int status)
 {
-    plain->refused = status;
     plain->claims = plain->ours = false;
+    if (!may_be_final(plain, status))
+        return;
+    plain->refused = status;
     plain->step = HEALTH;
 }
 
@@ -213,8 +222,9 @@ static void take_owner(struct plain_owner *plain, struct http_call *call, int st
     bool claimed = plain->claims;
     plain->fresh = true;
     plain->claims = plain->ours = false;
-    if ((status != 200 && status != 404) ||
-        (claimed && !owner_parse(&owner, buf_text(&plain->text))))
+    if (owner_parse(&owner, buf_text(&plain->text)))
+        plain->keeps = true;
+    else if (claimed || (status != 200 && status != 404))
         refuse(plain, status);
 }
 
@@ -251,8 +261,12 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         if (!report->answered || report->kind == VOLUME_LARDER)
             return true;
         step_from_health(plain, name);
-    } else if (st || (status >= 500 && step != WRITE)) { /* silent; a full disk can still be read */
+    } else if (st ||
+               (step != WRITE && status != 200 && status != 404 && !may_be_final(plain, status))) {
+        /* silent; a full disk can still be read */
         plain->step = step == WRITE ? READ : step;
+        if (status / 100 == 4) /* it may be one of larder's by now */
+            plain->step = HEALTH;
         plain->claims = false;
         return true;
     } else if (step == IDENTITY) {
@@ -271,7 +285,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
     report->kind = VOLUME_PLAIN;
     memcpy(report->id, plain->id, sizeof report->id);
     if (plain->step == READ) {
-        plain->due_ms = loop_now_ms() + (plain->claims ? FLUSH_LOOPS_MS : PERIOD_MS);
+        plain->due_ms = loop_now_ms() + (plain->claims ? READ_BACK_MS : PERIOD_MS);
         report_owner(plain, report);
     }
     return true;

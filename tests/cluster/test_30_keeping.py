@@ -1,6 +1,7 @@
 """Values are kept where they lie in an unusual place, or come back by an unusual way."""
 import os
 import pathlib
+import shutil
 import unittest
 
 from harness import SLOW, ClusterTest, fetch, poll
@@ -51,6 +52,50 @@ class KeepingTest(ClusterTest):
             poll("an audit is over", 60 * SLOW,
                  lambda r=rounds: c.admin("/admin/status")["audit"]["rounds"] > r)
         self.assertEqual(c.files(back), files)
+
+    def test_older_index_takes_no_disk(self):
+        """Not even one that the newer index has not had yet."""
+        c = self.new_cluster(volumes=1)
+        self.expect(c.put("/a/b", b"value"), 201)
+        volume = c.volumes[0]
+        c.master.stop()
+        shutil.copytree(c.path("index"), c.path("copy"))
+        owner = next(pathlib.Path(volume.dir).glob("sv*/.larder/owner"))
+        before = owner.read_text()
+        c.start_master()
+        c.master.stop()
+        volume.stop()
+        owner.write_text(before)  # as if it had been away
+        volume.start()
+        shutil.rmtree(c.path("index"))
+        os.rename(c.path("copy"), c.path("index"))
+        c.start_master(ready=False)
+        poll("it counts as restored", 20 * SLOW, lambda: c.admin("/admin/status")["restored"])
+        c.master.stop()
+        volume.stop()
+        self.assertEqual(owner.read_text(), before)
+
+    @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
+    def test_owner_is_refused_for_a_while(self):
+        """Another store's volume stays that store's."""
+        c = self.new_cluster(volumes=1, nginx=True, start=False)
+        conf, flag = pathlib.Path(c.path("volume1.nginx", "nginx.conf")), pathlib.Path(c.path("flag"))
+        conf.write_text(conf.read_text().replace(
+            "location / {", "if (-f %s) { return 403; }\n    location / {" % flag))
+        c.volumes[0].start()
+        c.start_master()
+        c.master.stop()
+        os.rename(c.path("index"), c.path("first"))
+        c.start_master(ready=False)
+        self.says(c, "belongs to store")
+
+        def state():
+            return c.admin("/admin/volumes")["volumes"][0]["state"]
+        flag.touch()
+        poll("it is noticed", 20 * SLOW, lambda: state() != "foreign")
+        self.assertEqual(state(), "down")
+        flag.unlink()
+        poll("it is foreign again", 20 * SLOW, lambda: state() == "foreign")
 
 
 if __name__ == "__main__":

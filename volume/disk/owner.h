@@ -81,8 +81,8 @@ struct disk_owner {
 void disk_owner_init(struct disk_owner *owner);
 void disk_owner_destroy(struct disk_owner *owner);
 /* Reads it from the disk whose directory this is, if that has just come or could not be read. */
-void disk_owner_read(struct disk_owner *owner, const char *subvolume, int root, bool come);
+void disk_owner_read(struct disk_owner *known, const char *subvolume, int root, bool come);
 /* Writes how far it has come, where that is due: every few seconds, or `now`. */
-void disk_owner_save(struct disk_owner *owner, int root, bool now);
+void disk_owner_save(struct disk_owner *known, int root, bool now);
 
 #endif
