@@ -16,14 +16,14 @@ static struct {
 
 enum status purge_start(struct worker *worker UNUSED, const char *request UNUSED,
                         const struct key *key UNUSED, struct record *rec, bool careful,
-                        void (*buried)(void *arg), void *arg)
+                        void (*done)(void *arg), void *arg)
 {
     ck_assert_ptr_null(burial.rec);
     if (burial.cannot_start || memory_is_short())
         return ST_NO_MEMORY;
     burial.careful = careful;
     burial.rec = rec;
-    burial.buried = buried;
+    burial.buried = done;
     burial.arg = arg;
     note("bury");
     return ST_OK;

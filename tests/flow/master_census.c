@@ -12,7 +12,7 @@
 
 enum { KEYS = 12000, LONG_MS = 600000 };
 
-static uint64_t changes;
+static uint64_t changes_made;
 
 /* Is to note the damage. */
 enum status index_get_all(struct index *index UNUSED, const struct key *key,
@@ -22,14 +22,14 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key,
     return ST_CORRUPT;
 }
 
-void index_counters(struct index *index UNUSED, uint64_t *changed, uint64_t *writes)
+void index_counters(struct index *index UNUSED, uint64_t *changes, uint64_t *writes)
 {
-    *changed = *writes = changes;
+    *changes = *writes = changes_made;
 }
 
 uint64_t index_sequence(struct index *index UNUSED)
 {
-    return changes;
+    return changes_made;
 }
 
 bool index_warming(struct index *index UNUSED)
@@ -95,7 +95,7 @@ START_TEST(not_read_again_without_changes)
     lives_for(LONG_MS);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
     ck_assert_uint_eq(report().age_ms, 0); /* it is so now */
-    changes++;
+    changes_made++;
     fake_cursor.count++;
     ck_assert_uint_ge(report().age_ms, LONG_MS / 2);
     lives_for(5000);
@@ -139,7 +139,7 @@ END_TEST
 START_TEST(the_index_cannot_be_read)
 {
     lives_for(5000);
-    changes++;
+    changes_made++;
     fake_cursor.fails = ST_IO;
     lives_for(LONG_MS);
     ck_assert(report().whole); /* the last one stays, and says how old it is */

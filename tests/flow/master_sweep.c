@@ -374,7 +374,7 @@ END_TEST
 
 START_TEST(stopped)
 {
-    keys_are(2 * PAGE, VALUE);
+    keys_are((size_t)2 * PAGE, VALUE);
     volume_is_lost();
     sweep_tick(sweep);
     if (_i)

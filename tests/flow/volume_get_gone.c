@@ -68,7 +68,7 @@ static void change_file(bool damage)
     (void)snprintf(full, sizeof full, "%s/sv00/aa/bb/value", volume_dir);
     int fd = open(full, O_WRONLY);
     ck_assert_int_ge(fd, 0);
-    ck_assert_int_eq(pwrite(fd, damage ? "x" : "", 1, 2 * MIB), 1);
+    ck_assert_int_eq(pwrite(fd, damage ? "x" : "", 1, (off_t)2 * MIB), 1);
     (void)close(fd);
 }
 

@@ -360,7 +360,7 @@ START_TEST(answer_that_nobody_takes)
     run(&cut, (struct http_call_spec){.method = "GET", .url = url("/long")});
     ck_assert_int_eq(cut.st, ST_OK);
     ck_assert_uint_ge(cut.body_len, BIG);
-    ck_assert_uint_lt(cut.body_len, 2 * BIG);
+    ck_assert_uint_lt(cut.body_len, (size_t)2 * BIG);
 }
 END_TEST
 

@@ -125,7 +125,7 @@ START_TEST(statuses)
     ck_assert(!status_has(ST_CONFLICT, "\r\nRetry-After:"));
     ck_assert(status_has(ST_METHOD, "\r\nAllow: GET, "));
     ck_assert(status_has(ST_NOT_FOUND, "\r\nContent-Length: 0\r\n"));
-    client_send(client, GET("/status/2"));
+    client_send(client, GET("/status/exists"));
     struct buf text = BUF_INIT;
     buf_addf(&text, "%s\n", status_text(ST_EXISTS));
     client_expect(client, 403, buf_text(&text));
@@ -307,7 +307,8 @@ END_TEST
 
 START_TEST(refused_before_100_continue)
 {
-    client_send(client, "PUT /status/2" HOST "Expect: 100-continue\r\nContent-Length: 3\r\n\r\n");
+    client_send(client,
+                "PUT /status/exists" HOST "Expect: 100-continue\r\nContent-Length: 3\r\n\r\n");
     struct answer answer = client_answer(client);
     ck_assert_int_eq(answer.status, 403);
     ck_assert(answer_has(&answer, "\r\nConnection: close\r\n"));
@@ -338,9 +339,9 @@ START_TEST(early_answer_large_rest)
 {
     enum { LEN = 20 * 1000 * 1000 };
     static const char *const heads[] = {
-        "PUT /status/2" HOST "Content-Length: 20000000\r\n\r\n",
+        "PUT /status/exists" HOST "Content-Length: 20000000\r\n\r\n",
         "PUT /eager" HOST "Content-Length: 20000000\r\n\r\n",
-        "PUT /status/2" HOST "Transfer-Encoding: chunked\r\n\r\n1312D00\r\n",
+        "PUT /status/exists" HOST "Transfer-Encoding: chunked\r\n\r\n1312D00\r\n",
     };
     char *bytes = large_body(LEN);
     for (size_t i = 0; i < sizeof heads / sizeof *heads; i++) {

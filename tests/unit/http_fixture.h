@@ -355,6 +355,8 @@ static inline void handle(struct http_request *req, void *arg UNUSED)
         http_reply(req, 200, http_request_peer(req), strlen(http_request_peer(req)));
     else if (strcmp(path, "/stats") == 0)
         reply_stats(req);
+    else if (strncmp(path, "/status/exists", 14) == 0)
+        http_reply_status(req, ST_EXISTS, NULL);
     else if (strncmp(path, "/status/", 8) == 0)
         http_reply_status(req, (enum status)atoi(path + 8), NULL);
     else if (strncmp(path, "/code/", 6) == 0)
