@@ -1,7 +1,7 @@
 #!/bin/sh
 # Each third-party header is used in exactly one .c file, and dependencies point one way.
 bad=0
-for header in $(grep -rhoE '#include <(event2|leveldb|jansson)[^>]*>' common master volume tools |
+for header in $(grep -rhoE '#include <(event2|leveldb|jansson|expat|zlib)[^>]*>' common master volume tools |
     sed 's/.*<\(.*\)>/\1/' | sort -u); do
     users=$(grep -rlF "#include <$header>" common master volume tools)
     if [ "$(echo "$users" | wc -l)" -ne 1 ]; then
@@ -32,10 +32,10 @@ rooms()
         }'
 }
 found=$(
-    rooms master "requests cluster repair copies volumes index"
+    rooms master "s3 requests cluster repair copies volumes index"
     rooms volume "requests scrub masters values disk"
     rooms tools/larder "commands recovery bench api terminal"
-    rooms common "checkpoint http format base"
+    rooms common "checkpoint access http format base"
 )
 [ -z "$found" ] || { echo "$found"; bad=1; }
 grep -rnE '#include "(master|volume|tools)/' common && bad=1

@@ -47,6 +47,11 @@ const char *http_request_field(const struct http_request *req, const char *name)
     return http_head_field(&req->head, name);
 }
 
+const struct http_head *http_request_head(const struct http_request *req)
+{
+    return &req->head;
+}
+
 const char *http_request_id(const struct http_request *req)
 {
     return req->id;

@@ -37,6 +37,8 @@ bool http_request_has(const struct http_request *req, const char *name) MUST_CHE
 /* The first field of that name, in any case of letters, without white space around it. NULL where
  * it was not sent. */
 const char *http_request_field(const struct http_request *req, const char *name);
+/* All of the head, for who goes through its fields. */
+const struct http_head *http_request_head(const struct http_request *req);
 /* A short id, unique in this process; it is in the logs and in the answer's Larder-Request-Id. */
 const char *http_request_id(const struct http_request *req);
 const char *http_request_peer(const struct http_request *req); /* "address:port" */
