@@ -13,6 +13,34 @@
 #define STATUS_LIST(X)                                                                             \
     X(ST_OK, 200, "ok")                                                                            \
     X(ST_BAD_REQUEST, 400, "the request is malformed")                                             \
+    X(ST_AUTHORIZATION, 400,                                                                       \
+      "the Authorization header, or the signature in the query, is malformed or incomplete")       \
+    X(ST_CHECKSUM, 400,                                                                            \
+      "the body does not match its x-amz-checksum, or that is not one checksum in base64")         \
+    X(ST_PAYLOAD_HASH, 400,                                                                        \
+      "x-amz-content-sha256 is neither the SHA-256 of the body nor UNSIGNED-PAYLOAD")              \
+    X(ST_INCOMPLETE, 400,                                                                          \
+      "the chunks of the body are malformed, or it has not the announced length")                  \
+    X(ST_UNSIGNED, 401,                                                                            \
+      "this store wants credentials: set LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or give curl "   \
+      "--aws-sigv4 aws:amz:us-east-1:s3 -u KEY:SECRET")                                            \
+    X(ST_BASIC_EXPOSED, 403,                                                                       \
+      "a plain secret is taken only over TLS or loopback; give curl --aws-sigv4 "                  \
+      "aws:amz:us-east-1:s3 as well")                                                              \
+    X(ST_DENIED, 403,                                                                              \
+      "the rights or prefixes of this access key do not allow that (--credentials)")               \
+    X(ST_NO_ACCOUNT, 403, "the access key is not known here (--credentials)")                      \
+    X(ST_SIGNATURE, 403,                                                                           \
+      "the signature does not match: the secret is wrong, or the request was changed on its way")  \
+    X(ST_BODY_SIGNED, 403,                                                                         \
+      "the signature does not match: the secret is wrong, or the body was signed, as by curl "     \
+      "--data; then add the header 'x-amz-content-sha256: UNSIGNED-PAYLOAD'")                      \
+    X(ST_FIELD_UNSIGNED, 403, "Host and all x-amz- headers of the request must be signed")         \
+    X(ST_UNDATED, 403, "a signed request needs a valid X-Amz-Date or Date header")                 \
+    X(ST_SKEWED, 403,                                                                              \
+      "the time of the request is more than 15 minutes from the server's; check both clocks")      \
+    X(ST_EXPIRED, 403,                                                                             \
+      "the signed URL has expired, or its X-Amz-Expires is not 1 to 604800 seconds")               \
     X(ST_EXISTS, 403, "the key exists, and this master runs without --overwrite")                  \
     X(ST_PROTECTED, 403, "the key must be unlinked before it can be deleted (--protect)")          \
     X(ST_FORBIDDEN, 403, "only a master of this volume may ask for that")                          \

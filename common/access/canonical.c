@@ -1,0 +1,220 @@
+/* Two requests that mean different things to a handler must not have the same text here. */
+#include "common/access/canonical.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/format/key.h"
+
+enum { PARAMETERS_MAX = 100 };
+
+/* The parameters that version 2 signs. */
+static const char subresources[] =
+    "accelerate;acl;analytics;cors;delete;inventory;lifecycle;location;logging;metrics;"
+    "notification;object-lock;partNumber;policy;replication;requestPayment;"
+    "response-cache-control;response-content-disposition;response-content-encoding;"
+    "response-content-language;response-content-type;response-expires;restore;select;"
+    "select-type;tagging;torrent;uploadId;uploads;versionId;versioning;versions;website";
+
+/* Sorted, and escaped in the one canonical way. */
+struct query {
+    struct http_field parameters[PARAMETERS_MAX];
+    size_t count;
+    char text[3 * HTTP_URI_MAX + 2 * PARAMETERS_MAX];
+};
+
+bool canonical_lists(const char *names, const char *name)
+{
+    for (size_t len = strlen(name); *names; names += *names == ';') {
+        size_t n = strcspn(names, ";");
+        if (n == len && strncasecmp(names, name, n) == 0)
+            return true;
+        names += n;
+    }
+    return false;
+}
+
+/* Writes a name or value and its NUL; returns where the next one goes, NULL for a bad escape. A
+ * needless one in a name is bad: it would hide a signed parameter from key_query(). */
+static char *recode(char *to, const char *from, const char *end, bool is_name)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    while (from < end) {
+        char c = *from == '+' ? ' ' : *from;
+        bool escaped = c == '%';
+        if (escaped && (end - from < 3 || key_decode(&c, 1, from, 3) != 1))
+            return NULL;
+        from += escaped ? 3 : 1;
+        unsigned char byte = (unsigned char)c;
+        if (byte && byte < 128 && (isalnum(byte) || strchr("-_.~", byte))) {
+            if (escaped && is_name)
+                return NULL;
+            *to++ = c;
+        } else {
+            *to++ = '%';
+            *to++ = digits[byte >> 4];
+            *to++ = digits[byte & 15];
+        }
+    }
+    *to = 0;
+    return to + 1;
+}
+
+static int by_name_and_value(const void *left, const void *right)
+{
+    const struct http_field *a = left, *b = right;
+    int order = strcmp(a->name, b->name);
+    return order ? order : strcmp(a->value, b->value);
+}
+
+static bool parse_query(struct query *query, const struct http_head *head)
+{
+    char *to = query->text;
+    query->count = 0;
+    if (head->query_len > HTTP_URI_MAX)
+        return false;
+    for (size_t at = 0, len; at < head->query_len; at += len + 1) {
+        const char *name = head->query + at, *next = memchr(name, '&', head->query_len - at);
+        len = next ? (size_t)(next - name) : head->query_len - at;
+        if (!len)
+            continue;
+        if (query->count == PARAMETERS_MAX)
+            return false;
+        const char *end = name + len, *equals = memchr(name, '=', len);
+        char *value = recode(to, name, equals ? equals : end, true);
+        query->parameters[query->count++] = (struct http_field){to, value};
+        if (!value || !(to = recode(value, equals ? equals + 1 : end, end, false)))
+            return false;
+    }
+    qsort(query->parameters, query->count, sizeof query->parameters[0], by_name_and_value);
+    return true;
+}
+
+/* The values of all fields of a name. `squeeze`: a run of blanks becomes one. */
+static void add_values(struct buf *out, const struct http_head *head, const char *name, size_t len,
+                       bool squeeze)
+{
+    const char *comma = "";
+    for (size_t i = 0; i < head->field_count; i++) {
+        const struct http_field *field = &head->fields[i];
+        if (strncasecmp(field->name, name, len) != 0 || field->name[len])
+            continue;
+        buf_adds(out, comma);
+        comma = ",";
+        for (const char *at = field->value; *at;) {
+            size_t n = strcspn(at, squeeze ? " \t" : "");
+            buf_add(out, at, n);
+            at += n + strspn(at + n, " \t");
+            if (*at)
+                buf_addc(out, ' ');
+        }
+    }
+}
+
+static bool add_target(struct buf *out, const struct http_head *head)
+{
+    char path[HTTP_URI_MAX];
+    struct query query;
+    long len = key_decode(path, sizeof path, head->path, head->path_len);
+    if (len < 0 || !parse_query(&query, head))
+        return false;
+    key_encode(out, path, (size_t)len);
+    buf_addc(out, '\n');
+    for (size_t i = 0, added = 0; i < query.count; i++) {
+        const struct http_field *p = &query.parameters[i];
+        if (strcmp(p->name, "X-Amz-Signature") != 0)
+            buf_addf(out, "%s%s=%s", added++ ? "&" : "", p->name, p->value);
+    }
+    return true;
+}
+
+enum status canonical_v4(struct buf *out, const struct http_head *head, const char *names,
+                         const char *body_hash, bool as_sent)
+{
+    buf_addf(out, "%s\n", head->method_name);
+    if (as_sent)
+        buf_addf(out, "%.*s\n%.*s", (int)head->path_len, head->path, (int)head->query_len,
+                 head->query);
+    else if (!add_target(out, head))
+        return ST_BAD_REQUEST;
+    size_t count = 0, limit = out->len + HTTP_HEAD_MAX; /* against one long field named often */
+    for (const char *name = names; *name; name += *name == ';') {
+        if (++count > HTTP_FIELDS_MAX || out->len > limit)
+            return ST_BAD_REQUEST;
+        size_t len = strcspn(name, ";");
+        buf_addc(out, '\n');
+        buf_add(out, name, len);
+        buf_addc(out, ':');
+        add_values(out, head, name, len, true);
+        name += len;
+    }
+    buf_addf(out, "\n\n%s\n%s", names, body_hash);
+    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+}
+
+static void add_decoded(struct buf *out, const char *value)
+{
+    char bytes[HTTP_URI_MAX];
+    long len = key_decode(bytes, sizeof bytes, value, strlen(value));
+    if (len > 0)
+        buf_add(out, bytes, (size_t)len);
+}
+
+/* Of `first` and the x-amz- fields that sort behind `after`, the one that sorts first. */
+static const struct http_field *first_amz(const struct http_field *first,
+                                          const struct http_field *fields, size_t count,
+                                          const char *after)
+{
+    for (const struct http_field *f = fields; f < fields + count; f++)
+        if (strncasecmp(f->name, "x-amz-", 6) == 0 && strcasecmp(f->name, after) > 0 &&
+            (!first || strcasecmp(f->name, first->name) < 0))
+            first = f;
+    return first;
+}
+
+enum status canonical_v2(struct buf *out, const struct http_head *head, const char *date,
+                         const char *host_bucket, bool slash)
+{
+    struct query query;
+    if (!parse_query(&query, head))
+        return ST_BAD_REQUEST;
+    const char *md5 = http_head_field(head, "Content-MD5");
+    const char *type = http_head_field(head, "Content-Type");
+    buf_addf(out, "%s\n%s\n%s\n%s\n", head->method_name, md5 ? md5 : "", type ? type : "", date);
+    /* A signed URL may carry its x-amz- fields as parameters. */
+    for (const char *name = "";;) {
+        const struct http_field *field = first_amz(NULL, head->fields, head->field_count, name);
+        const struct http_field *next = first_amz(field, query.parameters, query.count, name);
+        if (!next)
+            break;
+        name = next->name;
+        for (const char *c = name; *c; c++)
+            buf_addc(out, (char)tolower((unsigned char)*c));
+        buf_addc(out, ':');
+        if (next == field)
+            add_values(out, head, name, strlen(name), false);
+        else if (strstr(next->value, "%0A")) /* it would pass for further fields */
+            return ST_BAD_REQUEST;
+        else
+            add_decoded(out, next->value);
+        buf_addc(out, '\n');
+    }
+    if (host_bucket)
+        buf_addf(out, "/%s", host_bucket);
+    buf_add(out, head->path, head->path_len);
+    if (slash && !host_bucket && head->path_len > 1 &&
+        !memchr(head->path + 1, '/', head->path_len - 1))
+        buf_addc(out, '/');
+    for (size_t i = 0, added = 0; i < query.count; i++) {
+        const struct http_field *p = &query.parameters[i];
+        if (!canonical_lists(subresources, p->name))
+            continue;
+        if (strncmp(p->name, "response-", 9) != 0 && strstr(p->value, "%26"))
+            return ST_BAD_REQUEST; /* it would pass for further parameters */
+        buf_addf(out, "%c%s%s", added++ ? '&' : '?', p->name, *p->value ? "=" : "");
+        add_decoded(out, p->value);
+    }
+    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+}

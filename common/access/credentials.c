@@ -1,0 +1,263 @@
+/* The file is read into a search tree of accounts, which then takes the place of the old one. */
+#include "common/access/credentials.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <search.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/durable.h"
+#include "common/base/text.h"
+#include "common/format/key.h"
+
+#define ANONYMOUS "anonymous"
+
+struct account {
+    atomic_uint holders;
+    unsigned rights;
+    const char *name, *secret;
+    struct buf prefixes; /* each with its NUL; empty: all keys */
+    char line[];
+};
+
+struct credentials {
+    pthread_mutex_t lock;
+    void *accounts; /* of tsearch() */
+    char path[];
+};
+
+void account_release(struct account *a)
+{
+    if (!a || atomic_fetch_sub(&a->holders, 1) > 1)
+        return;
+    buf_free(&a->prefixes);
+    free(a);
+}
+
+const char *account_name(const struct account *a)
+{
+    return a ? a->name : "larder";
+}
+
+const char *account_secret(const struct account *a)
+{
+    return a->secret;
+}
+
+bool account_is_anonymous(const struct account *a)
+{
+    return a && strcmp(a->name, ANONYMOUS) == 0;
+}
+
+static bool has_prefix(const struct account *a, const char *key, size_t len, bool or_longer)
+{
+    for (size_t at = 0; at < a->prefixes.len;) {
+        const char *prefix = a->prefixes.data + at;
+        size_t n = strlen(prefix);
+        if ((n <= len || or_longer) && memcmp(prefix, key, n < len ? n : len) == 0)
+            return true;
+        at += n + 1;
+    }
+    return a->prefixes.len == 0;
+}
+
+bool account_may(const struct account *a, enum right right, const char *key, size_t len)
+{
+    return !a || ((a->rights & right) == right && has_prefix(a, key, len, false));
+}
+
+bool account_sees(const struct account *a, const char *prefix, size_t len)
+{
+    return !a || has_prefix(a, prefix, len, true);
+}
+
+/* --- The file. What returns a text returns the fault, or NULL. --- */
+
+/* Cuts off the next word; "" at the end of the line. */
+static char *next_word(char **at)
+{
+    while (text_space(*at))
+        *at += text_space(*at);
+    char *word = *at, *end = word;
+    while (*end && !text_space(end))
+        end++;
+    *at = end + text_space(end);
+    *end = 0;
+    return word;
+}
+
+static unsigned rights_named(const char *word)
+{
+    if (strcasecmp(word, "admin") == 0)
+        return RIGHT_READ | RIGHT_WRITE | RIGHT_ADMIN;
+    if (strcasecmp(word, "write") == 0)
+        return RIGHT_WRITE;
+    return strcasecmp(word, "read") == 0 ? RIGHT_READ : 0;
+}
+
+static const char *add_prefix(struct account *a, const char *word)
+{
+    if (rights_named(word) || *word == ',')
+        return "rights are joined by commas, as in read,write; a prefix of that name needs its '/'";
+    if (strchr("*,\"'", word[strlen(word) - 1]))
+        return "prefixes are plain beginnings of keys, with blanks between them: no '*', commas or "
+               "quotes (escape what belongs to one: %2A, %2C, %20)";
+    char prefix[KEY_MAX + 1] = "/";
+    word += *word == '/';
+    long len = key_decode(prefix + 1, KEY_MAX - 1, word, strlen(word));
+    if (len < 0 || memchr(prefix + 1, 0, (size_t)len))
+        return "a prefix is longer than a key, or has a bad escape (a '%' is written %25)";
+    buf_add(&a->prefixes, prefix, (size_t)len + 2);
+    return buf_ok(&a->prefixes) ? NULL : status_text(ST_NO_MEMORY);
+}
+
+static const char *parse_account(struct account *a)
+{
+    char *at = a->line;
+    a->name = next_word(&at);
+    a->secret = next_word(&at);
+    char *rights = next_word(&at);
+    if (!*rights)
+        return "expected ACCESS-KEY SECRET RIGHTS [PREFIX...]";
+    if (strpbrk(a->name, "/:,\""))
+        return "an access key cannot have '/', ':', ',' or quotes in it";
+    if (strcasecmp(a->name, ANONYMOUS) == 0)
+        a->name = ANONYMOUS;
+    if (account_is_anonymous(a) != (strcmp(a->secret, "-") == 0))
+        return "anonymous, and no other access key, has '-' in place of a secret";
+    while (rights) {
+        unsigned named = rights_named(strsep(&rights, ","));
+        if (!named)
+            return "the third word must be rights: read, write or admin, joined by commas";
+        a->rights |= named;
+        if (rights && !*rights) /* a blank behind the comma */
+            rights = next_word(&at);
+    }
+    const char *fault = NULL;
+    for (char *word = next_word(&at); !fault && *word && *word != '#'; word = next_word(&at))
+        fault = add_prefix(a, word);
+    return fault;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(account_name(a), account_name(b));
+}
+
+static void release(void *account)
+{
+    account_release(account);
+}
+
+static const char *add_account(void **accounts, const char *line)
+{
+    size_t size = strlen(line) + 1;
+    struct account *a = calloc(1, sizeof *a + size);
+    if (!a)
+        return status_text(ST_NO_MEMORY);
+    atomic_init(&a->holders, 1);
+    memcpy(a->line, line, size);
+    const char *fault = parse_account(a);
+    if (!fault && tfind(a, accounts, by_name))
+        fault = "an earlier line has the same access key";
+    if (!fault && !tsearch(a, accounts, by_name))
+        fault = status_text(ST_NO_MEMORY);
+    if (fault)
+        account_release(a);
+    return fault;
+}
+
+static enum status parse(void **accounts, struct buf *text, const char *path, struct buf *why)
+{
+    if (strlen(buf_text(text)) != text->len) {
+        buf_addf(why, "%s is not text: it has a NUL byte", path);
+        return ST_BAD_REQUEST;
+    }
+    const char *line_end = strchr(buf_text(text), '\n') ? "\n" : "\r";
+    char *rest = text->data;
+    for (unsigned number = 1; rest; number++) {
+        const char *line = text_trim(strsep(&rest, line_end));
+        const char *fault = *line && *line != '#' ? add_account(accounts, line) : NULL;
+        if (fault) {
+            buf_addf(why, "%s, line %u: %s", path, number, fault);
+            return ST_BAD_REQUEST;
+        }
+    }
+    if (*accounts)
+        return ST_OK;
+    buf_addf(why, "%s has no line ACCESS-KEY SECRET RIGHTS [PREFIX...]", path);
+    return ST_BAD_REQUEST;
+}
+
+enum status credentials_reload(struct credentials *c, struct buf *why)
+{
+    struct buf raw = BUF_INIT, text = BUF_INIT;
+    void *accounts = NULL;
+    enum status st = durable_read(AT_FDCWD, c->path, &raw);
+    if (!st && !text_decode(&text, buf_text(&raw), raw.len))
+        st = ST_NO_MEMORY;
+    if (st)
+        buf_addf(why, "cannot read %s: %s", c->path,
+                 st == ST_CORRUPT ? "it is larger than 1 MiB" : strerror(errno));
+    else
+        st = parse(&accounts, &text, c->path, why);
+    if (!st) {
+        pthread_mutex_lock(&c->lock);
+        void *old = c->accounts;
+        c->accounts = accounts;
+        pthread_mutex_unlock(&c->lock);
+        accounts = old;
+    }
+    tdestroy(accounts, release);
+    buf_free(&raw);
+    buf_free(&text);
+    return st;
+}
+
+enum status credentials_open(struct credentials **opened, const char *path, struct buf *why)
+{
+    *opened = NULL;
+    size_t size = strlen(path) + 1;
+    struct credentials *c = calloc(1, sizeof *c + size);
+    if (!c) {
+        buf_addf(why, "cannot read %s: %s", path, status_text(ST_NO_MEMORY));
+        return ST_NO_MEMORY;
+    }
+    pthread_mutex_init(&c->lock, NULL);
+    memcpy(c->path, path, size);
+    enum status st = credentials_reload(c, why);
+    if (st)
+        credentials_free(c);
+    else
+        *opened = c;
+    return st;
+}
+
+void credentials_free(struct credentials *c)
+{
+    if (!c)
+        return;
+    tdestroy(c->accounts, release);
+    pthread_mutex_destroy(&c->lock);
+    free(c);
+}
+
+bool credentials_find(struct credentials *c, const char *access_key, struct account **found)
+{
+    *found = NULL;
+    if (access_key && strcmp(access_key, ANONYMOUS) == 0)
+        return false;
+    struct account wanted = {.name = access_key ? access_key : ANONYMOUS};
+    pthread_mutex_lock(&c->lock);
+    struct account **node = tfind(&wanted, &c->accounts, by_name);
+    if (node) {
+        *found = *node;
+        atomic_fetch_add(&(*found)->holders, 1);
+    }
+    pthread_mutex_unlock(&c->lock);
+    return *found != NULL;
+}

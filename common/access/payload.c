@@ -1,0 +1,243 @@
+/* A sink of the request that feeds the caller's. Digests get what that has taken, and no more: the
+ * rest comes again. */
+#include "common/access/payload.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/aws_chunk.h"
+#include "common/access/checksum.h"
+#include "common/access/signature.h"
+
+/* What the running SHA-256 will be held against. */
+enum proof { NO_PROOF, BODY_HASH, CHUNK_SIGNATURES, TRAILER_SIGNATURE, ALL_SIGNED };
+
+struct payload {
+    struct http_source source;
+    struct http_request *req;
+    const struct http_body_sink *sink; /* NULL once it has heard the end */
+    void *arg;
+    bool *freed;    /* set during the sink's `data` */
+    uint64_t given; /* bytes that it has taken */
+    bool framed;
+    struct aws_chunk chunk;
+    enum proof proof;
+    struct crypto_hash *hash;
+    unsigned char body_hash[SHA256_SIZE];
+    struct signer signer;
+    struct checksum checksum;
+};
+
+static enum status check_signature(struct payload *p, bool trailer)
+{
+    unsigned char digest[SHA256_SIZE];
+    if (!crypto_hash_end(p->hash, digest))
+        return ST_NO_MEMORY;
+    return signature_check_chunk(&p->signer, trailer, digest, p->chunk.value);
+}
+
+static enum status take_trailer(struct payload *p)
+{
+    const char *name = p->chunk.name, *value = p->chunk.value;
+    if (p->proof == ALL_SIGNED)
+        return ST_INCOMPLETE;
+    if (p->proof != NO_PROOF) {
+        if (strcasecmp(name, "x-amz-trailer-signature") == 0) {
+            p->proof = ALL_SIGNED;
+            return check_signature(p, true);
+        }
+        p->proof = TRAILER_SIGNATURE;
+        const char *const line[] = {name, ":", value, "\n"};
+        for (size_t i = 0; i < sizeof line / sizeof line[0]; i++)
+            crypto_hash_add(p->hash, line[i], strlen(line[i]));
+    }
+    if (p->checksum.name && strcasecmp(name, p->checksum.name) == 0)
+        return checksum_expect(&p->checksum, value);
+    return ST_OK;
+}
+
+static enum status take_framing(struct payload *p, char byte)
+{
+    switch (aws_chunk_next(&p->chunk, byte)) {
+    case AWS_CHUNK_MORE:
+        return p->source.length >= 0 && p->chunk.left > (uint64_t)p->source.length - p->given
+                   ? ST_INCOMPLETE
+                   : ST_OK;
+    case AWS_CHUNK_OVER:
+        return p->proof == CHUNK_SIGNATURES ? check_signature(p, false) : ST_OK;
+    case AWS_CHUNK_TRAILER:
+        return take_trailer(p);
+    default:
+        return ST_INCOMPLETE;
+    }
+}
+
+static enum status check_whole(struct payload *p)
+{
+    if ((p->framed && !aws_chunk_complete(&p->chunk)) ||
+        (p->source.length >= 0 && p->given != (uint64_t)p->source.length) ||
+        (p->checksum.name && !*p->checksum.expected))
+        return ST_INCOMPLETE;
+    if (p->proof == TRAILER_SIGNATURE)
+        return ST_SIGNATURE;
+    if (p->proof == BODY_HASH) {
+        unsigned char digest[SHA256_SIZE];
+        if (!crypto_hash_end(p->hash, digest))
+            return ST_NO_MEMORY;
+        if (!crypto_equal(digest, p->body_hash, sizeof digest))
+            return ST_PAYLOAD_HASH;
+    }
+    return checksum_end(&p->checksum);
+}
+
+static void on_end(void *arg, enum status st)
+{
+    struct payload *p = arg;
+    const struct http_body_sink *sink = p->sink;
+    p->sink = NULL;
+    if (sink)
+        sink->end(p->arg, st ? st : check_whole(p));
+}
+
+static size_t on_data(void *arg, const char *data, size_t len)
+{
+    struct payload *p = arg;
+    size_t at = 0;
+    while (at < len && p->sink) {
+        if (p->framed && !p->chunk.left) {
+            enum status st = take_framing(p, data[at++]);
+            if (!st)
+                continue;
+            on_end(p, st);
+            break;
+        }
+        size_t offered = p->framed && p->chunk.left < len - at ? (size_t)p->chunk.left : len - at;
+        bool freed = false;
+        p->freed = &freed;
+        size_t took = p->sink->data(p->arg, data + at, offered);
+        if (freed)
+            return at + took;
+        p->freed = NULL;
+        if (p->hash)
+            crypto_hash_add(p->hash, data + at, took);
+        checksum_add(&p->checksum, data + at, took);
+        if (p->framed)
+            p->chunk.left -= took;
+        p->given += took;
+        at += took;
+        if (took < offered)
+            break;
+    }
+    return at;
+}
+
+static void source_read(struct http_source *source, const struct http_body_sink *sink, void *arg)
+{
+    static const struct http_body_sink own = {on_data, on_end};
+    struct payload *p = (struct payload *)source;
+    p->sink = sink;
+    p->arg = arg;
+    http_request_read_body(p->req, &own, p);
+}
+
+static void source_resume(struct http_source *source)
+{
+    struct payload *p = (struct payload *)source;
+    if (p->sink)
+        http_request_resume_body(p->req);
+}
+
+/* --- What the head announces --- */
+
+static enum status read_proof(struct payload *p, const struct http_head *head)
+{
+    const char *form = http_head_field(head, "x-amz-content-sha256");
+    if (!form || strcmp(form, UNSIGNED_PAYLOAD) == 0)
+        return ST_OK;
+    if (crypto_unhex(form, p->body_hash))
+        p->proof = BODY_HASH;
+    else if (strcmp(form, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD") == 0 ||
+             strcmp(form, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER") == 0)
+        p->proof = p->signer.has_key ? CHUNK_SIGNATURES : NO_PROOF;
+    else if (strcmp(form, "STREAMING-UNSIGNED-PAYLOAD-TRAILER") != 0)
+        return ST_PAYLOAD_HASH;
+    p->framed = p->proof != BODY_HASH;
+    if (p->proof != NO_PROOF && !(p->hash = crypto_hash_new(CRYPTO_SHA256)))
+        return ST_NO_MEMORY;
+    return ST_OK;
+}
+
+static enum status read_length(struct payload *p, const struct http_head *head)
+{
+    const char *decoded = http_head_field(head, "x-amz-decoded-content-length");
+    p->source.length = p->framed || head->chunked ? -1 : (int64_t)head->length;
+    if (!p->framed || !decoded)
+        return ST_OK;
+    size_t digits = strspn(decoded, "0123456789");
+    if (!digits || digits > 18 || decoded[digits])
+        return ST_INCOMPLETE;
+    p->source.length = strtoll(decoded, NULL, 10);
+    return ST_OK;
+}
+
+/* Checksums of unknown kinds are ignored, like all unknown fields. */
+static enum status read_checksum(struct payload *p, const struct http_head *head)
+{
+    for (size_t i = 0; i < head->field_count; i++) {
+        const struct http_field *field = &head->fields[i];
+        bool trailing = p->framed && strcasecmp(field->name, "x-amz-trailer") == 0;
+        enum status st = checksum_begin(&p->checksum, trailing ? field->value : field->name);
+        if (!st && !trailing)
+            st = checksum_expect(&p->checksum, field->value);
+        if (st && st != ST_NOT_FOUND)
+            return st;
+    }
+    return ST_OK;
+}
+
+enum status payload_new(struct payload **made, struct http_request *req,
+                        const struct http_head *head, const struct signer *signer, bool checksums)
+{
+    *made = NULL;
+    struct payload *p = calloc(1, sizeof *p);
+    if (!p)
+        return ST_NO_MEMORY;
+    p->source = (struct http_source){.read = source_read, .resume = source_resume};
+    p->req = req;
+    p->signer = *signer;
+    enum status st = read_proof(p, head);
+    if (!st)
+        st = read_length(p, head);
+    if (!st && checksums)
+        st = read_checksum(p, head);
+    if (st)
+        payload_free(p);
+    else
+        *made = p;
+    return st;
+}
+
+struct http_source *payload_source(struct payload *p)
+{
+    return &p->source;
+}
+
+bool payload_checksum(const struct payload *p, const char **name, const char **value)
+{
+    if (!*p->checksum.expected)
+        return false;
+    *name = p->checksum.name;
+    *value = p->checksum.expected;
+    return true;
+}
+
+void payload_free(struct payload *p)
+{
+    if (!p)
+        return;
+    if (p->freed)
+        *p->freed = true;
+    crypto_hash_free(p->hash);
+    checksum_free(&p->checksum);
+    free(p);
+}

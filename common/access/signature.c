@@ -1,0 +1,380 @@
+/*
+ * What a request claims is read from its head or query, its time is checked, and its signature is
+ * made again with the account's secret. An unknown access key costs the same work as a wrong
+ * secret.
+ */
+#include "common/access/signature.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/access/canonical.h"
+#include "common/base/buf.h"
+#include "common/base/text.h"
+#include "common/format/key.h"
+
+#define V4         "AWS4-HMAC-SHA256"
+#define V4_TIME    "%Y%m%dT%H%M%SZ"
+#define EMPTY_HASH "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+#define HASH_FIELD "x-amz-content-sha256"
+
+enum { SKEW_MAX_S = 15 * 60, EXPIRES_MAX_S = 7 * 24 * 3600, DAY_LENGTH = 8 };
+
+struct check {
+    struct credentials *credentials;
+    const struct http_head *head;
+    const struct signature_context *context;
+    struct signer *signer;
+    time_t now;
+    char *room; /* for copies that are decoded or cut up */
+    size_t room_left;
+};
+
+/* NULL where it is missing or broken. */
+static char *parameter(struct check *c, const char *name)
+{
+    char *value = c->room;
+    long len = key_query(c->head->query, c->head->query_len, name, value, c->room_left);
+    if (len < 0 || strlen(value) != (size_t)len)
+        return NULL;
+    c->room += len + 1;
+    c->room_left -= (size_t)len + 1;
+    return value;
+}
+
+/* Leaves the signer without an account where the key is unknown: signature_check() refuses it. */
+static const char *find_secret(struct check *c, const char *access_key)
+{
+    bool known = credentials_find(c->credentials, access_key, &c->signer->account);
+    return known ? account_secret(c->signer->account) : "the secret of no account";
+}
+
+/* --- Times --- */
+
+static bool parse_time(const char *text, time_t *when)
+{
+    static const char *const forms[] = {V4_TIME, "%a, %d %b %Y %T GMT", "%a, %d %b %Y %T UTC",
+                                        "%a, %d %b %Y %T %z"};
+    for (size_t i = 0; text && i < sizeof forms / sizeof forms[0]; i++) {
+        struct tm tm = {0};
+        const char *end = strptime(text, forms[i], &tm);
+        if (end && !*end) {
+            long offset = tm.tm_gmtoff;
+            *when = timegm(&tm) - offset;
+            return *when >= 0;
+        }
+    }
+    return false;
+}
+
+static bool parse_seconds(const char *text, long long *seconds)
+{
+    char *end;
+    if (!text || !*text)
+        return false;
+    *seconds = strtoll(text, &end, 10);
+    return !*end;
+}
+
+static enum status time_of_head(const struct check *c, time_t *when)
+{
+    const char *date = http_head_field(c->head, "x-amz-date");
+    if (!parse_time(date ? date : http_head_field(c->head, "Date"), when))
+        return ST_UNDATED;
+    return llabs(*when - c->now) > SKEW_MAX_S ? ST_SKEWED : ST_OK;
+}
+
+/* --- Version 4 --- */
+
+struct claim {
+    char *credential; /* ACCESS-KEY/SCOPE */
+    const char *names, *signature, *body_hash;
+    time_t when;
+};
+
+static bool set_date(struct signer *s, time_t when)
+{
+    struct tm tm;
+    return gmtime_r(&when, &tm) && strftime(s->date, sizeof s->date, V4_TIME, &tm);
+}
+
+static bool set_scope(struct signer *s, const char *scope)
+{
+    size_t len = strlen(scope), slashes = 0;
+    for (size_t i = 0; i < len; i++)
+        slashes += scope[i] == '/';
+    if (len >= sizeof s->scope || slashes != 3 || strncmp(scope, s->date, DAY_LENGTH) != 0 ||
+        scope[DAY_LENGTH] != '/' || strcmp(strrchr(scope, '/'), "/aws4_request") != 0)
+        return false;
+    memcpy(s->scope, scope, len + 1);
+    return true;
+}
+
+/* An HMAC of each part of the scope is the key for the next. */
+static bool derive_key(struct signer *s, const char *secret)
+{
+    struct buf first = BUF_INIT;
+    buf_adds(&first, "AWS4");
+    buf_adds(&first, secret);
+    bool ok = buf_ok(&first) &&
+              crypto_hmac(CRYPTO_SHA256, first.data, first.len, s->scope, DAY_LENGTH, s->key);
+    buf_free(&first);
+    for (const char *at = strchr(s->scope, '/'); ok && at; at = strchr(at + 1, '/'))
+        ok =
+            crypto_hmac(CRYPTO_SHA256, s->key, sizeof s->key, at + 1, strcspn(at + 1, "/"), s->key);
+    s->has_key = ok;
+    return ok;
+}
+
+/* Makes s->last. `chain`: the lines between the scope and the digest. */
+static bool sign_digest(struct signer *s, const char *algorithm, const char *chain,
+                        const unsigned char digest[SHA256_SIZE])
+{
+    char text[512], hex[SHA256_HEX + 1];
+    crypto_hex(digest, hex);
+    snprintf(text, sizeof text, "%s\n%s\n%s\n%s%s", algorithm, s->date, s->scope, chain, hex);
+    return crypto_hmac(CRYPTO_SHA256, s->key, sizeof s->key, text, strlen(text), s->last);
+}
+
+static enum status sign_head(struct signer *s, const struct http_head *head, const char *names,
+                             const char *body_hash, bool as_sent)
+{
+    struct buf text = BUF_INIT;
+    unsigned char digest[SHA256_SIZE];
+    enum status st = canonical_v4(&text, head, names, body_hash, as_sent);
+    if (!st && !(crypto_digest(CRYPTO_SHA256, text.data, text.len, digest) &&
+                 sign_digest(s, V4, "", digest)))
+        st = ST_NO_MEMORY;
+    buf_free(&text);
+    return st;
+}
+
+static bool matches(const struct signer *s, const char *given)
+{
+    unsigned char bytes[SHA256_SIZE];
+    return crypto_unhex(given, bytes) && crypto_equal(bytes, s->last, sizeof bytes);
+}
+
+static bool signs_enough(const struct http_head *head, const char *names)
+{
+    for (size_t i = 0; i < head->field_count; i++) {
+        const char *name = head->fields[i].name;
+        if (strncasecmp(name, "x-amz-", 6) == 0 && strcasecmp(name, HASH_FIELD) != 0 &&
+            !canonical_lists(names, name))
+            return false;
+    }
+    return canonical_lists(names, "host");
+}
+
+static enum status check_v4(struct check *c, const struct claim *claim)
+{
+    struct signer *s = c->signer;
+    char *scope = claim->credential;
+    const char *access_key = strsep(&scope, "/");
+    if (!scope || !claim->names || !claim->signature || !set_date(s, claim->when) ||
+        !set_scope(s, scope))
+        return ST_AUTHORIZATION;
+    if (!signs_enough(c->head, claim->names))
+        return ST_FIELD_UNSIGNED;
+    if (!derive_key(s, find_secret(c, access_key)))
+        return ST_NO_MEMORY;
+    for (int as_sent = 0; as_sent <= 1; as_sent++) {
+        enum status st = sign_head(s, c->head, claim->names, claim->body_hash, as_sent);
+        if (st || matches(s, claim->signature))
+            return st;
+    }
+    return ST_SIGNATURE;
+}
+
+static enum status check_v4_field(struct check *c, char *rest)
+{
+    /* curl 7 names no hash. It signs that of nothing, also for an upload; but that of --data. */
+    const char *hash = http_head_field(c->head, HASH_FIELD);
+    struct claim claim = {.body_hash = hash ? hash : EMPTY_HASH};
+    while (rest) {
+        char *value = strsep(&rest, ", ");
+        const char *name = strsep(&value, "=");
+        if (strcmp(name, "Credential") == 0)
+            claim.credential = value;
+        else if (strcmp(name, "SignedHeaders") == 0)
+            claim.names = value;
+        else if (strcmp(name, "Signature") == 0)
+            claim.signature = value;
+        else if (*name)
+            return ST_AUTHORIZATION;
+    }
+    enum status st = time_of_head(c, &claim.when);
+    if (!st)
+        st = check_v4(c, &claim);
+    return st == ST_SIGNATURE && !hash && c->head->length ? ST_BODY_SIGNED : st;
+}
+
+static enum status check_v4_query(struct check *c)
+{
+    struct claim claim = {.body_hash = http_head_field(c->head, HASH_FIELD)};
+    claim.credential = parameter(c, "X-Amz-Credential");
+    claim.names = parameter(c, "X-Amz-SignedHeaders");
+    claim.signature = parameter(c, "X-Amz-Signature");
+    const char *algorithm = parameter(c, "X-Amz-Algorithm");
+    long long expires;
+    if (!claim.names || !algorithm || strcmp(algorithm, V4) != 0 ||
+        !parse_time(parameter(c, "X-Amz-Date"), &claim.when) ||
+        !parse_seconds(parameter(c, "X-Amz-Expires"), &expires))
+        return ST_AUTHORIZATION;
+    if (expires < 1 || expires > EXPIRES_MAX_S || c->now > claim.when + expires)
+        return ST_EXPIRED;
+    if (claim.when > c->now + SKEW_MAX_S)
+        return ST_SKEWED;
+    if (!claim.body_hash || !canonical_lists(claim.names, HASH_FIELD))
+        claim.body_hash = UNSIGNED_PAYLOAD;
+    return check_v4(c, &claim);
+}
+
+enum status signature_check_chunk(struct signer *signer, bool trailer,
+                                  const unsigned char digest[SHA256_SIZE], const char *given)
+{
+    char last[SHA256_HEX + 1], chain[2 * sizeof last + 1];
+    crypto_hex(signer->last, last);
+    snprintf(chain, sizeof chain, "%s\n%s", last, trailer ? "" : EMPTY_HASH "\n");
+    if (!sign_digest(signer, trailer ? V4 "-TRAILER" : V4 "-PAYLOAD", chain, digest))
+        return ST_NO_MEMORY;
+    return matches(signer, given) ? ST_OK : ST_SIGNATURE;
+}
+
+void signature_sign(struct buf *lines, const char *access_key, const char *secret,
+                    const char *method, const char *host, const char *target, uint64_t now_ms)
+{
+    static const char names[] = "host;" HASH_FIELD ";x-amz-date";
+    struct signer s = {0};
+    struct http_head head = {
+        .method_name = method,
+        .path = target,
+        .path_len = strcspn(target, "?"),
+        .fields = {{"host", host}, {HASH_FIELD, UNSIGNED_PAYLOAD}, {"x-amz-date", s.date}},
+        .field_count = 3,
+    };
+    head.query = target[head.path_len] ? target + head.path_len + 1 : "";
+    head.query_len = strlen(head.query);
+    bool dated = set_date(&s, (time_t)(now_ms / 1000));
+    snprintf(s.scope, sizeof s.scope, "%.*s/us-east-1/s3/aws4_request", DAY_LENGTH, s.date);
+    if (!dated || !derive_key(&s, secret) || sign_head(&s, &head, names, UNSIGNED_PAYLOAD, false)) {
+        lines->failed = true;
+        return;
+    }
+    char hex[SHA256_HEX + 1];
+    crypto_hex(s.last, hex);
+    buf_addf(lines, "X-Amz-Date: %s\r\nX-Amz-Content-SHA256: %s\r\n", s.date, UNSIGNED_PAYLOAD);
+    buf_addf(lines, "Authorization: %s Credential=%s/%s, SignedHeaders=%s, Signature=%s\r\n", V4,
+             access_key, s.scope, names, hex);
+}
+
+/* --- Version 2 --- */
+
+static enum status check_v2(struct check *c, const char *access_key, const char *signature,
+                            const char *date)
+{
+    const char *secret = find_secret(c, access_key);
+    char given[SHA1_SIZE];
+    enum status st = ST_SIGNATURE;
+    c->signer->version2 = true;
+    if (base64_decode(given, sizeof given, signature, strlen(signature)) != SHA1_SIZE)
+        return st;
+    for (int slash = 0; slash <= 1 && st == ST_SIGNATURE; slash++) {
+        struct buf text = BUF_INIT;
+        unsigned char right[SHA1_SIZE];
+        st = canonical_v2(&text, c->head, date, c->context->host_bucket, slash);
+        if (!st && !crypto_hmac(CRYPTO_SHA1, secret, strlen(secret), text.data, text.len, right))
+            st = ST_NO_MEMORY;
+        if (!st && !crypto_equal(given, right, sizeof right))
+            st = ST_SIGNATURE;
+        buf_free(&text);
+    }
+    return st;
+}
+
+static enum status check_v2_field(struct check *c, char *rest)
+{
+    const char *access_key = strsep(&rest, ":");
+    const char *date =
+        http_head_field(c->head, "x-amz-date") ? "" : http_head_field(c->head, "Date");
+    time_t when;
+    enum status st = rest ? time_of_head(c, &when) : ST_AUTHORIZATION;
+    return st ? st : check_v2(c, access_key, rest, date);
+}
+
+static enum status check_v2_query(struct check *c)
+{
+    const char *access_key = parameter(c, "AWSAccessKeyId");
+    const char *signature = parameter(c, "Signature");
+    const char *expires = parameter(c, "Expires");
+    long long until;
+    if (!access_key || !signature || !parse_seconds(expires, &until))
+        return ST_AUTHORIZATION;
+    return c->now > until ? ST_EXPIRED : check_v2(c, access_key, signature, expires);
+}
+
+/* --- Basic, and the choice among them --- */
+
+static enum status check_basic(struct check *c, const char *encoded)
+{
+    if (!c->context->basic)
+        return ST_BASIC_EXPOSED;
+    char pair[2048] = "", *given = pair;
+    long len = base64_decode(pair, sizeof pair - 1, encoded, strlen(encoded));
+    if (len != (long)strlen(pair))
+        return ST_AUTHORIZATION;
+    const char *access_key = strsep(&given, ":");
+    if (!given)
+        return ST_AUTHORIZATION;
+    /* Digests are compared, so that the time does not tell the secret's length. */
+    const char *secret = find_secret(c, access_key);
+    unsigned char a[SHA256_SIZE], b[SHA256_SIZE];
+    if (!crypto_digest(CRYPTO_SHA256, given, strlen(given), a) ||
+        !crypto_digest(CRYPTO_SHA256, secret, strlen(secret), b))
+        return ST_NO_MEMORY;
+    return crypto_equal(a, b, sizeof a) ? ST_OK : ST_SIGNATURE;
+}
+
+static enum status check_any(struct check *c)
+{
+    const struct http_head *head = c->head;
+    if (key_query_has(head->query, head->query_len, "X-Amz-Credential"))
+        return check_v4_query(c);
+    if (key_query_has(head->query, head->query_len, "AWSAccessKeyId"))
+        return check_v2_query(c);
+    const char *field = http_head_field(head, "Authorization");
+    if (!field || !*field)
+        return credentials_find(c->credentials, NULL, &c->signer->account) ? ST_OK : ST_UNSIGNED;
+    char *rest = c->room;
+    snprintf(rest, c->room_left, "%s", field);
+    const char *scheme = strsep(&rest, " ");
+    if (!rest)
+        return ST_AUTHORIZATION;
+    rest += strspn(rest, " ");
+    if (strcasecmp(scheme, V4) == 0)
+        return check_v4_field(c, rest);
+    if (strcasecmp(scheme, "AWS") == 0)
+        return check_v2_field(c, rest);
+    return strcasecmp(scheme, "Basic") == 0 ? check_basic(c, rest) : ST_AUTHORIZATION;
+}
+
+enum status signature_check(struct credentials *credentials, const struct http_head *head,
+                            const struct signature_context *context, struct signer *signer)
+{
+    *signer = (struct signer){0};
+    if (!credentials)
+        return ST_OK;
+    char room[HTTP_HEAD_MAX];
+    struct check c = {credentials, head,       context, signer, (time_t)(context->now_ms / 1000),
+                      room,        sizeof room};
+    enum status st = check_any(&c);
+    if (!signer->account && (st == ST_OK || st == ST_SIGNATURE || st == ST_BODY_SIGNED))
+        st = ST_NO_ACCOUNT;
+    if (st) {
+        account_release(signer->account);
+        *signer = (struct signer){0};
+    }
+    return st;
+}

@@ -1,0 +1,125 @@
+/* Finding an algorithm by name costs more than a short digest, so it is done once a process. */
+#include "common/base/crypto.h"
+
+#include <openssl/core_names.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/text.h"
+
+static struct algorithm {
+    char name[8];
+    size_t size;
+    EVP_MD *digest;
+    EVP_MAC_CTX *hmac; /* only ever copied */
+} algorithms[] = {
+    [CRYPTO_SHA1] = {.name = "SHA1", .size = SHA1_SIZE},
+    [CRYPTO_SHA256] = {.name = "SHA256", .size = SHA256_SIZE},
+};
+
+static void fetch(void)
+{
+    static const unsigned char any_key[SHA256_SIZE]; /* a context without one cannot be copied */
+    EVP_MAC *mac = EVP_MAC_fetch(NULL, "HMAC", NULL);
+    for (size_t i = 0; mac && i < sizeof algorithms / sizeof algorithms[0]; i++) {
+        struct algorithm *a = &algorithms[i];
+        OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, a->name, 0),
+                               OSSL_PARAM_construct_end()};
+        a->digest = EVP_MD_fetch(NULL, a->name, NULL);
+        EVP_MAC_CTX *hmac = EVP_MAC_CTX_new(mac);
+        if (hmac && EVP_MAC_init(hmac, any_key, sizeof any_key, params))
+            a->hmac = hmac;
+        else
+            EVP_MAC_CTX_free(hmac);
+    }
+    EVP_MAC_free(mac);
+}
+
+static const struct algorithm *algorithm(enum crypto_kind kind)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, fetch);
+    return &algorithms[kind];
+}
+
+bool crypto_digest(enum crypto_kind kind, const void *data, size_t len, unsigned char *out)
+{
+    return EVP_Digest(data, len, out, NULL, algorithm(kind)->digest, NULL);
+}
+
+bool crypto_hmac(enum crypto_kind kind, const void *key, size_t key_len, const void *data,
+                 size_t len, unsigned char *out)
+{
+    const struct algorithm *a = algorithm(kind);
+    EVP_MAC_CTX *hmac = a->hmac ? EVP_MAC_CTX_dup(a->hmac) : NULL;
+    size_t written;
+    bool ok = hmac && EVP_MAC_init(hmac, key, key_len, NULL) && EVP_MAC_update(hmac, data, len) &&
+              EVP_MAC_final(hmac, out, &written, a->size);
+    EVP_MAC_CTX_free(hmac);
+    return ok;
+}
+
+struct crypto_hash {
+    EVP_MD_CTX *context;
+    bool failed;
+};
+
+struct crypto_hash *crypto_hash_new(enum crypto_kind kind)
+{
+    struct crypto_hash *hash = calloc(1, sizeof *hash);
+    if (hash && (hash->context = EVP_MD_CTX_new()) &&
+        EVP_DigestInit_ex2(hash->context, algorithm(kind)->digest, NULL))
+        return hash;
+    crypto_hash_free(hash);
+    return NULL;
+}
+
+void crypto_hash_add(struct crypto_hash *hash, const void *data, size_t len)
+{
+    hash->failed = hash->failed || !EVP_DigestUpdate(hash->context, data, len);
+}
+
+bool crypto_hash_end(struct crypto_hash *hash, unsigned char *out)
+{
+    hash->failed = hash->failed || !EVP_DigestFinal_ex(hash->context, out, NULL) ||
+                   !EVP_DigestInit_ex2(hash->context, NULL, NULL);
+    return !hash->failed;
+}
+
+void crypto_hash_free(struct crypto_hash *hash)
+{
+    if (hash)
+        EVP_MD_CTX_free(hash->context);
+    free(hash);
+}
+
+bool crypto_equal(const void *a, const void *b, size_t len)
+{
+    return CRYPTO_memcmp(a, b, len) == 0;
+}
+
+void crypto_hex(const unsigned char digest[SHA256_SIZE], char hex[SHA256_HEX + 1])
+{
+    static const char digits[] = "0123456789abcdef";
+    for (size_t i = 0; i < SHA256_SIZE; i++) {
+        hex[2 * i] = digits[digest[i] >> 4];
+        hex[2 * i + 1] = digits[digest[i] & 15];
+    }
+    hex[SHA256_HEX] = 0;
+}
+
+bool crypto_unhex(const char *text, unsigned char digest[SHA256_SIZE])
+{
+    if (strlen(text) != SHA256_HEX)
+        return false;
+    for (size_t i = 0; i < SHA256_SIZE; i++) {
+        int high = hex_value(text[2 * i]), low = hex_value(text[2 * i + 1]);
+        if (high < 0 || low < 0)
+            return false;
+        digest[i] = (unsigned char)(high << 4 | low);
+    }
+    return true;
+}
