@@ -1,0 +1,26 @@
+/* Signatures: no head gets in without the secret. */
+#include "common/access/signature.h"
+
+#include <string.h>
+
+#include "tests/fuzz/credentials_file.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    static const char line[] = "K not-the-secret-of-the-corpus admin";
+    /* When the corpus was signed. */
+    static const struct signature_context context = {.now_ms = 1798158692000, .basic = true};
+    static struct credentials *credentials;
+    if (!credentials)
+        credentials = credentials_of(line, strlen(line));
+    enum status refusal = ST_OK;
+    len = http_head_find((const char *)bytes, len, NULL, &refusal);
+    char *copy = len ? malloc(len) : NULL;
+    struct http_head head;
+    struct signer signer;
+    if (copy && !http_head_parse(&head, memcpy(copy, bytes, len), len))
+        check(signature_check(credentials, &head, &context, &signer) && !signer.account,
+              "it is refused");
+    free(copy);
+    return 0;
+}
