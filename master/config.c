@@ -19,6 +19,12 @@ static const struct option_spec specs[] = {
      "where it listens (3000; 0: any free one)"},
     {"listen", 0, OPTION_TEXT, &the.listen, 0, 0, NULL, "ADDRESS",
      "the address it listens on (127.0.0.1)"},
+    {"tls-cert", 0, OPTION_TEXT, &the.tls.cert, 0, 0, NULL, "FILE",
+     "its certificate: it speaks TLS only, to clients and to the store"},
+    {"tls-key", 0, OPTION_TEXT, &the.tls.key, 0, 0, NULL, "FILE",
+     "the key of that, unless it is in the same file"},
+    {"tls-ca", 0, OPTION_TEXT, &the.tls.ca, 0, 0, NULL, "FILE",
+     "the authorities that it trusts, instead of the system's"},
     {"max-connections", 0, OPTION_UNSIGNED, &the.max_connections, 1, 1000000, NULL, "N",
      "clients at once (4096); more get 503"},
     {"upload-pause", 0, OPTION_DURATION, &the.upload_pause_ms, 1, 86400000, NULL, "TIME",
@@ -47,7 +53,7 @@ static const struct option_spec specs[] = {
      "memory for recent changes, from which watches resume (16MiB)"},
     {"sync", 0, OPTION_CHOICE, &the.sync, 0, 0, "full|none", "full|none",
      "none: no fsync, for comparisons only (full)"},
-    {"fallback", 0, OPTION_TEXT, &the.fallback, 0, 0, NULL, "HOST[:PORT]",
+    {"fallback", 0, OPTION_TEXT, &the.fallback, 0, 0, NULL, "[https://]HOST[:PORT]",
      "where a GET of a missing key is redirected"},
     {"protect", 0, OPTION_FLAG, &the.protect, 0, 0, NULL, NULL, "DELETE needs an UNLINK first"},
     {"overwrite", 0, OPTION_FLAG, &the.overwrite, 0, 0, NULL, NULL,
@@ -66,7 +72,7 @@ static const struct option_spec specs[] = {
      "largest value; a larger one gets 413 (no limit)"},
     {"log-level", 0, OPTION_CHOICE, &the.log_level, 0, 0, "debug|info|warn|error", "LEVEL",
      "debug, info, warn or error (info)"},
-    {"cluster", 0, OPTION_LIST, &the.cluster, 0, 0, NULL, "http://HOST:PORT,...",
+    {"cluster", 0, OPTION_LIST, &the.cluster, 0, 0, NULL, "http[s]://HOST:PORT,...",
      "etcd's addresses: one of several masters (none: the only one)"},
     {"cluster-prefix", 0, OPTION_TEXT, &the.cluster_prefix, 0, 0, NULL, "PREFIX",
      "of this store's keys in etcd (/larder)"},
@@ -129,7 +135,8 @@ static bool complete(struct config *config)
         return complain("out of memory");
     if (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder")))
         return complain("out of memory");
-    return true;
+    char why[HTTP_TLS_WHY];
+    return http_tls_setup(&config->tls, why) || complain(why);
 }
 
 enum options_result config_read(struct config *config, int argc, char **argv, int *rest)

@@ -6,6 +6,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/options.h"
+#include "common/http/http_tls.h"
 
 struct config {
     unsigned port; /* 0: any free one */
@@ -27,6 +28,7 @@ struct config {
     unsigned pool_threads;    /* for scans */
     unsigned grace_ms; /* old versions' files stay so long, for readers that were sent to them */
     unsigned long long max_value; /* bytes; 0: no limit */
+    struct http_tls_files tls;
     unsigned max_connections;
     unsigned upload_pause_ms;   /* an upload may stand still for so long */
     unsigned download_pause_ms; /* a reader may take nothing for so long */

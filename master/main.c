@@ -18,6 +18,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
+#include "common/format/scheme.h"
 #include "master/config.h"
 #include "master/server.h"
 
@@ -66,11 +67,17 @@ static void tool_path(const char *self, struct buf *path)
     buf_adds(path, "larder");
 }
 
-/* Those of the command line, as it has them; empty where there are none. */
+/* Those of the command line, with the scheme that tells the tool whether to speak TLS; empty where
+ * there are none. */
 static void join_volumes(const struct config *config, struct buf *volumes)
 {
-    for (size_t i = 0; i < config->volumes.count; i++)
-        buf_addf(volumes, "%s%s", i ? "," : "", config->volumes.items[i]);
+    for (size_t i = 0; i < config->volumes.count; i++) {
+        const char *volume = config->volumes.items[i];
+        if (strncmp(volume, "http://", 7) == 0)
+            volume += 7;
+        buf_addf(volumes, "%s%s%s", i ? "," : "", strstr(volume, "://") ? "" : url_scheme(),
+                 volume);
+    }
 }
 
 /* `larder-master --db D --volumes V rebuild` is `larder rebuild` with the same options. */
@@ -100,7 +107,10 @@ static pid_t fork_rebalance(const struct config *config, const char *self, unsig
     struct buf volumes = BUF_INIT;
     tool_path(self, &path);
     join_volumes(config, &volumes);
-    buf_addf(&url, "http://%s:%u", config->listen, port);
+    if (url_scheme_is_tls() && config->advertise) /* the name in its certificate */
+        buf_addf(&url, "%s%s", url_scheme(), config->advertise);
+    else
+        buf_addf(&url, "%s%s:%u", url_scheme(), config->listen, port);
     pid_t child = buf_ok(&path) && buf_ok(&url) && buf_ok(&volumes) ? fork() : -1;
     if (child == 0) {
         sigset_t none;
@@ -136,7 +146,7 @@ static void read_verbose(int argc, char **argv)
 
 /* Waits for a signal to stop, or for `child` (where there is one) to end; the exit status. SIGHUP
  * (logrotate; a terminal that closes) is no reason to. */
-static int wait_for_end(const sigset_t *wanted, pid_t child)
+static int wait_for_end(const struct config *config, const sigset_t *wanted, pid_t child)
 {
     for (;;) {
         int number = 0;
@@ -144,6 +154,7 @@ static int wait_for_end(const sigset_t *wanted, pid_t child)
             continue;
         if (number == SIGHUP) {
             log_reopen();
+            http_tls_reload(&config->tls);
             continue;
         }
         if (number != SIGCHLD) {
@@ -174,7 +185,7 @@ static int serve(const struct config *config, const char *self, bool rebalance)
     if (rebalance)
         child = fork_rebalance(config, self, server_port(server));
     if (!rebalance || child > 0)
-        result = wait_for_end(&wanted, child);
+        result = wait_for_end(config, &wanted, child);
     if (!server_stop(server)) {
         log_finish();
         _exit(result); /* threads still work on what was cut off */
@@ -195,6 +206,8 @@ int main(int argc, char **argv)
     } else if (options == OPTIONS_OK) {
         const char *command = rest < argc ? argv[rest] : "server";
         log_set_level((enum log_level)config.log_level);
+        if (config.tls.ca) /* for the tool, where that is run */
+            (void)setenv("LARDER_TLS_CA", config.tls.ca, 1);
         if (strcmp(command, "server") == 0)
             result = serve(&config, argv[0], false);
         else if (strcmp(command, "rebalance") == 0)

@@ -89,7 +89,9 @@ static enum status add_listed(struct volumes *volumes, const char *text, bool ou
     enum status st = placement_volume_name(text, strlen(text), name);
     if (st) {
         log_event(LOG_ERROR, "master",
-                  "event=bad-volume volume=\"%s\" advice=\"--volumes host:port[/path],...\"", text);
+                  "event=bad-volume volume=\"%s\" advice=\"--volumes host:port[/path],...; "
+                  "https:// needs --tls-cert\"",
+                  text);
         return st;
     }
     if (volumes_find(volumes, name, there))

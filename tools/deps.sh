@@ -12,7 +12,7 @@ BUILD="gcc libc6-dev make pkg-config libevent-dev libleveldb-dev
     libjansson-dev libssl-dev libexpat1-dev zlib1g-dev curl"
 TEST="$BUILD git check python3 nginx-light clang clang-format clang-tidy libclang-rt-dev procps
     strace xfsprogs e2fsprogs iproute2 nftables mount util-linux etcd-server nbdkit libnbd-bin fuse3
-    shellcheck python3-venv lowdown"
+    shellcheck python3-venv lowdown openssl"
 MASTERS="$BUILD etcd-server"
 BENCH="$BUILD check python3 nginx-light gnuplot-nox etcd-server"
 

@@ -13,9 +13,10 @@
 
 #include "common/base/log.h"
 #include "common/format/placement.h"
+#include "common/format/scheme.h"
 
 /* MAX_THREADS is for machines with very many cores, as for a slip of the finger. */
-enum { OPTIONS = 15, MAX_THREADS = 64 };
+enum { OPTIONS = 18, MAX_THREADS = 64 };
 
 static const char name[] = "larder-volume";
 
@@ -28,6 +29,12 @@ static void make_table(struct config *c, struct option_spec table[OPTIONS])
          "port to listen on (default 3001; 0: any free one)"},
         {"listen", 0, OPTION_TEXT, &c->listen, 0, 0, NULL, "ADDRESS",
          "address to listen on (default 127.0.0.1)"},
+        {"tls-cert", 0, OPTION_TEXT, &c->tls.cert, 0, 0, NULL, "FILE",
+         "its certificate: it speaks TLS only, to clients and to the store"},
+        {"tls-key", 0, OPTION_TEXT, &c->tls.key, 0, 0, NULL, "FILE",
+         "the key of that, unless it is in the same file"},
+        {"tls-ca", 0, OPTION_TEXT, &c->tls.ca, 0, 0, NULL, "FILE",
+         "the authorities that it trusts, instead of the system's"},
         {"dir", 'd', OPTION_TEXT, &c->dir, 0, 0, NULL, "DIR",
          "where values live; made where it is missing"},
         {"master", 'm', OPTION_LIST, &c->masters, 0, 0, NULL, "HOST:PORT,...",
@@ -101,8 +108,9 @@ static bool normalize(const char *option, char **text)
     char host[VOLUME_NAME_MAX + 1];
     if (placement_volume_name(*text, strlen(*text), host)) {
         (void)fprintf(
-            stderr, "%s: --%s: '%s' is not HOST:PORT or http://HOST:PORT, with an optional path\n",
-            name, option, *text);
+            stderr,
+            "%s: --%s: '%s' is not HOST:PORT or http://HOST:PORT, with an optional path%s\n", name,
+            option, *text, url_scheme_is_tls() ? "" : "; https:// needs --tls-cert");
         return false;
     }
     char *copy = strdup(host);
@@ -127,6 +135,11 @@ static bool check(struct config *c)
     if (!c->dir || !c->dir[0]) {
         (void)fprintf(stderr, "%s: --dir DIR is required: where are the values to be kept?\n",
                       name);
+        return false;
+    }
+    char why[HTTP_TLS_WHY];
+    if (!http_tls_setup(&c->tls, why)) {
+        (void)fprintf(stderr, "%s: %s\n", name, why);
         return false;
     }
     for (size_t i = 0; i < c->masters.count; i++)

@@ -11,6 +11,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/options.h"
+#include "common/http/http_tls.h"
 
 enum config_sync { CONFIG_SYNC_FULL, CONFIG_SYNC_NONE };
 /* The longest pause that clients of masters can be allowed, and so masters here: they end the
@@ -28,6 +29,7 @@ struct config {
     unsigned threads;           /* event loops */
     unsigned pool_threads;      /* threads for what blocks */
     unsigned log_level;         /* enum log_level */
+    struct http_tls_files tls;
     unsigned max_connections;
     unsigned upload_pause_ms;     /* an upload may stand still for so long */
     unsigned download_pause_ms;   /* a reader may take nothing for so long */

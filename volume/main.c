@@ -54,12 +54,14 @@ static void prepare_signals(sigset_t *wanted)
 }
 
 /* Until it is asked to end. SIGHUP (logrotate; a terminal that closes) is no reason to. */
-static int wait_for_stop(const sigset_t *wanted)
+static int wait_for_stop(const struct config *config, const sigset_t *wanted)
 {
     int number = 0;
     while (sigwait(wanted, &number) || number == SIGHUP)
-        if (number == SIGHUP)
+        if (number == SIGHUP) {
             log_reopen();
+            http_tls_reload(&config->tls);
+        }
     return number;
 }
 
@@ -71,7 +73,7 @@ static int run(const struct config *config, const sigset_t *wanted)
     const struct disk *disk = config->sync == CONFIG_SYNC_FULL ? &disk_real : &disk_unsynced;
     if (server_start(&server, config, disk))
         return EXIT_FAILED;
-    int number = wait_for_stop(wanted);
+    int number = wait_for_stop(config, wanted);
     log_event(LOG_INFO, "volume", "signal=%d doing=\"finish what is under way\"", number);
     /* A second signal to stop ends it at once. */
     (void)signal(SIGHUP, SIG_IGN);

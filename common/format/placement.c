@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/base/md5.h"
+#include "common/format/scheme.h"
 
 /* A volume, by its position in the caller's list, and its MD5(key + name). */
 struct scored {
@@ -167,11 +168,13 @@ static bool good_path(const char *text, size_t len)
  * another way in a list, a URL or a header is refused. */
 enum status placement_volume_name(const char *text, size_t len, char name[VOLUME_NAME_MAX + 1])
 {
-    static const char scheme[] = "http://";
-    if (len >= sizeof scheme - 1 && memcmp(text, scheme, sizeof scheme - 1) == 0) {
-        text += sizeof scheme - 1;
-        len -= sizeof scheme - 1;
-    }
+    size_t scheme = 0;
+    if (len >= 7 && memcmp(text, "http://", 7) == 0)
+        scheme = 7;
+    else if (len >= 8 && memcmp(text, "https://", 8) == 0 && url_scheme_is_tls())
+        scheme = 8;
+    text += scheme;
+    len -= scheme;
     while (len && text[len - 1] == '/')
         len--;
     if (len == 0 || len > VOLUME_NAME_MAX)

@@ -59,9 +59,10 @@ bool placement_is(const struct placement_best *best, size_t i, unsigned subvolum
                   const char *place) MUST_CHECK;
 
 /*
- * Normalizes a volume's name as an operator may write it: "http://" and trailing '/' removed.
- * Refuses (ST_BAD_REQUEST) what has another scheme, a comma, '?', '#', '@', white space or control
- * bytes, an empty path component, '.' or '..', no port, or is longer than VOLUME_NAME_MAX.
+ * Normalizes a volume's name as an operator may write it: "http://" (with TLS also "https://") and
+ * trailing '/' removed. Refuses (ST_BAD_REQUEST) what has another scheme, a comma, '?', '#', '@',
+ * white space or control bytes, an empty path component, '.' or '..', no port, or is longer than
+ * VOLUME_NAME_MAX.
  */
 enum status placement_volume_name(const char *text, size_t len,
                                   char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;

@@ -1,11 +1,12 @@
 /*
  * The path of a call:
  *   http_call_start   its head is written
- *   call_begin        the host's addresses are known (else: again in a moment); on a kept
- * connection the request leaves at once connect_next      or one is made, to the first address that
- * takes it call_send         the request leaves: one send for head and body where both are in
- * memory, else a piece a turn of the loop call_receive      the answer comes in call_over the
- * connection is kept or closed, the owner told
+ *   call_begin        the host's addresses are known; on a kept connection the request leaves
+ *   connect_next      or one is made, to the first address that takes it
+ *   call_shake        for https://, the handshake
+ *   call_send         the request leaves: in one send where all is in memory, else a piece a turn
+ *   call_receive      the answer comes in
+ *   call_over         the connection is kept or closed, the owner told
  *
  * A connection carries one call at a time: behind a slow answer others would have to wait. One that
  * breaks off on a kept connection before a byte of the answer came is tried once more, on a new
@@ -33,6 +34,7 @@
 #include "common/base/buf.h"
 #include "common/http/http_answer.h"
 #include "common/http/http_names.h"
+#include "common/http/http_tls.h"
 
 enum {
     RECEIVE = 64 * 1024,    /* bytes that are taken from a socket at once, */
@@ -44,6 +46,7 @@ enum {
     LOOK_MS = 10,        /* between two looks whether an address is known by now */
     NAME_MS = 10 * 1000, /* a resolver asks for the second time after 5 s */
     CONNECT_MS = 1000,
+    HANDSHAKE_MS = 10 * 1000, /* unless the call has less time */
     SPARE_CALLS = 64, /* kept for their timers and buffers, which are no longer than this: */
     SPARE_BYTES = 64 * 1024,
     PEER = HTTP_NAMES_HOST + 16 /* host, brackets, ':' and a port */
@@ -53,6 +56,7 @@ struct connection {
     struct http_client *client;
     struct http_call *call; /* that has it; NULL: it is idle, in a bucket */
     int fd;
+    struct http_tls *tls;         /* NULL: plain */
     bool kept;                    /* it has been idle before: the other side may be gone */
     struct loop_watch *receiving; /* also while it is idle, so that keeping it costs no epoll_ctl();
                                      NULL while the call pauses */
@@ -67,6 +71,7 @@ struct connection {
 enum stage {
     NAMING, /* its host has no address yet */
     CONNECTING,
+    SHAKING, /* hands, for TLS */
     TALKING
 };
 
@@ -82,6 +87,8 @@ struct http_call {
     uint32_t hash;   /* of it */
     char host[HTTP_NAMES_HOST];
     uint16_t port;
+    bool https;
+    char *tls_fault; /* why there is no connection, where TLS is the reason; else NULL */
     char addresses[INET6_ADDRSTRLEN + HTTP_NAMES_ADDRESSES]; /* with commas between */
     const char *next_address;                                /* of those, to be tried */
     int error;      /* errno of the last one that could not be reached; 0: not known, */
@@ -144,6 +151,7 @@ static void connection_close(struct connection *connection)
 {
     loop_watch_free(connection->receiving); /* before the descriptor: epoll must not know it */
     loop_watch_free(connection->sending);
+    http_tls_free(connection->tls, false);
     if (connection->fd >= 0)
         (void)close(connection->fd);
     free(connection);
@@ -279,7 +287,7 @@ static struct connection *take_kept(struct http_call *call)
         next = at->next;
         bool old = now - at->idle_since > IDLE_MS;
         if (!old && (at->hash != call->hash || strcmp(at->peer, call->peer) != 0 ||
-                     !is_listed(call->addresses, at->address)))
+                     call->https != (at->tls != NULL) || !is_listed(call->addresses, at->address)))
             continue;
         leave_bucket(at);
         if (!old && (call->repeatable || is_open(at))) {
@@ -309,7 +317,9 @@ static enum status send_some(struct http_call *call)
             {(char *)call->body + body, call->body_len - body},
         };
         const struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
-        ssize_t n = sendmsg(call->connection->fd, &message, MSG_NOSIGNAL);
+        struct http_tls *tls = call->connection->tls;
+        ssize_t n = tls ? http_tls_send(tls, parts, 2)
+                        : sendmsg(call->connection->fd, &message, MSG_NOSIGNAL);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
@@ -388,6 +398,8 @@ static void call_free(struct http_call *call)
 static void call_put_by(struct http_call *call)
 {
     struct http_client *client = call->client;
+    if (call->tls_fault)
+        free(call->tls_fault);
     if (client->spare_count == SPARE_CALLS || call->out.cap + call->answer.body.cap > SPARE_BYTES) {
         call_free(call);
         return;
@@ -501,6 +513,44 @@ static void connect_next(struct http_call *call)
     call_fail(call, ST_UNAVAILABLE);
 }
 
+static void fail_tls(struct http_call *call, const char *why)
+{
+    call->tls_fault = strdup(why);
+    call_fail(call, ST_UNAVAILABLE);
+}
+
+/* `last`: its time is over. */
+static void call_shake(struct http_call *call, bool last)
+{
+    struct connection *connection = call->connection;
+    enum http_handshake state = http_tls_handshake(connection->tls);
+    if (state == HTTP_HANDSHAKE_FAILED)
+        fail_tls(call, http_tls_why(connection->tls));
+    else if (!watch_sending(connection, state == HTTP_HANDSHAKE_WRITES))
+        call_fail(call, ST_NO_MEMORY);
+    else if (state == HTTP_HANDSHAKE_DONE)
+        call_talk(call);
+    else if (last)
+        fail_tls(call, HTTP_TLS_FAULT "it does not answer the handshake in time");
+}
+
+static void begin_tls(struct http_call *call)
+{
+    call->connection->tls = http_tls_connect(call->connection->fd, call->host);
+    if (!call->connection->tls) {
+        call_fail(call, ST_NO_MEMORY);
+        return;
+    }
+    uint64_t now = loop_now_ms();
+    unsigned stall = call->spec.stall_ms;
+    uint64_t due = now + (stall && stall < HANDSHAKE_MS ? stall : HANDSHAKE_MS);
+    if (call->deadline && call->deadline < due)
+        due = call->deadline;
+    loop_timer_set(call->clock, due > now ? due - now : 0);
+    call->stage = SHAKING;
+    call_shake(call, false);
+}
+
 /* Readiness comes for a failure, too; the socket knows which. */
 static void call_connected(struct http_call *call)
 {
@@ -516,13 +566,22 @@ static void call_connected(struct http_call *call)
         memcpy(call->client->reached[call->hash % BUCKETS], call->connection->address,
                INET6_ADDRSTRLEN);
     (void)watch_sending(call->connection, false);
-    call_talk(call);
+    if (call->https)
+        begin_tls(call);
+    else
+        call_talk(call);
+}
+
+/* The server has not looked at the request: that is as good as no connection. */
+static bool lacks_tls(const struct http_call *call)
+{
+    return call->answer.status == 400 && http_answer_field(&call->answer, HTTP_TLS_FIELD);
 }
 
 static void write_answer(void *arg, uint64_t offset UNUSED, const char *data, size_t len)
 {
     struct http_call *call = arg;
-    if (call->verdict)
+    if (call->verdict || lacks_tls(call))
         return;
     call->held = call->spec.pause_after_write;
     if (!call->spec.write(call->spec.arg, data, len))
@@ -533,21 +592,28 @@ static void call_receive(struct http_call *call)
 {
     struct http_answer *answer = &call->answer;
     char *data = call->client->received;
+    struct http_tls *tls = call->connection->tls;
     ssize_t n;
     do
-        n = recv(call->connection->fd, data, RECEIVE, 0);
+        n = tls ? http_tls_receive(tls, data) : recv(call->connection->fd, data, RECEIVE, 0);
     while (n < 0 && errno == EINTR);
     if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
         return;
     call->moved_ms = loop_coarse_ms();
-    if (n <= 0)
+    if (n < 0 && tls && answer->begun)
+        call->verdict = ST_PEER; /* only TLS itself can say that this is the end */
+    else if (n <= 0)
         http_answer_end(answer);
     else if (http_answer_feed(answer, data, (size_t)n) < (size_t)n)
         answer->reusable = false; /* the other side says more than it was asked for */
     if (call->verdict) {
         call_over(call, call->verdict);
     } else if (answer->state == HTTP_ANSWER_DONE) {
-        call_over(call, ST_OK);
+        if (lacks_tls(call))
+            fail_tls(call,
+                     HTTP_TLS_FAULT "it speaks TLS only; use https://, in a server --tls-cert");
+        else
+            call_over(call, ST_OK);
     } else if (answer->state == HTTP_ANSWER_BAD) {
         if (call->connection->kept && call->repeatable && !answer->begun)
             call_begin(call, true);
@@ -568,6 +634,8 @@ static void connection_ready(void *arg, bool readable, bool writable)
         connection_close(connection);
     } else if (call->stage == CONNECTING) {
         call_connected(call);
+    } else if (call->stage == SHAKING) {
+        call_shake(call, false);
     } else if (readable) {
         call_receive(call);
     } else if (writable) {
@@ -595,6 +663,8 @@ static void clock_due(void *arg)
         call->error = 0;
         close_connection(call);
         connect_next(call);
+    } else if (call->stage == SHAKING) {
+        call_shake(call, true);
     } else if ((call->deadline && now >= call->deadline) ||
                (call->spec.stall_ms && !is_paused(call) &&
                 now >= call->moved_ms + call->spec.stall_ms)) {
@@ -635,22 +705,25 @@ static uint32_t hash_name(const char *name)
     return hash;
 }
 
-/* Notes host and port; what follows them, or NULL for what is no "http://HOST[:PORT]…". Blanks and
- * control characters would end the request's first line. */
+/* Notes host and port; what follows them, or NULL for what is no "http[s]://HOST[:PORT]…". Blanks
+ * and control characters would end the request's first line. */
 static const char *take_url(struct http_call *call, const char *url)
 {
-    static const char scheme[] = "http://";
-    if (strncmp(url, scheme, sizeof scheme - 1) != 0)
+    size_t scheme = strncmp(url, "http://", 7) == 0 ? 7 : strncmp(url, "https://", 8) == 0 ? 8 : 0;
+    if (!scheme)
         return NULL;
-    const char *peer = url + sizeof scheme - 1;
+    call->https = scheme == 8;
+    const char *peer = url + scheme;
     size_t len = strcspn(peer, "/?#");
     bool bracket = *peer == '['; /* IPv6 */
     const char *host = peer + bracket;
     size_t host_len = strcspn(host, bracket ? "]/?#" : ":/?#");
     const char *port = host + host_len + bracket;
     char *end = NULL;
-    unsigned long number =
-        *port == ':' && port[1] >= '0' && port[1] <= '9' ? strtoul(port + 1, &end, 10) : 80;
+    unsigned long number = *port == ':' && port[1] >= '0' && port[1] <= '9'
+                               ? strtoul(port + 1, &end, 10)
+                           : call->https ? 443
+                                         : 80;
     for (const char *at = url; *at; at++)
         if ((unsigned char)*at <= ' ' || *at == 0x7f)
             return NULL;
@@ -845,7 +918,8 @@ void http_call_swap_answer(struct http_call *call, struct http_answer *answer)
 
 const char *http_call_why(const struct http_call *call)
 {
-    return call->name_error ? gai_strerror(call->name_error)
-           : call->error    ? strerror(call->error)
-                            : "";
+    return call->tls_fault    ? call->tls_fault
+           : call->name_error ? gai_strerror(call->name_error)
+           : call->error      ? strerror(call->error)
+                              : "";
 }

@@ -1,6 +1,7 @@
 /*
  * An HTTP client: asynchronous on a loop; http_fetch.h blocks instead. HTTP/1.1 over connections
- * that are kept. No TLS, no proxies, no Expect; redirects are not followed.
+ * that are kept, with TLS (http_tls.h) for https://. No proxies, no Expect; redirects are not
+ * followed.
  */
 #ifndef LARDER_COMMON_HTTP_CLIENT_H
 #define LARDER_COMMON_HTTP_CLIENT_H
@@ -76,8 +77,8 @@ const char *http_call_field(const struct http_call *call, const char *name);
 const char *http_call_body(const struct http_call *call, size_t *len);
 /* Exchanges the answer for another struct of this kind: for who keeps it longer than `done`. */
 void http_call_swap_answer(struct http_call *call, struct http_answer *answer);
-/* With ST_UNAVAILABLE: why there was no connection, in the system's words; "" where nothing came
- * back. */
+/* With ST_UNAVAILABLE: why there was no connection, in the system's words, or beginning with
+ * HTTP_TLS_FAULT; "" where nothing came back. */
 const char *http_call_why(const struct http_call *call);
 
 #endif

@@ -1,6 +1,7 @@
 /*
  * What a connection does on its turn. The path of a request:
  *
+ *   shake_hands    with TLS, before the first
  *   next_head      its head is complete: parsed, and handed to the handler (or refused)
  *   serve          its body goes to the sink, pieces of its answer leave
  *   finish         the answer leaves, and what nobody wanted of the body is dropped
@@ -23,6 +24,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/format/scheme.h"
 
 enum {
     STEPS_A_TURN = 64,          /* so that one client's pipeline does not keep the others waiting */
@@ -37,6 +39,7 @@ enum {
 void http_conn_enter(struct http_conn *conn, enum http_phase phase)
 {
     static const unsigned moves[] = {
+        [HTTP_PHASE_HANDSHAKE] = BIT(HEAD) | BIT(CLOSED),
         [HTTP_PHASE_HEAD] = BIT(REQUEST) | BIT(CLOSED),
         [HTTP_PHASE_REQUEST] = BIT(ANSWERED) | BIT(CLOSED),
         [HTTP_PHASE_ANSWERED] = BIT(HEAD) | BIT(LINGER) | BIT(CLOSED),
@@ -55,6 +58,12 @@ void http_conn_wake(struct http_conn *conn)
         loop_later(conn->server->options.loop, &conn->turn);
 }
 
+static void end_tls(struct http_conn *conn, bool whole)
+{
+    http_tls_free(conn->tls, whole);
+    conn->tls = NULL;
+}
+
 /* The socket and all that hangs on it: of no use to a handler, which may take long. Where an answer
  * breaks off it ends with a reset (SO_LINGER with time 0): a client of HTTP/1.0 would take the end
  * of the connection for the end of the value. */
@@ -65,6 +74,7 @@ static void shut(struct http_conn *conn)
                       !http_output_empty(&conn->out);
     if (conn->socket >= 0 && breaks_off)
         (void)setsockopt(conn->socket, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+    end_tls(conn, !breaks_off);
     loop_watch_free(conn->readable);
     loop_watch_free(conn->writable);
     conn->readable = conn->writable = NULL;
@@ -136,6 +146,8 @@ static bool wants_bytes(const struct http_conn *conn)
         return !conn->ended && conn->request.body == HTTP_BODY_WANTED;
     if (conn->phase == HTTP_PHASE_ANSWERED)
         return !conn->ended && conn->request.body != HTTP_BODY_OVER;
+    if (conn->phase == HTTP_PHASE_HANDSHAKE)
+        return !conn->blocked;
     return !conn->ended && conn->phase != HTTP_PHASE_CLOSED;
 }
 
@@ -153,11 +165,14 @@ static size_t room(const struct http_conn *conn)
     return share < LEAST ? LEAST : share > HTTP_READ_MAX ? HTTP_READ_MAX : (size_t)share;
 }
 
-/* Reads once, into the server's buffer. How many bytes. */
+/* Reads once, into the server's buffer; with TLS a whole record, where there is any room. How many
+ * bytes. */
 static size_t receive(struct http_conn *conn)
 {
     size_t most = room(conn);
-    ssize_t got = most ? recv(conn->socket, conn->server->bytes, most, 0) : -1;
+    ssize_t got = !most       ? -1
+                  : conn->tls ? http_tls_receive(conn->tls, conn->server->bytes)
+                              : recv(conn->socket, conn->server->bytes, most, 0);
     if (got == 0)
         conn->ended = true;
     else if (got < 0 && most && errno != EAGAIN && errno != EINTR)
@@ -175,23 +190,8 @@ static size_t receive(struct http_conn *conn)
 
 static void run(struct http_conn *conn);
 
-/* A GET's path, as far as it can be told at a glance. */
-static void announce(const struct http_conn *conn)
-{
-    static const char begin[] = "GET /";
-    enum { METHOD = sizeof "GET " - 1 };
-    const struct http_server_options *options = &conn->server->options;
-    if (!options->expecting || conn->len < sizeof begin || memcmp(conn->at, begin, METHOD + 1) != 0)
-        return;
-    const char *path = conn->at + METHOD;
-    const char *end = memchr(path, ' ', conn->len - METHOD);
-    if (end)
-        options->expecting(path, (size_t)(end - path), options->arg);
-}
-
-/* A head is handled when all that arrived in this turn has been read: to read it takes the kernel
- * longer than it takes to fetch what the one before it needs out of memory. A body is taken out of
- * the server's buffer at once; only what the sink leaves is kept. */
+/* A head is handled when all that arrived in this turn has been read. A body is taken out of the
+ * server's buffer at once; only what the sink leaves is kept. */
 static void bytes_came(void *arg, bool readable UNUSED, bool writable UNUSED)
 {
     struct http_conn *conn = arg;
@@ -202,11 +202,10 @@ static void bytes_came(void *arg, bool readable UNUSED, bool writable UNUSED)
         return;
     }
     bool head = conn->phase == HTTP_PHASE_HEAD;
-    size_t got = receive(conn);
+    size_t got = conn->phase == HTTP_PHASE_HANDSHAKE ? 0 : receive(conn);
     if (head) {
         if (got)
             keep(conn, conn->server->bytes, got);
-        announce(conn);
         http_conn_wake(conn);
         return;
     }
@@ -301,7 +300,10 @@ static void begin(struct http_conn *conn, size_t len, enum status refusal)
         log_event(LOG_DEBUG, "http", "request=%s peer=%s refused=\"%s\"", req->id, conn->peer,
                   status_text(st));
         req->body = HTTP_BODY_BROKEN;
-        http_reply_status(req, st, NULL);
+        bool plain = !conn->tls && url_scheme_is_tls();
+        if (plain)
+            http_reply_field(req, HTTP_TLS_FIELD, "required");
+        http_reply_status(req, st, plain ? "this port speaks TLS only: use https://" : NULL);
         return;
     }
     server->stats.requests++;
@@ -319,6 +321,27 @@ void http_conn_refuse(struct http_conn *conn, enum status st)
 }
 
 /* --- Steps --- */
+
+static bool shake_hands(struct http_conn *conn)
+{
+    enum http_handshake state = http_tls_handshake(conn->tls);
+    conn->blocked = state == HTTP_HANDSHAKE_WRITES;
+    if (conn->blocked || state == HTTP_HANDSHAKE_READS)
+        return false;
+    if (state == HTTP_HANDSHAKE_DONE) {
+        log_event(LOG_DEBUG, "tls", "peer=%s kernel=%d", conn->peer, http_tls_in_kernel(conn->tls));
+        http_conn_enter(conn, HTTP_PHASE_HEAD);
+    } else if (state == HTTP_HANDSHAKE_PLAIN) {
+        end_tls(conn, false);
+        http_conn_enter(conn, HTTP_PHASE_HEAD);
+        http_conn_refuse(conn, ST_BAD_REQUEST);
+    } else {
+        if (state == HTTP_HANDSHAKE_FAILED)
+            log_event(LOG_INFO, "tls", "peer=%s error=\"%s\"", conn->peer, http_tls_why(conn->tls));
+        http_conn_close(conn);
+    }
+    return true;
+}
 
 static bool next_head(struct http_conn *conn)
 {
@@ -362,10 +385,13 @@ static bool finish(struct http_conn *conn)
         conn->len = 0;
     if (!http_output_empty(&conn->out) || req->body == HTTP_BODY_WANTED)
         return false;
-    if (!req->closes && !conn->server->draining)
+    if (!req->closes && !conn->server->draining) {
         http_conn_enter(conn, HTTP_PHASE_HEAD);
-    else if (conn->ended || (req->body == HTTP_BODY_OVER && !conn->len) ||
-             shutdown(conn->socket, SHUT_WR))
+        return true;
+    }
+    end_tls(conn, true);
+    if (conn->ended || (req->body == HTTP_BODY_OVER && !conn->len) ||
+        shutdown(conn->socket, SHUT_WR))
         http_conn_close(conn);
     else
         http_conn_enter(conn, HTTP_PHASE_LINGER);
@@ -383,6 +409,8 @@ static bool linger(struct http_conn *conn)
 static bool step(struct http_conn *conn)
 {
     switch (conn->phase) {
+    case HTTP_PHASE_HANDSHAKE:
+        return shake_hands(conn);
     case HTTP_PHASE_HEAD:
         return next_head(conn);
     case HTTP_PHASE_REQUEST:
@@ -430,6 +458,11 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
     struct http_conn *conn = calloc(1, sizeof *conn);
     if (!conn)
         return false;
+    if (url_scheme_is_tls() && !(conn->tls = http_tls_accept(socket))) {
+        free(conn);
+        return false;
+    }
+    conn->phase = conn->tls ? HTTP_PHASE_HANDSHAKE : HTTP_PHASE_HEAD;
     conn->server = server;
     conn->turn = (struct loop_later){.fn = take_turn, .arg = conn};
     conn->since = loop_coarse_ms();
@@ -447,6 +480,10 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
 /* What has arrived was sent before the client could know. */
 void http_conn_drain(struct http_conn *conn)
 {
+    if (conn->phase == HTTP_PHASE_HANDSHAKE)
+        run(conn);
+    if (conn->phase == HTTP_PHASE_HANDSHAKE)
+        http_conn_close(conn);
     if (conn->phase != HTTP_PHASE_HEAD)
         return;
     size_t got = receive(conn);

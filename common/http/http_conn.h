@@ -25,6 +25,7 @@
 #include "common/base/loop.h"
 #include "common/http/http_chunk.h"
 #include "common/http/http_server.h"
+#include "common/http/http_tls.h"
 
 enum {
     HTTP_ID_MAX = 31, /* bytes of a request's id; 8 + 1 + 16 are used */
@@ -35,11 +36,12 @@ enum {
 
 /* Where a connection is; http_conn.c has the table of moves. */
 enum http_phase {
-    HTTP_PHASE_HEAD,     /* waits for a head: idle, or part of it is there */
-    HTTP_PHASE_REQUEST,  /* a request is with its handler; without a socket the client is gone */
-    HTTP_PHASE_ANSWERED, /* the answer is complete, and leaves; the rest of the body is dropped */
-    HTTP_PHASE_LINGER,   /* we send no more; what still arrives is dropped */
-    HTTP_PHASE_CLOSED    /* freed on its turn */
+    HTTP_PHASE_HANDSHAKE, /* of TLS */
+    HTTP_PHASE_HEAD,      /* waits for a head: idle, or part of it is there */
+    HTTP_PHASE_REQUEST,   /* a request is with its handler; without a socket the client is gone */
+    HTTP_PHASE_ANSWERED,  /* the answer is complete, and leaves; the rest of the body is dropped */
+    HTTP_PHASE_LINGER,    /* we send no more; what still arrives is dropped */
+    HTTP_PHASE_CLOSED     /* freed on its turn */
 };
 
 /* Where the body of the request is. */
@@ -99,6 +101,7 @@ struct http_conn {
     enum http_phase phase;
     uint64_t since;                         /* loop_coarse_ms() when it last got on */
     int socket;                             /* -1 once the client is gone */
+    struct http_tls *tls;                   /* NULL: the socket is read and written as it is */
     struct loop_watch *readable, *writable; /* NULL: the loop does not watch for that */
     bool ended;                             /* the client sends no more; it may still read */
     bool blocked;                           /* the socket takes no more; `writable` tells when */

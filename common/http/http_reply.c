@@ -292,6 +292,22 @@ void http_output_drop(struct http_output *out)
     out->sent = 0;
 }
 
+/* One record. What the socket does not take of a file is read again, so none of it is kept. */
+static ssize_t send_encrypted(const struct http_output *out, struct http_tls *tls)
+{
+    char piece[HTTP_TLS_RECORD];
+    struct iovec parts[] = {{out->text.data + out->sent, out->text.len - out->sent},
+                            {(void *)(uintptr_t)out->block, out->left}};
+    if (out->file >= 0) {
+        ssize_t got = pread(out->file, piece, out->left < sizeof piece ? out->left : sizeof piece,
+                            (off_t)out->offset);
+        if (got <= 0)
+            return got;
+        parts[1] = (struct iovec){piece, (size_t)got};
+    }
+    return http_tls_send(tls, parts, 2);
+}
+
 /* One system call. The text shares a packet with the beginning of what is behind it. */
 static ssize_t send_some(struct http_output *out, int socket)
 {
@@ -352,7 +368,8 @@ bool http_output_flush(struct http_conn *conn)
         return false;
     conn->since = loop_coarse_ms();
     for (size_t all = 0; !http_output_empty(out) && all < FLUSH_BUDGET;) {
-        ssize_t sent = send_some(out, conn->socket);
+        ssize_t sent = conn->tls && !http_tls_in_kernel(conn->tls) ? send_encrypted(out, conn->tls)
+                                                                   : send_some(out, conn->socket);
         if (sent < 0 && errno == EINTR)
             continue;
         if (sent < 0 && errno == EAGAIN)

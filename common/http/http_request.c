@@ -9,8 +9,10 @@
 #include "common/http/http_request.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 #include "common/http/http_conn.h"
 
 enum { DROP_MAX = 1024 * 1024 }; /* bytes of a body that nobody wants, to keep a connection */
@@ -60,6 +62,15 @@ const char *http_request_id(const struct http_request *req)
 const char *http_request_peer(const struct http_request *req)
 {
     return req->conn->peer;
+}
+
+bool http_request_is_private(const struct http_request *req)
+{
+    static const char *const loopback[] = {"127.", "[::1]", "[::ffff:127."};
+    for (size_t i = 0; i < sizeof loopback / sizeof *loopback; i++)
+        if (strncmp(req->conn->peer, loopback[i], strlen(loopback[i])) == 0)
+            return true;
+    return url_scheme_is_tls(); /* then no plain request reaches a handler */
 }
 
 struct loop *http_request_loop(const struct http_request *req)

@@ -42,6 +42,8 @@ const struct http_head *http_request_head(const struct http_request *req);
 /* A short id, unique in this process; it is in the logs and in the answer's Larder-Request-Id. */
 const char *http_request_id(const struct http_request *req);
 const char *http_request_peer(const struct http_request *req); /* "address:port" */
+/* Nobody on the network can have read it: it came over TLS, or from a loopback address. */
+bool http_request_is_private(const struct http_request *req);
 /* The loop whose thread this is: where a flow posts what must come back to the request. */
 struct loop *http_request_loop(const struct http_request *req);
 

@@ -15,6 +15,7 @@
 
 #include "common/base/log.h"
 #include "common/base/version.h"
+#include "common/format/scheme.h"
 #include "common/http/http_conn.h"
 #include "common/http/http_listen.h"
 
@@ -56,7 +57,10 @@ static void look_at(struct http_conn *conn)
     uint64_t now = loop_coarse_ms(); /* anew for each: a handler may have woken others meanwhile */
     uint64_t since = now - conn->since;
     uint64_t pause = pause_of(conn, now);
-    if (pause) {
+    if (conn->phase == HTTP_PHASE_HANDSHAKE) {
+        if (since >= limits->head_timeout_ms)
+            http_conn_close(conn);
+    } else if (pause) {
         if (conn->blocked && pause >= limits->write_timeout_ms)
             end_pause(conn, "the client takes no more");
         else if (!conn->blocked && pause >= conn->request.pause_ms)
@@ -91,10 +95,11 @@ static void sweep(void *arg)
 
 /* --- Room --- */
 
-/* Between two requests, or after the last. */
+/* Before the first request, between two, or after the last. */
 static bool is_idle(const struct http_conn *conn)
 {
-    return conn->phase == HTTP_PHASE_LINGER || (conn->phase == HTTP_PHASE_HEAD && !conn->len);
+    return conn->phase == HTTP_PHASE_HANDSHAKE || conn->phase == HTTP_PHASE_LINGER ||
+           (conn->phase == HTTP_PHASE_HEAD && !conn->len);
 }
 
 /* A client that keeps connections for later must not keep others out: the one that has been idle
@@ -158,7 +163,8 @@ static void let_in(struct http_server *server, int socket, const struct sockaddr
     }
     server->stats.refused++;
     /* Says why before it closes, as far as that goes without waiting. */
-    ssize_t sent = send(socket, busy, sizeof busy - 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+    ssize_t sent =
+        url_scheme_is_tls() ? 0 : send(socket, busy, sizeof busy - 1, MSG_NOSIGNAL | MSG_DONTWAIT);
     (void)sent;
     (void)close(socket);
 }

@@ -8,7 +8,7 @@
  *
  * Several servers, one a loop, listen on the same port (SO_REUSEPORT). http_request.h is what a
  * handler sees of it. Everything runs on the loop's thread. SIGPIPE must be ignored: sendfile
- * raises it.
+ * raises it. In a process that has a certificate (http_tls.h) every server speaks TLS only.
  */
 #ifndef LARDER_COMMON_HTTP_SERVER_H
 #define LARDER_COMMON_HTTP_SERVER_H
@@ -28,11 +28,6 @@ struct http_server;
  * It must not block, and must see to it that the request is answered. */
 typedef void (*http_handler)(struct http_request *req, void *arg);
 
-/* Called when a GET has arrived, before those that arrived with it are handled: what its answer
- * needs of memory can be fetched into the processor's cache meanwhile. Only a hint: the path is raw
- * and unchecked, and the request may be refused. */
-typedef void (*http_hint)(const char *path, size_t len, void *arg);
-
 struct http_server_options {
     struct loop *loop;
     const char *listen; /* IPv4 or IPv6 address, or a name that resolves to one */
@@ -41,12 +36,12 @@ struct http_server_options {
     http_handler handler;
     http_handler answering; /* may be NULL: called when an answer is about to begin, for fields of
                                every answer; not where the client is gone */
-    http_hint expecting;    /* may be NULL */
     void *arg;
     const char *name;          /* for the Server header, e.g. "larder-master" */
     unsigned max_connections;  /* of this server; beyond: 503 and closed */
     unsigned admin_reserve;    /* connections beyond the maximum that may still ask for /admin/ */
-    unsigned head_timeout_ms;  /* 0: 10 s, from the first byte of a head to its end */
+    unsigned head_timeout_ms;  /* 0: 10 s, from the first byte of a head to its end; and for a
+                                  handshake */
     unsigned body_timeout_ms;  /* 0: 10 min without a byte of a body that is being read */
     unsigned idle_timeout_ms;  /* 0: 75 s before a request */
     unsigned write_timeout_ms; /* 0: 10 min in which the client takes nothing of an answer */

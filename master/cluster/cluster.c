@@ -85,12 +85,18 @@ const struct index_log *cluster_log(struct cluster *cluster)
 
 /* --- start, stop --- */
 
+/* etcd has a scheme of its own, whatever the store speaks. */
+static bool is_endpoint(const char *url)
+{
+    return (strncmp(url, "http://", 7) == 0 && url[7]) ||
+           (strncmp(url, "https://", 8) == 0 && url[8]);
+}
+
 enum status cluster_new(struct cluster **to, const struct config *config, struct master *master)
 {
     const struct option_list *endpoints = &config->cluster;
-    /* http only: the gateway is inside of the network, as larder itself is. */
     for (size_t i = 0; i < endpoints->count; i++)
-        if (strncmp(endpoints->items[i], "http://", 7) != 0 || !endpoints->items[i][7]) {
+        if (!is_endpoint(endpoints->items[i])) {
             log_event(
                 LOG_ERROR, "cluster",
                 "event=bad-endpoint endpoint=\"%s\" advice=\"--cluster http://HOST:2379,...\"",

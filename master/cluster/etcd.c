@@ -11,6 +11,7 @@
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/http/http_fetch.h"
+#include "common/http/http_tls.h"
 
 enum {
     CONNECT_MS = 500,
@@ -150,7 +151,7 @@ static void explain(struct etcd_answer *answer, const char *endpoint, enum statu
     else
         (void)snprintf(to, size,
                        "%.100s does not answer as etcd does (status %d): give etcd's client port, "
-                       "without TLS",
+                       "with https:// if it has TLS",
                        endpoint, http);
 }
 
@@ -212,7 +213,12 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     /* Nothing was sent only where there was no connection. One that broke off may have carried
      * all of it. */
     if (st) {
-        explain(answer, endpoint, st, 0);
+        const char *why = http_fetch_why(etcd->fetcher);
+        if (strstr(why, HTTP_TLS_FAULT))
+            (void)snprintf(answer->message, sizeof answer->message, "etcd at %.100s: %s", endpoint,
+                           why);
+        else
+            explain(answer, endpoint, st, 0);
         if (st == ST_CLOSED)
             return st;
         return st == ST_UNAVAILABLE || st == ST_NO_MEMORY ? ST_UNAVAILABLE : ST_UNKNOWN;

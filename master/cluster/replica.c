@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/checkpoint/checkpoint_load.h"
+#include "common/format/scheme.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 
@@ -240,7 +241,7 @@ static void add_sources(struct sources *sources, const struct cluster *cluster,
         const char *its = json_text(json_member(json, "role"));
         if (its && strcmp(its, role) == 0 && strcmp(address, cluster->address) != 0) {
             char *text = sources->text[sources->count];
-            (void)snprintf(text, URL_MAX, "http://%s", address);
+            (void)snprintf(text, URL_MAX, "%s%s", url_scheme(), address);
             sources->urls[sources->count++] = text;
         }
         json_free(json);

@@ -15,6 +15,7 @@
 #include "common/base/md5.h"
 #include "common/base/planted.h"
 #include "common/format/kept_fields.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
@@ -246,7 +247,7 @@ static enum status have_fetched(struct copy_job *job)
     uint64_t wait_ms = FETCH_MS + spec->length / BYTES_A_MS;
     struct fanout_item *items = calloc(spec->target_count + 1, sizeof *items);
     struct buf from = BUF_INIT;
-    buf_addf(&from, "Larder-Copy-From: %s http://", spec->md5);
+    buf_addf(&from, "Larder-Copy-From: %s %s", spec->md5, url_scheme());
     volumes_add_address(spec->worker->master->volumes, spec->sources[0], &from);
     buf_adds(&from, buf_text(&job->path));
     for (size_t i = 0; items && i < spec->target_count; i++)

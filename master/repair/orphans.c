@@ -20,6 +20,7 @@
 #include "common/format/key.h"
 #include "common/format/name.h"
 #include "common/format/record.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -244,7 +245,7 @@ static bool list_directory(struct orphans *orphans)
     static const char *const fields[] = {"Larder-Internal: 1", NULL};
     struct worker *worker = orphans->worker;
     struct buf url = BUF_INIT;
-    buf_adds(&url, "http://");
+    buf_adds(&url, url_scheme());
     volumes_add_address(worker->master->volumes, orphans->name, &url);
     key_encode(&url, buf_text(&orphans->path), orphans->path.len);
     buf_adds(&url, "?meta");

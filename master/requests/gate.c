@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/scheme.h"
 #include "common/http/http_server.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
@@ -52,7 +53,7 @@ static bool redirect(struct worker *worker, struct http_request *req)
     const char *query = http_request_query(req, &query_len);
     if (!cluster_writer(worker->master->cluster, writer))
         return false;
-    http_reply_fieldf(req, "Location", "http://%s%.*s%s%.*s", writer, (int)path_len, path,
+    http_reply_fieldf(req, "Location", "%s%s%.*s%s%.*s", url_scheme(), writer, (int)path_len, path,
                       query_len ? "?" : "", (int)query_len, query);
     http_reply(req, 307, NULL, 0);
     return true;

@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "common/format/name.h"
 #include "common/format/record.h"
+#include "common/format/scheme.h"
 #include "common/http/http_server.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -73,7 +74,7 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
         return;
     }
     struct buf url = BUF_INIT;
-    buf_addf(&url, "http://%s", fallback);
+    buf_addf(&url, "%s%s", strstr(fallback, "://") ? "" : "http://", fallback);
     key_encode(&url, key->bytes, key->len);
     if (buf_ok(&url)) {
         http_reply_field(req, "Location", buf_text(&url));
@@ -89,7 +90,7 @@ static enum status write_location(struct buf *text, const struct found *found,
                                   const struct volume_copy *copy, const struct key *key)
 {
     buf_clear(text);
-    buf_adds(text, "http://");
+    buf_adds(text, url_scheme());
     buf_add(text, found->places->data + copy->at, copy->len);
     const struct record_view *view = &found->view;
     enum status st = view->has_dirs

@@ -14,6 +14,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
 #include "master/config.h"
@@ -91,7 +92,7 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
                               void *arg)
 {
     struct buf url = BUF_INIT, line = BUF_INIT, turn = BUF_INIT, seen = BUF_INIT;
-    buf_addf(&url, "http://%s/admin/owner?disk=%s", claims->address, disk);
+    buf_addf(&url, "%s%s/admin/owner?disk=%s", url_scheme(), claims->address, disk);
     buf_addf(&line, "Larder-Owner: %s", owner);
     buf_adds(&turn, "Larder-Turn: ");
     owner_write_turn(&claims->owner.turn, &turn);

@@ -18,6 +18,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/index/index.h"
@@ -131,7 +132,7 @@ static void tell_name(struct check *check, const char *name)
     static const char *const fields[] = {"Larder-Internal: 1", NULL};
     struct worker *worker = check->health->worker;
     struct buf url = BUF_INIT;
-    buf_addf(&url, "http://%s/admin/name?name=", check->address);
+    buf_addf(&url, "%s%s/admin/name?name=", url_scheme(), check->address);
     key_encode(&url, name, strlen(name));
     const struct http_call_spec spec = {.method = "POST",
                                         .url = buf_text(&url),

@@ -16,6 +16,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/owner.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -98,7 +99,7 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
     static const char *const fields[] = {"Larder-Internal: 1", NULL};
     unsigned timeout = plain->worker->master->config->voltimeout_ms;
     struct buf url = BUF_INIT;
-    buf_addf(&url, "http://%s/.larder/%s", address, file);
+    buf_addf(&url, "%s%s/.larder/%s", url_scheme(), address, file);
     struct http_call_spec spec = {.method = method,
                                   .url = buf_text(&url),
                                   .fields = fields,

@@ -11,8 +11,10 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
+#include "common/http/http_tls.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/volumes/reach.h"
@@ -114,6 +116,8 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
                        "a master answers there, not a volume: is the port right?");
         return;
     }
+    if (st == ST_UNAVAILABLE && strstr(http_call_why(call), HTTP_TLS_FAULT))
+        (void)snprintf(report->why, sizeof report->why, "%s", http_call_why(call));
     /* One that is overloaded or broken says nothing of its kind and identity. */
     if (st || http_call_status(call) >= 500)
         return;
@@ -151,7 +155,7 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
     }
     unsigned timeout = config->voltimeout_ms;
     struct buf url = BUF_INIT;
-    buf_addf(&url, "http://%s/admin/health?owners", address);
+    buf_addf(&url, "%s%s/admin/health?owners", url_scheme(), address);
     const struct http_call_spec spec = {
         .method = "GET",
         .url = buf_text(&url),

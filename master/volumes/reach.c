@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/index/index.h"
 
@@ -41,7 +42,7 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
     const char *fields[1 + REACH_OWN + REACH_FIELDS + 1] = {"Larder-Internal: 1"};
     size_t count = 1;
     bool reads = strcmp(spec->method, "GET") == 0 || strcmp(spec->method, "HEAD") == 0;
-    buf_adds(&url, "http://");
+    buf_adds(&url, url_scheme());
     add(&reach, volumes_reach(master->volumes, place, &url, reach.identity));
     add_writer(master, &reach);
     buf_adds(&url, path);

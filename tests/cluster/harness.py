@@ -67,6 +67,10 @@ def free_port():
 
 # --- processes ---
 
+def scheme(options):
+    return "https://" if "--tls-cert" in options else "http://"
+
+
 class Server:
     """One process, and the log that it writes."""
 
@@ -76,7 +80,7 @@ class Server:
         self.asked = False  # to end
         self.problems = []
         self.address = "127.0.0.1:%d" % port
-        self.url = "http://" + self.address
+        self.url = scheme(argv) + self.address
 
     def start(self, wait=True):
         def prepare():  # the process ends with us, however we end
@@ -234,7 +238,7 @@ class Cluster:
         self.volumes = []
         self.master = None
         self.port = free_port()
-        self.url = "http://127.0.0.1:%d" % self.port
+        self.url = scheme(self.master_options) + "127.0.0.1:%d" % self.port
         atexit.register(self._remove)
         try:
             for _ in range(volumes):

@@ -1,10 +1,12 @@
 """HTTP as the tests speak it: keys in URLs, curl as a process, and raw sockets that send anything."""
 import os
 import socket
+import ssl
 import subprocess
 import tempfile
 import time
 
+TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # trusts the authorities of certificates.py
 UNRESERVED = set(b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/")
 
 
@@ -57,13 +59,15 @@ def curl(*args, data=None, timeout=60):
 class Raw:
     """A connection on which anything can be sent."""
 
-    def __init__(self, port, timeout=20, host="127.0.0.1", rcvbuf=None):
+    def __init__(self, port, timeout=20, host="127.0.0.1", rcvbuf=None, tls=False):
         self.sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
         if rcvbuf:  # so that it takes little before it is read
             self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, rcvbuf)
         self.sock.settimeout(timeout)
         try:
             self.sock.connect((host, port))
+            if tls:
+                self.sock = TLS.wrap_socket(self.sock, server_hostname=host)
         except BaseException:
             self.sock.close()
             raise
@@ -170,18 +174,19 @@ class Client:
         """One request; raises OSError where the connection fails."""
         hops = []
         for _ in range(8):
-            host, _, path = url.partition("//")[2].partition("/")
-            answer = self._once(method, host, "/" + path, body, headers or {})
+            scheme, _, rest = url.partition("//")
+            host, _, path = rest.partition("/")
+            answer = self._once(method, host, "/" + path, body, headers or {}, scheme == "https:")
             if not follow or answer.status not in (301, 302, 307, 308):
                 answer.hops = hops
                 return answer
             hops.append((answer.status, answer.headers))
             url = answer.headers["location"]
             if url.startswith("/"):
-                url = "http://" + host + url
+                url = scheme + "//" + host + url
         raise OSError("too many redirects")
 
-    def _once(self, method, host, path, body, headers):
+    def _once(self, method, host, path, body, headers, tls):
         head = "%s %s HTTP/1.1\r\nHost: %s\r\n" % (method, path, host)
         for name, value in headers.items():
             head += "%s: %s\r\n" % (name, value)
@@ -190,7 +195,7 @@ class Client:
         data = head.encode("latin-1") + b"\r\n" + (body or b"")
         for again in (True, False):
             old = host in self.kept
-            connection = self.kept.get(host) or self._connect(host)
+            connection = self.kept.get(host) or self._connect(host, tls)
             self.kept[host] = connection
             try:
                 answer = connection.send(data).answer(method)
@@ -211,9 +216,9 @@ class Client:
                 raise ConnectionError("the answer broke off")
             return answer
 
-    def _connect(self, host):
+    def _connect(self, host, tls):
         name, _, port = host.rpartition(":")
-        return Raw(int(port), self.timeout, "127.0.0.1" if name == "localhost" else name)
+        return Raw(int(port), self.timeout, "127.0.0.1" if name == "localhost" else name, tls=tls)
 
     def drop(self, host):
         connection = self.kept.pop(host, None)

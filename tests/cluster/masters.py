@@ -109,7 +109,7 @@ class Masters(Cluster):
         server.argv += ["--cluster", ",".join(e.url for e in self.etcds)]
         server.argv = self.command(name, server.argv)
         server.address = "%s:%d" % (self._host(name), self.port)
-        server.url = "http://" + server.address
+        server.url = harness.scheme(server.argv) + server.address
         self.masters.append(server)
         return server
 

@@ -237,7 +237,7 @@ class FaultsTest(BenchTest):
         for args in (["--op", "steal"], ["--size", "0"], ["--keys", "many"], ["--prefix", "x"],
                      ["--clients", "0"], ["--op", "put", "--order", "random"], ["--rate", "-1"]):
             self.assertTrue(self.bench(*args, url="http://127.0.0.1:1", status=2), args)
-        for url in ("https://127.0.0.1:1", "http://127.0.0.1:1/?x"):
+        for url in ("ftp://127.0.0.1:1", "http://127.0.0.1:1/?x"):
             self.assertIn("is no URL", self.bench(url=url, status=2))
 
 

@@ -75,6 +75,11 @@ void http_call_resume(struct http_call *call)
     call->resumed++;
 }
 
+const char *http_call_why(const struct http_call *call UNUSED)
+{
+    return "";
+}
+
 int http_call_status(const struct http_call *call)
 {
     return call->status;

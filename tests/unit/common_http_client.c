@@ -170,7 +170,7 @@ END_TEST
 START_TEST(urls_that_are_none)
 {
     static const char *const bad[] = {
-        "https://127.0.0.1/",     "127.0.0.1:1/",         "http:///",
+        "ftp://127.0.0.1/",       "127.0.0.1:1/",         "http:///",
         "http://127.0.0.1:/",     "http://127.0.0.1:0/",  "http://127.0.0.1:65536/",
         "http://127.0.0.1:1x/",   "http://u@127.0.0.1/",  "http://[::1/",
         "http://[::1]x/",         "http://127.0.0.1/a b", "http://127.0.0.1/a\r\nEvil: b",

@@ -61,6 +61,7 @@ static int help(void)
     say("  %-13s %s\n", "help", "this text; 'larder help COMMAND' tells more");
     say("\nThe master is given by -m URL, or in the environment as LARDER_MASTER, else it is\n"
         "http://127.0.0.1:3000; several, with commas between, are tried one after the other.\n"
+        "For https:// the system's authorities are trusted, or --tls-ca FILE (LARDER_TLS_CA).\n"
         "KEY is written as in a URL: %%XX is the byte XX, every other byte stands for itself; its\n"
         "leading '/' may be left off.\n"
         "Exit status: 0 all went well, 1 it failed, 2 wrong usage.\n");
@@ -94,19 +95,25 @@ static int run_help(int argc, char **argv)
     return run(command, 2, arguments);
 }
 
-/* "-m URL" may stand before the command, too. Returns how many arguments that took. */
-static int take_master(int argc, char **argv)
+/* Some options may stand before the command, too. Returns how many arguments the first took. */
+static int take_option(int argc, char **argv)
 {
-    static const char *const names[] = {"-m", "-master", "--master"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0] && argc > 1; i++) {
-        size_t len = strlen(names[i]);
+    static const struct {
+        const char *name, *variable;
+    } options[] = {
+        {"-m", "LARDER_MASTER"},      {"-master", "LARDER_MASTER"},  {"--master", "LARDER_MASTER"},
+        {"-tls-ca", "LARDER_TLS_CA"}, {"--tls-ca", "LARDER_TLS_CA"},
+    };
+    for (size_t i = 0; i < sizeof options / sizeof options[0] && argc > 1; i++) {
+        const char *name = options[i].name;
+        size_t len = strlen(name);
         const char *value = NULL;
-        if (strcmp(argv[1], names[i]) == 0 && argc > 2)
+        if (strcmp(argv[1], name) == 0 && argc > 2)
             value = argv[2];
-        else if (i > 0 && strncmp(argv[1], names[i], len) == 0 && argv[1][len] == '=')
+        else if (i > 0 && strncmp(argv[1], name, len) == 0 && argv[1][len] == '=')
             value = argv[1] + len + 1;
         if (value)
-            return setenv("LARDER_MASTER", value, 1) ? 0 : value == argv[2] ? 2 : 1;
+            return setenv(options[i].variable, value, 1) ? 0 : value == argv[2] ? 2 : 1;
     }
     return 0;
 }
@@ -126,9 +133,10 @@ int main(int argc, char **argv)
 {
     keep_streams();
     (void)signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is an error that can be told */
-    int taken = take_master(argc, argv);
-    argc -= taken;
-    argv += taken;
+    for (int taken; (taken = take_option(argc, argv)) > 0;) {
+        argc -= taken;
+        argv += taken;
+    }
     const char *name = argc > 1 ? argv[1] : "";
     if (strcmp(name, "--version") == 0 || strcmp(name, "-version") == 0) {
         say("larder %s\n", LARDER_VERSION);

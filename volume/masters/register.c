@@ -20,7 +20,9 @@
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
+#include "common/http/http_tls.h"
 #include "volume/config.h"
 
 /* One master: due -> call under way -> answered -> due … Whatever the answer, there is a next time;
@@ -102,6 +104,10 @@ static void registration_due(void *arg)
  * line for people. */
 static void explain(char *text, size_t size, struct http_call *call, enum status st)
 {
+    if (st == ST_UNAVAILABLE && strstr(http_call_why(call), HTTP_TLS_FAULT)) {
+        (void)snprintf(text, size, "%s", http_call_why(call));
+        return;
+    }
     size_t len = 0;
     const char *said = st ? "" : http_call_body(call, &len);
     (void)snprintf(text, size, "%s%.*s",
@@ -156,7 +162,7 @@ static enum status add_master(struct registrar *registrar, struct loop *loop, co
     reg->registrar = registrar;
     reg->master = master;
     reg->wait_ms = FIRST_MS;
-    if (asprintf(&reg->url, "http://%s/admin/add-volume", master) < 0) {
+    if (asprintf(&reg->url, "%s%s/admin/add-volume", url_scheme(), master) < 0) {
         reg->url = NULL;
         return ST_NO_MEMORY;
     }

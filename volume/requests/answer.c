@@ -7,6 +7,7 @@
 #include "common/base/buf.h"
 #include "common/format/kept_fields.h"
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 #include "common/http/http_server.h"
 #include "volume/masters/access_list.h"
 #include "volume/requests/conditions.h"
@@ -130,7 +131,7 @@ bool answer_elsewhere(struct flow *flow)
     struct buf here = BUF_INIT, location = BUF_INIT;
     buf_adds(&here, host);
     buf_add(&here, flow->path->text, prefix);
-    buf_addf(&location, "http://%s", master);
+    buf_addf(&location, "%s%s", url_scheme(), master);
     key_encode(&location, key.bytes, key.len);
     buf_adds(&location, "?avoid=");
     bool sent = add_avoided(&location, avoid, buf_text(&here));

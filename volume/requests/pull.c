@@ -21,6 +21,7 @@
 #include "common/base/md5.h"
 #include "common/format/kept_fields.h"
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
 #include "volume/config.h"
@@ -191,10 +192,10 @@ void pull_start(struct service *service, struct http_request *req, struct path *
  * it there, and a query would let anything stand before a value's name. */
 static const char *target_of(const char *url)
 {
-    static const char scheme[] = "http://";
-    if (strncmp(url, scheme, sizeof scheme - 1) != 0 || strpbrk(url, "@?# \t"))
+    size_t scheme = url_scheme_in(url);
+    if (!scheme || strpbrk(url, "@?# \t"))
         return NULL;
-    const char *host = url + sizeof scheme - 1;
+    const char *host = url + scheme;
     return *host == '/' ? NULL : strchr(host, '/');
 }
 

@@ -7,6 +7,7 @@
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/options.h"
+#include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
 #include "volume/disk/path.h"
 
@@ -32,7 +33,7 @@ static int post(struct http_fetcher *fetcher, const char *url, const struct buf 
 static int ask(struct http_fetcher *fetcher, const char *master, const struct buf *body)
 {
     char url[URL_SIZE];
-    (void)snprintf(url, sizeof url, "http://%s/admin/damaged", master);
+    (void)snprintf(url, sizeof url, "%s%s/admin/damaged", url_scheme(), master);
     int answer = post(fetcher, url, body);
     const char *location = answer == 307 ? http_fetch_field(fetcher, "Location") : NULL;
     if (!location)

@@ -22,6 +22,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -69,24 +70,24 @@ static bool good_url(const char *text, size_t len)
     return true;
 }
 
-/* "http://" may be left off; https is none: the master does not speak it. Said where it fails, but
+/* The scheme may be left off; all have the same. Said where it fails, but
  * for lack of memory. */
 static bool add_master(struct client *client, const char *text, size_t len)
 {
-    static const char scheme[] = "http://";
+    size_t scheme = url_scheme_in(text);
     const char *whole = text;
     size_t whole_len = len;
-    if (len > sizeof scheme - 1 && strncmp(text, scheme, sizeof scheme - 1) == 0) {
-        text += sizeof scheme - 1;
-        len -= sizeof scheme - 1;
+    if (len > scheme) {
+        text += scheme;
+        len -= scheme;
     }
     while (len && text[len - 1] == '/')
         len--;
     if (!good_url(text, len) || client->count == MASTERS_MAX) {
-        say_error("'%.*s' is no master: write http://HOST:PORT", (int)whole_len, whole);
+        say_error("'%.*s' is no master: write %sHOST:PORT", (int)whole_len, whole, url_scheme());
         return false;
     }
-    if (asprintf(&client->masters[client->count], "%s%.*s", scheme, (int)len, text) < 0)
+    if (asprintf(&client->masters[client->count], "%s%.*s", url_scheme(), (int)len, text) < 0)
         return false;
     client->count++;
     return true;
@@ -143,7 +144,8 @@ static enum found judge(struct client *client, char why[WHY])
     enum found found = FOUND_ANOTHER;
     if (server && strcmp(server, "larder-volume") == 0)
         (void)snprintf(why, WHY, "that is a volume; its master is %s%s",
-                       master && *master ? "http://" : "another", master && *master ? master : "");
+                       master && *master ? url_scheme() : "another",
+                       master && *master ? master : "");
     else if (client_status(client) == 404)
         (void)snprintf(why, WHY, "that is no larder master: it has no /admin/health");
     else
@@ -207,7 +209,7 @@ struct client *client_new(const char *masters)
     if (!masters || !*masters)
         masters = getenv("LARDER_MASTER");
     if (!masters || !*masters)
-        masters = "http://127.0.0.1:3000";
+        masters = "127.0.0.1:3000";
     struct client *client = calloc(1, sizeof *client);
     if (!client)
         return NULL;
@@ -232,10 +234,10 @@ struct client *client_new(const char *masters)
  * now on; false where it does not answer. */
 static bool go_to(struct client *client, const char *url)
 {
-    static const char scheme[] = "http://";
-    if (strncmp(url, scheme, sizeof scheme - 1) != 0)
+    size_t scheme = url_scheme_in(url);
+    if (!scheme)
         return false;
-    size_t len = sizeof scheme - 1 + strcspn(url + sizeof scheme - 1, "/?");
+    size_t len = scheme + strcspn(url + scheme, "/?");
     size_t i = 0;
     while (i < client->count &&
            (strlen(client->masters[i]) != len || strncmp(url, client->masters[i], len) != 0))
@@ -321,7 +323,7 @@ static enum status ask_for_writer(struct client *client, struct buf *url)
     const char *writer = json_text(json_member(json_member(json, "cluster"), "writer"));
     buf_clear(url);
     if (writer && *writer)
-        buf_addf(url, "http://%s", writer);
+        buf_addf(url, "%s%s", url_scheme(), writer);
     json_free(json);
     return st;
 }

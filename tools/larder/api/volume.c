@@ -19,6 +19,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -154,7 +155,7 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
 {
     *listing = NULL;
     struct buf url = BUF_INIT;
-    buf_addf(&url, "http://%s/", base);
+    buf_addf(&url, "%s%s/", url_scheme(), base);
     key_encode(&url, directory, strlen(directory));
     buf_adds(&url, below ? "?meta&below" : "?meta");
     const struct http_call_spec spec = request("GET", &url);
@@ -272,7 +273,7 @@ static enum status ask(struct http_fetcher *fetcher, const char *method, const c
                        const char *path, int tries, int *http, struct json **json, char *why)
 {
     struct buf url = BUF_INIT;
-    buf_addf(&url, "http://%s/admin/%s", volume, path);
+    buf_addf(&url, "%s%s/admin/%s", url_scheme(), volume, path);
     const struct http_call_spec spec = request(method, &url);
     *json = NULL;
     *http = 0;
@@ -327,7 +328,8 @@ enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
     if (st || *quarantine || http == 404)
         return st;
     if (http / 100 == 2)
-        (void)snprintf(why, VOLUME_WHY, "GET http://%s/admin/%s: not a list", volume, path);
+        (void)snprintf(why, VOLUME_WHY, "GET %s%s/admin/%s: not a list", url_scheme(), volume,
+                       path);
     return http == 503 ? ST_UNAVAILABLE : ST_PEER;
 }
 
@@ -336,7 +338,7 @@ enum status volume_stream(struct http_fetcher *fetcher, const char *volume, cons
 {
     struct buf url = BUF_INIT;
     int http = 0;
-    buf_addf(&url, "http://%s/admin/%s", volume, path);
+    buf_addf(&url, "%s%s/admin/%s", url_scheme(), volume, path);
     enum status st =
         buf_ok(&url) ? stream(fetcher, buf_text(&url), internal, sink, &http, why) : ST_NO_MEMORY;
     buf_free(&url);
@@ -352,7 +354,7 @@ static enum status copy_url(struct buf *url, const char *place, const struct key
     struct buf path = BUF_INIT;
     enum status st = name_path(&path, key, generation, naming);
     if (!st) {
-        buf_addf(url, "http://%s", place);
+        buf_addf(url, "%s%s", url_scheme(), place);
         key_encode(url, path.data, path.len);
         st = buf_ok(url) ? ST_OK : ST_NO_MEMORY;
     }

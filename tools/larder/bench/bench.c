@@ -29,6 +29,7 @@
 #include "common/base/buf.h"
 #include "common/base/options.h"
 #include "common/base/thread.h"
+#include "common/format/scheme.h"
 #include "tools/larder/bench/benchclient.h"
 #include "tools/larder/bench/benchplan.h"
 #include "tools/larder/bench/benchreport.h"
@@ -306,8 +307,8 @@ static bool server_is_there(struct run *run)
     if (!why)
         why = benchserver_try(&run->server, ms > 60000 ? 60000 : ms);
     if (why)
-        say_error("bench: no connection to http://%s: %s. Is it running, and is the address right?",
-                  host, why);
+        say_error("bench: no connection to %s%s: %s. Is it running, and is the address right?",
+                  url_scheme(), host, why);
     return !why;
 }
 
@@ -386,7 +387,8 @@ static bool make_plan(struct benchplan *plan, const struct asked *asked, const c
     if (!url)
         url = asked->master ? asked->master : getenv("LARDER_MASTER");
     if (!url || !*url)
-        url = "http://127.0.0.1:3000";
+        url = "127.0.0.1:3000";
+    arguments_scheme(url);
     if (!benchplan_url(plan, url, &why)) {
         say_error("bench: '%s' is no URL to load: %s", url, why);
         return false;
@@ -483,7 +485,7 @@ int bench_run(int argc, char **argv)
     int result = EXIT_TROUBLE;
     plan.prefix = strdup("/bench/"); /* the option parser frees what it replaces */
     enum options_result parsed =
-        plan.prefix ? options_parse(&program, argc, argv, &rest) : OPTIONS_BAD;
+        plan.prefix ? arguments_parse(&program, argc, argv, &rest) : OPTIONS_BAD;
     if (parsed == OPTIONS_EXIT)
         result = EXIT_WELL;
     else if (parsed == OPTIONS_OK && arguments_fit("larder bench", argc - rest, 0, 1) &&

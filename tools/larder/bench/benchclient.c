@@ -35,7 +35,9 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 #include "common/http/http_answer.h"
+#include "common/http/http_tls.h"
 #include "tools/larder/bench/benchreport.h"
 
 enum {
@@ -50,8 +52,9 @@ enum {
 /* A connection to the server whose number is the wire's place in its client. */
 struct wire {
     struct benchclient *client;
-    int fd;    /* -1: closed */
-    bool used; /* it has carried an answer already: it may have been closed meanwhile */
+    struct http_tls *tls; /* NULL: plain, or closed */
+    int fd;               /* -1: closed */
+    bool used;            /* it has carried an answer already: it may have been closed meanwhile */
 };
 
 enum state {
@@ -119,7 +122,7 @@ const char *benchserver_resolve(struct benchserver *server, const char *name, si
     memset(server, 0, sizeof *server);
     memcpy(server->name, name, len);
     memcpy(text, server->name, sizeof text);
-    const char *port = "80";
+    const char *port = url_scheme_is_tls() ? "443" : "80";
     char *host = text;
     char *colon = strrchr(text, ':');
     char *bracket = strrchr(text, ']');
@@ -131,6 +134,7 @@ const char *benchserver_resolve(struct benchserver *server, const char *name, si
         *bracket = '\0';
         host++;
     }
+    memcpy(server->host, host, strlen(host) + 1);
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
     int code = getaddrinfo(host, port, &hints, &found);
@@ -142,6 +146,20 @@ const char *benchserver_resolve(struct benchserver *server, const char *name, si
     return NULL;
 }
 
+/* On a socket that blocks, up to its timeouts. NULL: it went well. */
+static const char *try_handshake(const struct benchserver *server, int fd)
+{
+    static char why[HTTP_TLS_WHY];
+    struct http_tls *tls = http_tls_connect(fd, server->host);
+    if (!tls)
+        return strerror(ENOMEM);
+    enum http_handshake state = http_tls_handshake(tls);
+    (void)snprintf(why, sizeof why, "%s",
+                   state == HTTP_HANDSHAKE_FAILED ? http_tls_why(tls) : strerror(ETIMEDOUT));
+    http_tls_free(tls, false);
+    return state == HTTP_HANDSHAKE_DONE ? NULL : why;
+}
+
 /* The time that a send may take is also that of connect(): socket(7). */
 const char *benchserver_try(const struct benchserver *server, uint64_t timeout_ms)
 {
@@ -151,10 +169,12 @@ const char *benchserver_try(const struct benchserver *server, uint64_t timeout_m
     if (fd < 0)
         return strerror(errno);
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     int err =
         connect(fd, (const struct sockaddr *)&server->address, server->address_len) ? errno : 0;
+    const char *why = !err && url_scheme_is_tls() ? try_handshake(server, fd) : NULL;
     (void)close(fd);
-    return err ? strerror(err == EINPROGRESS ? ETIMEDOUT : err) : NULL;
+    return err ? strerror(err == EINPROGRESS ? ETIMEDOUT : err) : why;
 }
 
 /* The number of a server, which is added where it is new; -1, and why: there is none. */
@@ -184,6 +204,8 @@ static int watch(struct wire *wire, int how)
 /* `used` stays until the next open: connection_lost() asks for it after this. */
 static void wire_close(struct wire *wire)
 {
+    http_tls_free(wire->tls, false);
+    wire->tls = NULL;
     if (wire->fd >= 0)
         (void)close(wire->fd);
     wire->fd = -1;
@@ -200,6 +222,10 @@ static bool wire_open(struct wire *wire)
     if (wire->fd < 0)
         return false;
     (void)setsockopt(wire->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    if (url_scheme_is_tls() && !(wire->tls = http_tls_connect(wire->fd, server->host))) {
+        errno = ENOMEM;
+        return false;
+    }
     int failed = connect(wire->fd, (const struct sockaddr *)&server->address, server->address_len);
     return (!failed || errno == EINPROGRESS) && watch(wire, EPOLL_CTL_ADD) == 0;
 }
@@ -210,6 +236,17 @@ static void no_connection(struct benchclient *client, int err)
     bool local = err == EMFILE || err == ENFILE || err == ENOMEM || err == EADDRNOTAVAIL;
     wire_close(client->wire);
     fail(client, local ? BENCH_LOCAL : BENCH_CONNECT, "%s", strerror(err));
+}
+
+/* True once the handshake is done; each edge brings it further. */
+static bool shake_hands(struct wire *wire)
+{
+    enum http_handshake state = http_tls_handshake(wire->tls);
+    if (state == HTTP_HANDSHAKE_FAILED) {
+        fail(wire->client, BENCH_CONNECT, "%s", http_tls_why(wire->tls));
+        wire_close(wire);
+    }
+    return state == HTTP_HANDSHAKE_DONE;
 }
 
 /* --- clients --- */
@@ -363,10 +400,13 @@ static void request_send(struct benchclient *client)
         no_connection(client, errno);
         return;
     }
+    if (wire->tls && !shake_hands(wire))
+        return;
     while (client->sent < client->whole) {
         struct iovec pieces[PIECES];
         struct msghdr message = {.msg_iov = pieces, .msg_iovlen = gather(client, pieces)};
-        ssize_t sent = sendmsg(wire->fd, &message, MSG_NOSIGNAL);
+        ssize_t sent = wire->tls ? http_tls_send(wire->tls, pieces, message.msg_iovlen)
+                                 : sendmsg(wire->fd, &message, MSG_NOSIGNAL);
         if (sent >= 0) {
             client->sent += (uint64_t)sent;
         } else if (errno != EINTR) {
@@ -451,9 +491,11 @@ static bool receive(struct benchclient *client)
     struct http_answer *answer = &client->answer;
     char *scratch = client->thread->scratch;
     uint64_t left = http_answer_left(answer);
-    bool drop = left > 0 && !is_value(client) && !is_list(client);
+    struct http_tls *tls = client->wire->tls;
+    bool drop = !tls && left > 0 && !is_value(client) && !is_list(client);
     size_t room = drop && left < BENCHCLIENT_SCRATCH ? (size_t)left : BENCHCLIENT_SCRATCH;
-    ssize_t got = recv(client->wire->fd, scratch, room, drop ? MSG_TRUNC : 0);
+    ssize_t got = tls ? http_tls_receive(tls, scratch)
+                      : recv(client->wire->fd, scratch, room, drop ? MSG_TRUNC : 0);
     if (got < 0 && errno == EINTR)
         return true;
     if (got < 0 && errno == EAGAIN)
@@ -554,7 +596,8 @@ static void answered(struct benchclient *client)
     if (client->op == BENCH_GET_FOLLOW && is_redirect(answer->status))
         redirected(client);
     else if (!good_status(client->op, answer->status))
-        fail(client, BENCH_STATUS, "answered %d", answer->status);
+        fail(client, BENCH_STATUS, "answered %d%s", answer->status,
+             http_answer_field(answer, HTTP_TLS_FIELD) ? ": it speaks TLS only; use https://" : "");
     else if (client->op == BENCH_MISSING)
         step_ended(client); /* there is no value to compare with */
     else if (is_value(client) && !any_length && length != client->value.size)
@@ -581,14 +624,12 @@ static void answered(struct benchclient *client)
 /* "http://host:port/path": the only form that servers of this API send. */
 static void redirected(struct benchclient *client)
 {
-    static const char scheme[] = "http://";
     const char *location = http_answer_field(&client->answer, "Location");
-    const char *why = "not to http://HOST:PORT/PATH, or more than five times";
+    const char *why = "not to HOST:PORT/PATH of the same scheme, or more than five times";
     const char *path = NULL;
     int server = -1;
-    if (location && strncmp(location, scheme, sizeof scheme - 1) == 0 &&
-        client->hops++ < HOPS_MAX) {
-        const char *name = location + sizeof scheme - 1;
+    if (location && url_scheme_in(location) && client->hops++ < HOPS_MAX) {
+        const char *name = location + url_scheme_in(location);
         path = strchr(name, '/');
         server = path ? server_of(client->thread, name, (size_t)(path - name), &why) : -1;
     }
@@ -669,7 +710,8 @@ void benchclient_event(void *data, uint32_t events)
     }
     if (client->sent < client->whole)
         request_send(client);
-    if (readable && client->wire == wire)
+    /* What is readable before anything was sent belongs to the handshake. */
+    if (readable && client->wire == wire && (!wire->tls || wire->used || client->sent))
         answer_arrives(client);
 }
 

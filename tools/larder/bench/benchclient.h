@@ -20,6 +20,7 @@ struct benchtally;
 enum { BENCHCLIENT_SERVERS = 64, BENCHCLIENT_SCRATCH = 128 * 1024 };
 
 struct benchserver {
+    char host[BENCHPLAN_HOST]; /* without port and brackets: what its certificate must name */
     char name[BENCHPLAN_HOST]; /* "host:port", as redirects have it */
     struct sockaddr_storage address;
     socklen_t address_len;

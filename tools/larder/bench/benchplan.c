@@ -15,6 +15,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/quantity.h"
+#include "common/format/scheme.h"
 
 enum {
     PERIOD = 1048583, /* bytes; the first prime above 2^20: no block size divides it */
@@ -26,14 +27,12 @@ enum {
 /* A slash at the end of the path is the first of the keys'. */
 bool benchplan_url(struct benchplan *plan, const char *url, const char **why)
 {
-    static const char scheme[] = "http://";
-    if (strncmp(url, scheme, sizeof scheme - 1) == 0)
-        url += sizeof scheme - 1;
+    url += url_scheme_in(url);
     size_t host = strcspn(url, "/");
     size_t end = strlen(url);
     while (end > host && url[end - 1] == '/')
         end--;
-    *why = "write http://HOST:PORT or http://HOST:PORT/PATH, without user, query and TLS";
+    *why = "write http[s]://HOST:PORT or http[s]://HOST:PORT/PATH, without user and query";
     if (host == 0 || host >= BENCHPLAN_HOST || strpbrk(url, "?#@ \t\r\n") || strstr(url, "://") ||
         url[0] == ':')
         return false;

@@ -13,6 +13,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/format/scheme.h"
 #include "tools/larder/bench/benchplan.h"
 #include "tools/larder/terminal/say.h"
 
@@ -167,8 +168,8 @@ static void report_text(const struct benchplan *plan, const struct benchtally *t
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
     double cores = per_second((double)tally->cpu_ns / 1e9, elapsed_ns);
-    buf_addf(out, "%s at http://%s%.*s%s, %u clients, ", ops[plan->op], plan->host, plan->base_len,
-             plan->base, plan->prefix, plan->clients);
+    buf_addf(out, "%s at %s%s%.*s%s, %u clients, ", ops[plan->op], url_scheme(), plan->host,
+             plan->base_len, plan->base, plan->prefix, plan->clients);
     if (plan->rate)
         buf_addf(out, "open loop at %" PRIu64 "/s, ", plan->rate);
     buf_addf(out, "%.2f s%s\n", (double)elapsed_ns / 1e9, interrupted ? ", interrupted" : "");
@@ -247,7 +248,7 @@ static void report_json(const struct benchplan *plan, const struct benchtally *t
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
     struct buf url = BUF_INIT;
-    buf_addf(&url, "http://%s%.*s", plan->host, plan->base_len, plan->base);
+    buf_addf(&url, "%s%s%.*s", url_scheme(), plan->host, plan->base_len, plan->base);
     buf_addf(out, "{\"op\":\"%s\",\"url\":", ops[plan->op]);
     json_add_string(out, buf_text(&url), url.len);
     buf_free(&url);

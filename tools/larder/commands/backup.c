@@ -413,7 +413,7 @@ int backup_run(int argc, char **argv)
         "Exit status: 0 the backup is whole, 1 it is not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
     int rest = 0;
-    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_fit("larder backup", argc - rest, 1, 1)) {
         struct client *client = client_new(master);
@@ -444,7 +444,7 @@ int restore_run(int argc, char **argv)
         "Exit status: 0 the index is in place, 1 it is not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
     int rest = 0;
-    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_fit("larder restore", argc - rest, 1, 1)) {
         if (db)

@@ -29,6 +29,7 @@
 #include "common/base/md5.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
+#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
@@ -242,16 +243,17 @@ static void avoid_place(struct get *get)
     unsigned char digest[MD5_SIZE];
     char middle[16];
     const char *start = buf_text(&get->location);
-    if (strncmp(start, "http://", 7) != 0 ||
-        md5_pair(get->key.bytes, get->key.len, NULL, 0, digest))
+    size_t scheme = url_scheme_in(start);
+    start += scheme;
+    if (!scheme || md5_pair(get->key.bytes, get->key.len, NULL, 0, digest))
         return;
     (void)snprintf(middle, sizeof middle, "/%02x/%02x/", digest[0], digest[1]);
-    const char *end = strstr(start + 7, middle);
+    const char *end = strstr(start, middle);
     if (!end)
         return;
     if (get->avoid.len)
         buf_addc(&get->avoid, ',');
-    key_encode(&get->avoid, start + 7, (size_t)(end - start - 7));
+    key_encode(&get->avoid, start, (size_t)(end - start));
 }
 
 /* Runs while the answer comes in; false breaks it off. */

@@ -18,6 +18,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/md5.h"
+#include "common/format/scheme.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -81,7 +82,7 @@ static bool find_members(struct members *members, const char *masters)
     /* Those that were named, too: one that has just begun may not be known to the others yet. */
     bool named = masters || getenv("LARDER_MASTER");
     for (const char *const *url = client_masters(client); named && *url && good; url++)
-        good = add_member(members, *url + strlen("http://"));
+        good = add_member(members, *url + url_scheme_in(*url));
     json_free(json);
     client_free(client);
     return good && members->count;

@@ -397,7 +397,7 @@ int rebalance_run(int argc, char **argv)
     const struct option_program program = {"larder rebalance", "[OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
     int rest = 0;
-    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_fit("larder rebalance", argc - rest, 0, 0))
         result = rebalance_all(&rebalance);

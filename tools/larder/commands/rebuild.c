@@ -309,7 +309,7 @@ int rebuild_run(int argc, char **argv)
                                            "--db DIR --volumes HOST:PORT,... [OPTION]...", summary,
                                            options, sizeof options / sizeof options[0]};
     int rest = 0;
-    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && check_usage(&rebuild, argc - rest) &&
         inventory_new(&rebuild.inventory, &rebuild.volumes, &rebuild.without) == ST_OK)

@@ -464,7 +464,7 @@ int verify_run(int argc, char **argv)
     const struct option_program program = {"larder verify", "[OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
     int rest = 0;
-    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && verify.adopt && !verify.repair)
         say_error("verify: --adopt goes with --repair");

@@ -24,6 +24,7 @@
 #include "common/base/options.h"
 #include "common/base/table.h"
 #include "common/format/owner.h"
+#include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
@@ -429,7 +430,7 @@ static enum status read_plain(const struct inventory_volume *volume, struct http
                               struct buf *text)
 {
     struct buf url = BUF_INIT;
-    buf_addf(&url, "http://%s/.larder/" OWNER_FILE, volume->address);
+    buf_addf(&url, "%s%s/.larder/" OWNER_FILE, url_scheme(), volume->address);
     const struct http_call_spec spec = {
         .method = "GET", .url = buf_text(&url), .timeout_ms = PLAIN_MS};
     enum status st = buf_ok(&url) ? http_fetch(fetcher, &spec) : ST_NO_MEMORY;

@@ -13,6 +13,7 @@
 #include "common/base/json.h"
 #include "common/format/key.h"
 #include "common/format/name.h"
+#include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
@@ -108,8 +109,8 @@ enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory
         why[0] = 0; /* take() speaks for itself */
     } else if (list.bad || (!st && !list.whole)) {
         st = ST_PEER;
-        (void)snprintf(why, VOLUME_WHY, "GET http://%s/admin/%s: not a list", volume->address,
-                       path);
+        (void)snprintf(why, VOLUME_WHY, "GET %s%s/admin/%s: not a list", url_scheme(),
+                       volume->address, path);
     }
     buf_free(&list.item);
     return st;

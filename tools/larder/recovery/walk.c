@@ -24,6 +24,7 @@
 #include "common/base/json.h"
 #include "common/base/table.h"
 #include "common/format/name.h"
+#include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
@@ -105,7 +106,7 @@ static char *url_of(const struct walker *walker, const char *directory, const ch
     char reached[INVENTORY_PLACE];
     char *url;
     inventory_reach(walker->walk->inventory, walker->walk->places[walker->place].name, reached);
-    return asprintf(&url, "http://%s/%s%s", reached, directory, name) < 0 ? NULL : url;
+    return asprintf(&url, "%s%s/%s%s", url_scheme(), reached, directory, name) < 0 ? NULL : url;
 }
 
 /* The first ones are kept by name, so that an operator can look at them. */

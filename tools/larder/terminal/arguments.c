@@ -12,6 +12,8 @@
 #include "common/base/buf.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
+#include "common/format/scheme.h"
+#include "common/http/http_tls.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/say.h"
 
@@ -78,11 +80,78 @@ bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1])
     return false;
 }
 
+/* --- what all commands take --- */
+
+static bool has_ca;
+
+void arguments_scheme(const char *servers)
+{
+    url_scheme_set(strstr(servers, "https://") || (has_ca && !strstr(servers, "http://")));
+}
+
+/* Whom the command asks first: its masters, or without that option one of its volumes. */
+static const char *first_servers(const struct option_program *program)
+{
+    const char *servers = "";
+    for (size_t i = 0; i < program->count; i++) {
+        const struct option_spec *option = &program->options[i];
+        if (strcmp(option->name, "master") == 0) {
+            servers = *(char **)option->target;
+            servers = servers && *servers ? servers : getenv("LARDER_MASTER");
+            return servers ? servers : "";
+        }
+        if (strcmp(option->name, "volumes") == 0 && option->kind == OPTION_LIST) {
+            const struct option_list *volumes = option->target;
+            servers = volumes->count ? volumes->items[0] : "";
+        }
+    }
+    return servers;
+}
+
+/* False: said. */
+static bool set_up_tls(const struct option_program *program, char *option)
+{
+    char why[HTTP_TLS_WHY];
+    char *ca = option ? option : getenv("LARDER_TLS_CA");
+    has_ca = ca && *ca;
+    arguments_scheme(first_servers(program));
+    if (!has_ca || http_tls_setup(&(struct http_tls_files){.ca = ca}, why))
+        return true;
+    say_error("%s%s", option ? "" : "LARDER_TLS_CA or ", why);
+    return false;
+}
+
+enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
+                                    int *rest)
+{
+    char *ca = NULL;
+    const struct option_spec shared[] = {
+        {"tls-ca", 0, OPTION_TEXT, &ca, 0, 0, NULL, "FILE",
+         "the authorities to trust (default: LARDER_TLS_CA, else the system's)"},
+    };
+    struct option_program whole = *program;
+    whole.count += sizeof shared / sizeof *shared;
+    struct option_spec *options = calloc(whole.count, sizeof *options);
+    if (!options) {
+        say_error("out of memory");
+        return OPTIONS_BAD;
+    }
+    memcpy(options, program->options, program->count * sizeof *options);
+    memcpy(options + program->count, shared, sizeof shared);
+    whole.options = options;
+    enum options_result parsed = options_parse(&whole, argc, argv, rest);
+    if (parsed == OPTIONS_OK && !set_up_tls(program, ca))
+        parsed = OPTIONS_BAD;
+    free(options);
+    free(ca);
+    return parsed;
+}
+
 int arguments_run(const struct option_program *program, int argc, char **argv, int min, int max,
                   arguments_work *run, void *arg)
 {
     int rest = 0;
-    enum options_result parsed = options_parse(program, argc, argv, &rest);
+    enum options_result parsed = arguments_parse(program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_fit(program->name, argc - rest, min, max))
         result = run(arg, argv + rest, argc - rest);

@@ -11,11 +11,18 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
+#include "common/base/options.h"
 #include "common/format/placement.h"
 
 struct buf;
 struct key;
-struct option_program;
+
+/* options_parse(), with the options that all commands have (--tls-ca). It sets the scheme by the
+ * command's masters, or its volumes. */
+enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
+                                    int *rest) MUST_CHECK;
+/* Sets url_scheme() by servers as they were typed: as they say, else TLS where a CA was given. */
+void arguments_scheme(const char *servers);
 
 /* True where there are `min` to `max` of them; else it has said so. `command` is "larder put". */
 bool arguments_fit(const char *command, int count, int min, int max) MUST_CHECK;

@@ -1,0 +1,399 @@
+/*
+ * Two contexts, one to accept and one to connect with, are made of the files and exchanged as a
+ * whole; a connection holds a reference to the one that it began with. Sessions are not resumed
+ * (connections are kept instead) nor renegotiated, so after the handshake a read waits only for
+ * bytes and a write only for room.
+ */
+#include "common/http/http_tls.h"
+
+#include <errno.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "common/base/log.h"
+#include "common/format/scheme.h"
+
+struct http_tls {
+    SSL *ssl;
+    int socket;
+    enum { UNHEARD, SHAKING, OPEN } stage; /* UNHEARD: the client has not sent a byte */
+    bool broken;
+    bool in_kernel;
+    char why[128];
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of these: */
+static SSL_CTX *accepting, *connecting;
+static BIO_METHOD *sender;
+
+/* Of this thread's first error. */
+static const char *reason(void)
+{
+    unsigned long error = ERR_peek_error();
+    const char *text =
+        ERR_SYSTEM_ERROR(error) ? strerror(ERR_GET_REASON(error)) : ERR_reason_error_string(error);
+    return text ? text : "unknown error";
+}
+
+/* --- The files --- */
+
+static SSL_CTX *context_new(char why[HTTP_TLS_WHY])
+{
+    (void)OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, NULL); /* threads may outlive main() */
+    ERR_clear_error();
+    SSL_CTX *context = SSL_CTX_new(TLS_method());
+    if (!context) {
+        (void)snprintf(why, HTTP_TLS_WHY, "cannot set up TLS: %s", reason());
+        return NULL;
+    }
+    if (SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION)
+        (void)SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+    (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
+    (void)SSL_CTX_set_num_tickets(context, 0);
+    (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+    (void)SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE |
+                                        SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
+                                        SSL_MODE_RELEASE_BUFFERS);
+    return context;
+}
+
+static void unreadable(char why[HTTP_TLS_WHY], const char *option, const char *path,
+                       const char *what)
+{
+    unsigned long error = ERR_peek_error();
+    if (ERR_SYSTEM_ERROR(error) || ERR_GET_LIB(error) == ERR_LIB_SSL)
+        (void)snprintf(why, HTTP_TLS_WHY, "%s %s: cannot use it: %s", option, path, reason());
+    else
+        (void)snprintf(why, HTTP_TLS_WHY,
+                       "%s %s: there is no %s in it (%s); it must be PEM (-----BEGIN ...), not "
+                       "DER, PKCS#12 or UTF-16",
+                       option, path, what, reason());
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): OpenSSL's type */
+static int no_password(char *to UNUSED, int size UNUSED, int writing UNUSED, void *asked)
+{
+    *(bool *)asked = true;
+    return -1;
+}
+
+static bool use_key(SSL_CTX *context, const struct http_tls_files *files, char why[HTTP_TLS_WHY])
+{
+    const char *path = files->key ? files->key : files->cert;
+    const char *option = files->key ? "--tls-key" : "without --tls-key, --tls-cert";
+    bool encrypted = false;
+    bool good = false;
+    BIO *file = BIO_new_file(path, "r");
+    EVP_PKEY *key = file ? PEM_read_bio_PrivateKey(file, NULL, no_password, &encrypted) : NULL;
+    if (!key && encrypted)
+        (void)snprintf(why, HTTP_TLS_WHY,
+                       "%s %s: the key is encrypted; make one without a password by "
+                       "'openssl pkey -in FILE -out NEW'",
+                       option, path);
+    else if (key && !X509_check_private_key(SSL_CTX_get0_certificate(context), key))
+        (void)snprintf(why, HTTP_TLS_WHY,
+                       "%s %s: the key does not match the first certificate in %s", option, path,
+                       files->cert);
+    else if (!key || !SSL_CTX_use_PrivateKey(context, key))
+        unreadable(why, option, path, "private key");
+    else
+        good = true;
+    EVP_PKEY_free(key);
+    BIO_free(file);
+    return good;
+}
+
+/* A request tells its own length, so a client may end its connection without a word. */
+static SSL_CTX *accepting_new(const struct http_tls_files *files, char why[HTTP_TLS_WHY])
+{
+    SSL_CTX *context = context_new(why);
+    if (!context)
+        return NULL;
+    (void)SSL_CTX_set_options(context, SSL_OP_ENABLE_KTLS | SSL_OP_IGNORE_UNEXPECTED_EOF);
+    if (!SSL_CTX_use_certificate_chain_file(context, files->cert))
+        unreadable(why, "--tls-cert", files->cert, "certificate");
+    else if (X509_cmp_current_time(X509_get0_notAfter(SSL_CTX_get0_certificate(context))) < 0)
+        (void)snprintf(why, HTTP_TLS_WHY, "--tls-cert %s: the certificate has expired; renew it",
+                       files->cert);
+    else if (use_key(context, files, why))
+        return context;
+    SSL_CTX_free(context);
+    return NULL;
+}
+
+/* Each certificate of the file is trusted, also one that is no root. */
+static SSL_CTX *connecting_new(const char *ca, char why[HTTP_TLS_WHY])
+{
+    SSL_CTX *context = context_new(why);
+    if (!context)
+        return NULL;
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+    (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+    if (ca ? SSL_CTX_load_verify_file(context, ca) : SSL_CTX_set_default_verify_paths(context))
+        return context;
+    unreadable(why, "--tls-ca", ca ? ca : "(the system's)", "certificate");
+    SSL_CTX_free(context);
+    return NULL;
+}
+
+static bool load(const struct http_tls_files *files, char why[HTTP_TLS_WHY])
+{
+    SSL_CTX *server = files->cert ? accepting_new(files, why) : NULL;
+    SSL_CTX *client = server || !files->cert ? connecting_new(files->ca, why) : NULL;
+    if (!client) {
+        SSL_CTX_free(server);
+        return false;
+    }
+    (void)pthread_mutex_lock(&lock);
+    SSL_CTX *old_server = accepting;
+    SSL_CTX *old_client = connecting;
+    accepting = server;
+    connecting = client;
+    (void)pthread_mutex_unlock(&lock);
+    SSL_CTX_free(old_server);
+    SSL_CTX_free(old_client);
+    return true;
+}
+
+bool http_tls_setup(const struct http_tls_files *files, char why[HTTP_TLS_WHY])
+{
+    if (files->key && !files->cert) {
+        (void)snprintf(why, HTTP_TLS_WHY, "--tls-key needs --tls-cert FILE: the key's certificate");
+        return false;
+    }
+    if (files->cert)
+        url_scheme_set(true);
+    return (!files->cert && !files->ca) || load(files, why);
+}
+
+void http_tls_reload(const struct http_tls_files *files)
+{
+    char why[HTTP_TLS_WHY];
+    (void)pthread_mutex_lock(&lock);
+    bool used = connecting != NULL;
+    (void)pthread_mutex_unlock(&lock);
+    if (!used)
+        return;
+    if (load(files, why))
+        log_event(LOG_INFO, "tls", "event=certificates-read");
+    else
+        log_event(LOG_ERROR, "tls",
+                  "event=certificates-refused error=\"%s\" doing=\"the old ones stay in use\"",
+                  why);
+}
+
+/* --- A connection begins and ends --- */
+
+/* With the lock. */
+static struct http_tls *tls_new(SSL_CTX *context, int socket)
+{
+    struct http_tls *tls = calloc(1, sizeof *tls);
+    if (!tls)
+        return NULL;
+    tls->socket = socket;
+    tls->ssl = SSL_new(context);
+    if (tls->ssl && SSL_set_fd(tls->ssl, socket))
+        return tls;
+    http_tls_free(tls, false);
+    return NULL;
+}
+
+struct http_tls *http_tls_accept(int socket)
+{
+    (void)pthread_mutex_lock(&lock);
+    struct http_tls *tls = tls_new(accepting, socket);
+    (void)pthread_mutex_unlock(&lock);
+    if (tls)
+        SSL_set_accept_state(tls->ssl);
+    return tls;
+}
+
+/* OpenSSL's own write raises SIGPIPE, which the tool leaves on for its standard output. */
+static int sender_write(BIO *bio, const char *data, int len)
+{
+    const struct http_tls *tls = BIO_get_data(bio);
+    ssize_t sent = send(tls->socket, data, (size_t)len, MSG_NOSIGNAL);
+    BIO_clear_retry_flags(bio);
+    if (sent < 0 && (errno == EAGAIN || errno == EINTR))
+        BIO_set_retry_write(bio);
+    return (int)sent;
+}
+
+static long sender_control(BIO *bio UNUSED, int command, long number UNUSED, void *data UNUSED)
+{
+    return command == BIO_CTRL_FLUSH;
+}
+
+/* An address is not sent as a server's name (RFC 6066, 3). */
+static bool expect_host(SSL *ssl, const char *host)
+{
+    SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+    return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) ||
+           (SSL_set1_host(ssl, host) && SSL_set_tlsext_host_name(ssl, host));
+}
+
+/* A process without any file reads the system's authorities only now: most never need them. */
+struct http_tls *http_tls_connect(int socket, const char *host)
+{
+    char why[HTTP_TLS_WHY];
+    (void)pthread_mutex_lock(&lock);
+    if (!connecting)
+        connecting = connecting_new(NULL, why);
+    if (!sender && (sender = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "send"))) {
+        (void)BIO_meth_set_write(sender, sender_write);
+        (void)BIO_meth_set_ctrl(sender, sender_control);
+    }
+    struct http_tls *tls = sender ? tls_new(connecting, socket) : NULL;
+    (void)pthread_mutex_unlock(&lock);
+    BIO *bio = tls && expect_host(tls->ssl, host) ? BIO_new(sender) : NULL;
+    if (!bio) {
+        http_tls_free(tls, false);
+        return NULL;
+    }
+    BIO_set_data(bio, tls);
+    BIO_set_init(bio, 1);
+    SSL_set0_wbio(tls->ssl, bio);
+    SSL_set_connect_state(tls->ssl);
+    tls->stage = SHAKING;
+    return tls;
+}
+
+void http_tls_free(struct http_tls *tls, bool whole)
+{
+    if (!tls)
+        return;
+    if (whole && tls->stage == OPEN && !tls->broken)
+        (void)SSL_shutdown(tls->ssl);
+    SSL_free(tls->ssl);
+    free(tls);
+}
+
+/* --- The handshake --- */
+
+static const char *certificate_fault(long verdict)
+{
+    switch (verdict) {
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+        return "its certificate is of an unknown CA; give that with --tls-ca";
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+        return "its certificate is not for this name; see its subjectAltName";
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return "its certificate is not for this address; see its subjectAltName";
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+        return "its certificate has expired, or that of its CA; renew it";
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+        return "its certificate is not valid yet; are the clocks right?";
+    default:
+        return X509_verify_cert_error_string(verdict);
+    }
+}
+
+static const char *handshake_fault(const SSL *ssl, int err)
+{
+    int code = ERR_GET_REASON(ERR_peek_error());
+    if (SSL_get_verify_result(ssl) != X509_V_OK)
+        return certificate_fault(SSL_get_verify_result(ssl));
+    if (!SSL_is_server(ssl) &&
+        (code == SSL_R_WRONG_VERSION_NUMBER || code == SSL_R_PACKET_LENGTH_TOO_LONG))
+        return "it answers without TLS; start it with --tls-cert, or use http://";
+    if (code && code != SSL_R_UNEXPECTED_EOF_WHILE_READING)
+        return reason();
+    return err ? strerror(err) : "it closed the connection during the handshake";
+}
+
+enum http_handshake http_tls_handshake(struct http_tls *tls)
+{
+    if (tls->stage == OPEN)
+        return HTTP_HANDSHAKE_DONE;
+    if (tls->stage == UNHEARD) {
+        char first;
+        ssize_t got = recv(tls->socket, &first, 1, MSG_PEEK);
+        if (got < 0 && (errno == EAGAIN || errno == EINTR))
+            return HTTP_HANDSHAKE_READS;
+        if (got <= 0)
+            return HTTP_HANDSHAKE_LEFT;
+        if (first != SSL3_RT_HANDSHAKE)
+            return HTTP_HANDSHAKE_PLAIN;
+        tls->stage = SHAKING;
+    }
+    ERR_clear_error();
+    errno = 0;
+    int result = SSL_do_handshake(tls->ssl);
+    int err = errno;
+    switch (SSL_get_error(tls->ssl, result)) {
+    case SSL_ERROR_NONE:
+        tls->stage = OPEN;
+        tls->in_kernel = BIO_get_ktls_send(SSL_get_wbio(tls->ssl));
+        return HTTP_HANDSHAKE_DONE;
+    case SSL_ERROR_WANT_READ:
+        return HTTP_HANDSHAKE_READS;
+    case SSL_ERROR_WANT_WRITE:
+        return HTTP_HANDSHAKE_WRITES;
+    default:
+        (void)snprintf(tls->why, sizeof tls->why, HTTP_TLS_FAULT "%s",
+                       handshake_fault(tls->ssl, err));
+        return HTTP_HANDSHAKE_FAILED;
+    }
+}
+
+const char *http_tls_why(const struct http_tls *tls)
+{
+    return tls->why;
+}
+
+/* --- Bytes --- */
+
+static ssize_t nothing_moved(struct http_tls *tls, bool waits)
+{
+    tls->broken |= !waits;
+    errno = waits ? EAGAIN : ECONNRESET;
+    return -1;
+}
+
+ssize_t http_tls_receive(struct http_tls *tls, char *to)
+{
+    ERR_clear_error();
+    int got = SSL_read(tls->ssl, to, HTTP_TLS_RECORD);
+    if (got > 0)
+        return got;
+    int error = SSL_get_error(tls->ssl, got);
+    return error == SSL_ERROR_ZERO_RETURN ? 0 : nothing_moved(tls, error == SSL_ERROR_WANT_READ);
+}
+
+/* Short parts share a record, and so a packet. */
+ssize_t http_tls_send(struct http_tls *tls, const struct iovec *parts, size_t count)
+{
+    char joined[HTTP_TLS_RECORD];
+    const void *record = NULL;
+    size_t len = 0;
+    for (size_t i = 0; i < count && len < sizeof joined; i++) {
+        size_t room = sizeof joined - len;
+        size_t more = parts[i].iov_len < room ? parts[i].iov_len : room;
+        if (more == sizeof joined) {
+            record = parts[i].iov_base;
+        } else if (more) {
+            memcpy(joined + len, parts[i].iov_base, more);
+            record = joined;
+        }
+        len += more;
+    }
+    ERR_clear_error();
+    int sent = SSL_write(tls->ssl, record, (int)len);
+    return sent > 0 ? sent
+                    : nothing_moved(tls, SSL_get_error(tls->ssl, sent) == SSL_ERROR_WANT_WRITE);
+}
+
+bool http_tls_in_kernel(const struct http_tls *tls)
+{
+    return tls->in_kernel;
+}

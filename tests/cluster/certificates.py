@@ -1,0 +1,42 @@
+"""Certificates for tests, made by the openssl command."""
+import atexit
+import os
+import shutil
+import subprocess
+import tempfile
+
+import http11
+
+NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+
+
+def openssl(*args, data=None):
+    return subprocess.run(["openssl", *args], input=data, check=True, capture_output=True).stdout
+
+
+class Authority:
+    """A CA, which the tests' own client trusts. Its files go when the process ends."""
+
+    def __init__(self):
+        self.dir = tempfile.mkdtemp(prefix="larder-ca.", dir=http11.temp_root())
+        atexit.register(shutil.rmtree, self.dir, ignore_errors=True)
+        self.cert, self.key, self.serial = self.dir + "/ca.pem", self.dir + "/ca.key", 0
+        openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=" + os.path.basename(self.dir),
+                "-keyout", self.key, "-out", self.cert)
+        http11.TLS.load_verify_locations(self.cert)
+
+    def issue(self, names="IP:127.0.0.1,DNS:localhost", days=2):
+        """The paths of a new certificate and of its key. With 0 days it has expired."""
+        self.serial += 1
+        cert, key = ("%s/%d.%s" % (self.dir, self.serial, end) for end in ("pem", "key"))
+        request = openssl("req", *NEW_KEY, "-subj", "/CN=larder", "-keyout", key,
+                          "-addext", "subjectAltName=" + names)
+        openssl("x509", "-req", "-CA", self.cert, "-CAkey", self.key, "-days", str(days),
+                "-set_serial", str(self.serial), "-copy_extensions", "copy", "-out", cert,
+                data=request)
+        return cert, key
+
+    def options(self, **how):
+        """Of a master or a volume, with a new certificate."""
+        cert, key = self.issue(**how)
+        return ["--tls-cert", cert, "--tls-key", key, "--tls-ca", self.cert]
