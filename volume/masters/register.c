@@ -40,6 +40,7 @@ struct registration {
     char *elsewhere;        /* where one of several masters has pointed to, for the next try */
     unsigned wait_ms;       /* before the next try, if this one fails */
     bool known;             /* its last answer was 200 */
+    char why[512];          /* the last try failed; "" where it did not */
     bool redirected;        /* the try under way goes where another has pointed to */
 };
 
@@ -136,16 +137,18 @@ static void registration_answered(void *arg, struct http_call *call, enum status
     if (known && !reg->known)
         log_event(LOG_INFO, "register", "master=%s base=%s result=registered", reg->master,
                   reg->registrar->base);
-    /* Once an outage, not once a try. */
-    if (!known && (reg->known || reg->wait_ms == FIRST_MS)) {
-        char why[512];
+    char why[sizeof reg->why] = "";
+    if (!known)
         explain(why, sizeof why, call, st);
+    /* Once a reason, not once a try. */
+    if (!known && strcmp(why, reg->why) != 0) {
         log_event(
             LOG_WARN, "register",
             "master=%s base=%s status=%d error=\"%s\" advice=\"trying again; is the master up, "
             "and does it reach this volume under that address?\"",
             reg->master, reg->registrar->base, answer, why);
     }
+    memcpy(reg->why, why, sizeof why);
     reg->known = known;
     if (known) {
         reg->wait_ms = FIRST_MS;
