@@ -24,6 +24,11 @@
 #include "common/base/text.h"
 #include "common/base/version.h"
 
+static bool is_flag(const struct option_spec *option)
+{
+    return option->kind == OPTION_FLAG || option->kind == OPTION_SWITCH;
+}
+
 /* What getopt returns for long options: beyond every letter. To the last two the option's position
  * in the table is added, so there may be a thousand. */
 enum { CODE_CONFIG = 1000, CODE_HELP, CODE_VERSION, CODE_NEGATED = 2000, CODE_OPTION = 3000 };
@@ -107,7 +112,10 @@ static bool set_flag(const struct option_program *program, const struct option_s
     int choice = value ? find_choice(words, value) : 4;
     if (choice < 0)
         return bad_value(program, where, value, "true or false");
-    *(bool *)option->target = choice >= 4;
+    if (option->kind == OPTION_SWITCH)
+        *(enum option_switch *)option->target = choice >= 4 ? OPTION_ON : OPTION_OFF;
+    else
+        *(bool *)option->target = choice >= 4;
     return true;
 }
 
@@ -170,6 +178,7 @@ static bool set_option(const struct option_program *program, const struct option
     bool memory = true;
     switch (option->kind) {
     case OPTION_FLAG:
+    case OPTION_SWITCH:
         return set_flag(program, option, where, value);
     case OPTION_CHOICE:
         choice = find_choice(option->choices, value);
@@ -281,7 +290,7 @@ static bool config_line(const struct option_program *program, char *line, const 
     if (!option && !value && strlen(name) > 3 && strncasecmp(name, "no", 2) == 0 &&
         strchr("-_", name[2])) {
         option = find_option(program, name + 3);
-        if (option && option->kind == OPTION_FLAG)
+        if (option && is_flag(option))
             value = "false";
         else
             option = NULL;
@@ -292,7 +301,7 @@ static bool config_line(const struct option_program *program, char *line, const 
                       program->name, where);
         return false;
     }
-    if (!value && option->kind != OPTION_FLAG) {
+    if (!value && !is_flag(option)) {
         (void)fprintf(stderr, "%s: %s: a value is missing: NAME = VALUE\n", program->name, where);
         return false;
     }
@@ -394,7 +403,7 @@ static void make_tables(const struct option_program *program, struct tables *tab
     assert(program->count <= OPTIONS_MAX);
     for (size_t i = 0; i < program->count; i++) {
         const struct option_spec *option = &program->options[i];
-        bool flag = option->kind == OPTION_FLAG;
+        bool flag = is_flag(option);
         *to++ = (struct option){option->name, flag ? optional_argument : required_argument, NULL,
                                 CODE_OPTION + (int)i};
         if (flag) {

@@ -24,8 +24,11 @@ enum option_kind {
     OPTION_DURATION, /* unsigned, milliseconds (quantity.h) */
     OPTION_SIZE,     /* unsigned long long, bytes (quantity.h) */
     OPTION_FLAG,     /* bool; "--name", "--no-name", "--name=false" */
+    OPTION_SWITCH,   /* enum option_switch: a flag of which it counts whether it was given */
     OPTION_CHOICE    /* unsigned: the position of the value in `choices` */
 };
+
+enum option_switch { OPTION_UNSAID, OPTION_ON, OPTION_OFF };
 
 /* Its memory is freed by options_free(), whoever filled it. */
 struct option_list {

@@ -5,24 +5,38 @@
 #ifndef LARDER_COMMON_KEPT_FIELDS_H
 #define LARDER_COMMON_KEPT_FIELDS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/buf.h"
 #include "common/base/status.h"
 
+#define KEPT_USERS  "x-amz-meta-"   /* and whatever follows: S3's metadata */
+#define KEPT_JOINED "Larder-Joined" /* "ETAG UPLOAD", of a value that came in parts */
+
 enum {
-    KEPT_FIELDS = 5,
-    KEPT_FIELDS_MAX = 2048 /* bytes of all lines of a value; ST_FIELDS_TOO_LARGE's text says it */
+    KEPT_HTTP = 5,         /* fields of HTTP's own, */
+    KEPT_HTTP_MAX = 2048,  /* and the bytes of their lines; ST_FIELDS_TOO_LARGE's text says it */
+    KEPT_FIELDS = 72,      /* lines of all kinds, */
+    KEPT_FIELDS_MAX = 3328 /* and their bytes: ext4 has 4 KiB for all attributes of a file */
 };
 
-extern const char *const kept_fields[KEPT_FIELDS]; /* their names */
+extern const char *const kept_fields[KEPT_HTTP]; /* their names */
 
-/* Appends the line of one of them; nothing where `value` is NULL or empty. ST_FIELDS_TOO_LARGE: the
- * lines would be longer than KEPT_FIELDS_MAX, and it is left out. Memory that is short is the
- * buffer's to tell. */
+/* By a name, in any case of letters. */
+bool kept_fields_has(const char *name);
+bool kept_fields_is_users(const char *name);
+
+/* Appends the line of a field; nothing for one that is not kept, or where `value` is NULL.
+ * ST_FIELDS_TOO_LARGE: it is beyond a limit, and left out. Memory that is short is the buffer's to
+ * tell. */
 enum status kept_fields_add(struct buf *lines, const char *name, const char *value);
+/* The same for http_call_each_field(). A plain server may send more than is kept. */
+void kept_fields_collect(void *lines, const char *name, const char *value);
 
-/* Makes strings "Name: value" of the lines, in place; how many. They point into `lines`. */
-size_t kept_fields_split(char *lines, const char *list[KEPT_FIELDS]);
+/* The value of the first line with that name, and its length; NULL without one. */
+const char *kept_fields_find(const char *lines, const char *name, size_t *len);
+/* Takes the next line apart, in place, and moves on. False at the end. */
+bool kept_fields_next(char **lines, const char **name, const char **value);
 
 #endif

@@ -10,11 +10,24 @@
 #include "common/base/buf.h"
 #include "common/base/text.h"
 
+bool key_is_own(const char *bytes, size_t len)
+{
+    return len >= strlen(KEY_OWN) && memcmp(bytes, KEY_OWN, strlen(KEY_OWN)) == 0;
+}
+
+static bool fits(const char *bytes, size_t len)
+{
+    if (len <= KEY_MAX || len > KEY_ROOM)
+        return len <= KEY_MAX;
+    const char *slash = memchr(bytes + 1, '/', KEY_BUCKET_MAX + 1);
+    return key_is_own(bytes, len) || (slash && bytes + len - (slash + 1) <= KEY_MAX);
+}
+
 /* The one place that says what a key is. No NUL, because keys stand in names of files and in C
  * strings all over; a leading '/', because '!' begins what is not a key in the index. */
 enum status key_from_bytes(struct key *key, const void *bytes, size_t len)
 {
-    if (len > KEY_MAX)
+    if (!fits(bytes, len))
         return ST_URI_TOO_LONG;
     if (len < KEY_MIN || *(const char *)bytes != '/' || memchr(bytes, 0, len))
         return ST_BAD_REQUEST;
@@ -60,7 +73,7 @@ long key_decode(char *to, size_t max, const char *from, size_t len)
 
 enum status key_from_path(struct key *key, const char *path, size_t len)
 {
-    char bytes[KEY_MAX];
+    char bytes[KEY_ROOM];
     long n = decode(bytes, sizeof bytes, path, len);
     return n < 0 ? ST_BAD_REQUEST : key_from_bytes(key, bytes, (size_t)n);
 }

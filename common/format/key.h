@@ -12,14 +12,24 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
-enum { KEY_MIN = 2, KEY_MAX = 1024 };
+enum {
+    KEY_MIN = 2,
+    KEY_MAX = 1024, /* or so many behind a first part, "/BUCKET/", as S3 counts */
+    KEY_BUCKET_MAX = 63,
+    KEY_ROOM = 1152 /* of any key: the store's own have a client's in them */
+};
+
+/* The store's own keys begin so: buckets and uploads. They are kept as all others are, and clients
+ * neither see nor change them. */
+#define KEY_OWN "/admin/s3/"
+bool key_is_own(const char *bytes, size_t len) MUST_CHECK;
 
 struct buf;
 
 struct key {
     size_t len;
-    char
-        bytes[KEY_MAX + 1]; /* a NUL follows the last byte, for the convenience of logs and tests */
+    char bytes[KEY_ROOM +
+               1]; /* a NUL follows the last byte, for the convenience of logs and tests */
 };
 
 /* Decodes the path of a request target (without '?query'). ST_BAD_REQUEST for a broken escape, a

@@ -20,7 +20,7 @@
 enum {
     COMPONENT_MAX = 255, /* bytes of a file's name on every common file system */
     CUT = 250,           /* of which a cut directory takes so many, and a '-' */
-    BASE64_MAX = BASE64_LENGTH(KEY_MAX),
+    BASE64_MAX = BASE64_LENGTH(KEY_ROOM),
     GUESS_MAX = 40, /* slashes in an old name; see parse_mkv() */
     SUFFIX_MAX = 21 /* '.' and 20 digits */
 };
@@ -112,7 +112,7 @@ enum naming name_naming(const struct key *key, uint64_t generation)
  * 65,536 wrong guesses through, and a guess must be the base64 of a key besides. */
 static bool decode_key(const char *text, size_t len, const unsigned char aabb[2], struct key *key)
 {
-    char bytes[KEY_MAX];
+    char bytes[KEY_ROOM];
     unsigned char digest[MD5_SIZE];
     long n = base64_decode(bytes, sizeof bytes, text, len);
     if (n < 0 || key_from_bytes(key, bytes, (size_t)n))

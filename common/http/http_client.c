@@ -903,6 +903,12 @@ const char *http_call_field(const struct http_call *call, const char *name)
     return http_answer_field(&call->answer, name);
 }
 
+void http_call_each_field(const struct http_call *call,
+                          void (*fn)(void *arg, const char *name, const char *value), void *arg)
+{
+    http_answer_each_field(&call->answer, fn, arg);
+}
+
 const char *http_call_body(const struct http_call *call, size_t *len)
 {
     *len = call->answer.body.len;

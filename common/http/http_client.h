@@ -74,6 +74,8 @@ void http_call_cancel(struct http_call *call);
 int http_call_status(const struct http_call *call);
 /* A header of the answer, in any case of letters; NULL without it. */
 const char *http_call_field(const struct http_call *call, const char *name);
+void http_call_each_field(const struct http_call *call,
+                          void (*fn)(void *arg, const char *name, const char *value), void *arg);
 const char *http_call_body(const struct http_call *call, size_t *len);
 /* Exchanges the answer for another struct of this kind: for who keeps it longer than `done`. */
 void http_call_swap_answer(struct http_call *call, struct http_answer *answer);

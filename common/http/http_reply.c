@@ -269,6 +269,23 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
     http_conn_wake(req->conn);
 }
 
+bool http_reply_piece_now(struct http_request *req, const void *data, size_t len,
+                          void (*drained)(void *arg, bool alive), void *arg)
+{
+    struct http_conn *conn = req->conn;
+    assert(len && !req->in_chunks && req->head.method != HTTP_HEAD);
+    conn->out.block = data;
+    conn->out.left = len;
+    if (conn->socket >= 0)
+        (void)http_output_flush(conn);
+    if (conn->socket >= 0 && http_output_empty(&conn->out))
+        return true;
+    size_t left = (size_t)conn->out.left;
+    end_body(&conn->out, 0);
+    http_reply_piece(req, (const char *)data + len - left, left, drained, arg);
+    return false;
+}
+
 void http_reply_end(struct http_request *req, bool whole)
 {
     assert(req->started);

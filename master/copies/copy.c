@@ -129,8 +129,7 @@ static bool targets_check(const struct copy_spec *spec)
     return check;
 }
 
-/* As the source announces it. A plain server may send more fields than are kept: those are left
- * out. */
+/* As the source announces it. */
 static bool start_replicas(struct copy_job *job)
 {
     const char *length = http_call_field(job->call, "Content-Length");
@@ -139,9 +138,7 @@ static bool start_replicas(struct copy_job *job)
     buf_clear(&job->type);
     buf_clear(&job->fields);
     buf_adds(&job->type, type ? type : "");
-    for (size_t i = 0; i < KEPT_FIELDS; i++)
-        (void)!kept_fields_add(&job->fields, kept_fields[i],
-                               http_call_field(job->call, kept_fields[i]));
+    http_call_each_field(job->call, kept_fields_collect, &job->fields);
     const struct replicate_spec spec = {
         .worker = job->spec.worker,
         .request = job->spec.request,
@@ -182,8 +179,10 @@ static void copy_source_ended(void *arg, struct http_call *call, enum status st)
 {
     struct copy_job *job = arg;
     int http = st ? 0 : http_call_status(call);
+    /* An empty file is an empty value only where an MD5 can confirm it. */
+    bool begun = http == 200 && (job->rep || (job->spec.md5[0] && start_replicas(job)));
     job->call = NULL;
-    if (http == 200 && job->rep) {
+    if (begun) {
         job->source_ended = true;
         if (job->rest.len == 0)
             replicate_end(job->rep);

@@ -42,6 +42,7 @@ enum {
     WATCH_MS = 250,
     STALL_MS = 5000,    /* a replica that takes nothing for so long is dropped */
     ANSWER_MS = 120000, /* a volume may need so long to make a large value durable */
+    JOINED_A_MS = 1024, /* bytes, at least */
     DOUBT_MS = 60000
 };
 
@@ -93,7 +94,8 @@ struct replicate {
 static uint64_t readable_end(const struct replicate *rep)
 {
     bool matched = rep->spec.checked_there || (rep->ended && !rep->verdict);
-    return rep->spec.expected_md5 && !matched && rep->end ? rep->end - 1 : rep->end;
+    bool checked = rep->spec.expected_md5 || rep->spec.checked_late;
+    return checked && !matched && rep->end ? rep->end - 1 : rep->end;
 }
 
 static uint64_t slowest(const struct replicate *rep)
@@ -243,16 +245,19 @@ static void replica_answered(void *arg, struct http_call *call, enum status st)
 /* As many as are wanted, as long as there are candidates and the value's beginning is here. */
 static void launch(struct replicate *rep)
 {
+    const char *parts = rep->spec.parts;
     while (rep->running + rep->stored < rep->spec.wanted && rep->next < rep->spec.candidate_count &&
            rep->start == 0) {
         struct replica *replica = &rep->replicas[rep->next++];
         const struct http_call_spec spec = {
-            .method = "PUT",
+            .method = parts ? "POST" : "PUT",
             .fields = rep->fields,
             .has_body = true,
-            .body_length = rep->spec.length,
+            .body_length = parts ? (int64_t)strlen(parts) : rep->spec.length,
             .read = rep->whole ? NULL : replica_read,
-            .body = rep->whole ? rep->ring : NULL,
+            .body = parts        ? parts
+                    : rep->whole ? rep->ring
+                                 : NULL,
             .done = replica_answered,
             .arg = replica,
         };
@@ -337,7 +342,8 @@ static const char *stuck(const struct replica *replica, uint64_t now)
         return "the volume went down";
     if (has_more && idle > STALL_MS)
         return "the volume takes no more bytes";
-    if (rep->ended && !has_more && idle > ANSWER_MS)
+    if (rep->ended && !has_more &&
+        idle > ANSWER_MS + (rep->spec.parts ? (uint64_t)rep->spec.length / JOINED_A_MS : 0))
         return "the volume does not answer";
     return NULL;
 }
@@ -398,7 +404,7 @@ static bool prepare(struct replicate *rep)
 {
     const struct replicate_spec *spec = &rep->spec;
     rep->term = master_term(spec->worker->master);
-    rep->whole = spec->length > 0 && spec->length <= WHOLE_MAX;
+    rep->whole = spec->parts || (spec->length >= 0 && spec->length <= WHOLE_MAX);
     /* A small value needs a small ring; one byte at least, for its arithmetic. */
     rep->size = spec->length >= 0 && spec->length < RING ? (size_t)spec->length + 1 : RING;
     rep->ring = malloc(rep->size);
@@ -414,7 +420,7 @@ static bool prepare(struct replicate *rep)
     if (spec->checked_there) {
         memcpy(rep->md5, spec->expected_md5, MD5_HEX);
     } else if (spec->expected_md5 || spec->digest) {
-        rep->agree = !spec->expected_md5 && volumes_agree(spec);
+        rep->agree = spec->parts || (!spec->expected_md5 && volumes_agree(spec));
         rep->digest = rep->agree ? NULL : md5_new();
         return rep->agree || rep->digest;
     }
@@ -462,7 +468,7 @@ void replicate_end(struct replicate *rep)
 {
     unsigned char digest[MD5_SIZE];
     rep->ended = true;
-    if (rep->whole && rep->end != (uint64_t)rep->spec.length)
+    if (rep->whole && !rep->spec.parts && rep->end != (uint64_t)rep->spec.length)
         rep->verdict = ST_PEER; /* it broke off */
     else if (rep->digest && !(rep->verdict = md5_finish(rep->digest, digest)))
         md5_hex(digest, rep->md5);

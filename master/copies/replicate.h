@@ -35,6 +35,12 @@ struct replicate_spec {
         *expected_md5;  /* 32 hex digits, or NULL. The last byte is held back until it matched */
     bool checked_there; /* instead, the volumes compare with expected_md5 before they store
                            anything, and no digest is computed here: all candidates are larder's */
+    bool checked_late;  /* the owner may find fault with the bytes until replicate_end(): the last
+                           one is held back */
+    /* Instead of bytes: the list of the parts that each candidate has, and joins
+     * (larder-protocol(7), 'Parts'). It stays until replicate_free(). Only replicate_end() follows.
+     */
+    const char *parts;
     /* The window has room again after replicate_data() took less than all. On the loop, never from
      * inside a function of this module. */
     void (*room)(void *arg);

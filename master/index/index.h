@@ -17,6 +17,7 @@
 #include "common/base/loop.h"
 #include "common/base/status.h"
 #include "common/format/key.h"
+#include "common/format/meta.h"
 #include "common/format/owner.h"
 #include "common/format/record.h"
 #include "master/index/changes.h"
@@ -73,6 +74,10 @@ void index_keep(struct index *index, const struct key *key, const struct record_
 /* The same as index_get() with the work: never ST_NOT_FOUND, but a record that is KEY_ABSENT. */
 enum status index_get_all(struct index *index, const struct key *key,
                           struct record *rec) MUST_CHECK;
+/* The metadata of the version that `rec` has; it points into `text`, which is the caller's.
+ * ST_NOT_FOUND: the index has none of it. */
+enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,
+                           struct buf *text, struct meta *meta) MUST_CHECK;
 
 /* Begins to read the index on a thread of its own: all keys, for the key filter, and the records
  * that are to be kept, if all of them fit; once at most. `stamp` (arg) is called there for each
@@ -102,6 +107,9 @@ void index_change_begin(struct index_change *change, struct loop *loop,
 /* What the record says now replaces what the index has of the key, both parts of it. */
 void index_change_record(struct index_change *change, const struct key *key,
                          const struct record *rec);
+/* The metadata of the version that `rec` has; NULL: the key has none any more. */
+void index_change_meta(struct index_change *change, const struct key *key, const struct record *rec,
+                       const struct meta *meta);
 /* A volume that the store uses from now on. `value` is its JSON. */
 void index_change_volume(struct index_change *change, const char *name, const char *value);
 /* What watchers are told of the change, once: one event a change at most. `size` in bytes and `md5`

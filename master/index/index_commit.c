@@ -67,6 +67,17 @@ void index_change_record(struct index_change *change, const struct key *key,
     buf_free(&value);
 }
 
+void index_change_meta(struct index_change *change, const struct key *key, const struct record *rec,
+                       const struct meta *meta)
+{
+    struct buf value = BUF_INIT;
+    change->term = rec->term;
+    if (meta)
+        meta_encode(&value, meta, rec->generation, rec->md5);
+    add_op(change, INDEX_META, key, &value, meta != NULL);
+    buf_free(&value);
+}
+
 void index_change_volume(struct index_change *change, const char *name, const char *value)
 {
     entry_add_op(&change->ops, INDEX_VOLUME, name, strlen(name), value, strlen(value));

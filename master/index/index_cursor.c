@@ -10,7 +10,7 @@
 #include "common/base/log.h"
 #include "master/index/index_state.h"
 
-enum { ENTRIES_FIRST = 64, ENTRIES_MAX = 1024, PAGE_BYTES = 256 * 1024 };
+enum { ENTRIES_SOUGHT = 4, ENTRIES_FIRST = 64, ENTRIES_MAX = 1024, PAGE_BYTES = 256 * 1024 };
 
 struct lengths {
     size_t key, value;
@@ -119,6 +119,7 @@ bool index_cursor_next(struct index_cursor *cursor)
 {
     if (index_cursor_reads(cursor))
         turn_page(cursor);
+    cursor->key = NULL;
     if (cursor->at == cursor->page.len)
         return false;
     struct lengths lengths;
@@ -129,6 +130,30 @@ bool index_cursor_next(struct index_cursor *cursor)
     cursor->value = entry + sizeof lengths + lengths.key;
     cursor->value_len = lengths.value;
     cursor->at += sizeof lengths + lengths.key + lengths.value + 1;
+    return true;
+}
+
+static bool is_before(const char *bytes, size_t len, const struct buf *key)
+{
+    int order = memcmp(bytes, buf_text(key), len < key->len ? len : key->len);
+    return order < 0 || (order == 0 && len < key->len);
+}
+
+/* Who has passed over the rest of a page is likely to do so again: the next one is short. */
+bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
+{
+    for (bool skips = false; !cursor->key || is_before(cursor->key, cursor->key_len, key);
+         skips = true) {
+        if (index_cursor_reads(cursor) &&
+            is_before(buf_text(&cursor->next), cursor->next.len, key)) {
+            buf_clear(&cursor->next);
+            buf_add(&cursor->next, key->data, key->len);
+            if (skips)
+                cursor->entries = ENTRIES_SOUGHT;
+        }
+        if (!index_cursor_next(cursor))
+            return false;
+    }
     return true;
 }
 

@@ -27,6 +27,7 @@ struct index;
 struct index_snapshot;
 
 #define INDEX_WORK "!w" /* … KEY: what is still to be done for a key */
+#define INDEX_META "!i" /* … KEY: what lists tell of its value (meta.h) */
 
 struct index_cursor {
     /* The entry, until the next call. The value may be written to, and a NUL is behind it. */
@@ -53,6 +54,8 @@ void index_cursor_begin(struct index_cursor *cursor, struct index *index, const 
                         size_t prefix_len, const struct buf *start);
 /* False behind the last entry, and where nothing more can be read. */
 bool index_cursor_next(struct index_cursor *cursor) MUST_CHECK;
+/* The same, to the first entry that is not before `key`; the one where it is counts. */
+bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key) MUST_CHECK;
 /* True where index_cursor_next() will read a page. */
 bool index_cursor_reads(const struct index_cursor *cursor) MUST_CHECK;
 /* Frees what it has. ST_OK, or what could not be read up to where it came, or up to a page further:

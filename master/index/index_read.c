@@ -64,7 +64,7 @@ uint64_t index_damaged(struct index *index)
 static enum status get(struct index *index, const char *prefix, const struct key *key, bool once,
                        struct buf *out)
 {
-    char full[sizeof INDEX_WORK + KEY_MAX];
+    char full[sizeof INDEX_WORK + KEY_ROOM];
     size_t prefix_len = strlen(prefix);
     memcpy(mempcpy(full, prefix, prefix_len), key->bytes, key->len);
     (void)pthread_rwlock_rdlock(&index->db_lock);
@@ -108,6 +108,14 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
     buf_free(&value);
     buf_free(&work);
     return st;
+}
+
+enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,
+                           struct buf *text, struct meta *meta)
+{
+    buf_clear(text);
+    enum status st = get(index, INDEX_META, key, false, text);
+    return st || meta_look(meta, buf_text(text), rec->generation, rec->md5) ? st : ST_NOT_FOUND;
 }
 
 enum status index_look(struct index *index, const struct key *key, struct buf *text,

@@ -12,7 +12,6 @@
  * tombstone while copies remain (503: the key is hidden, and the janitor goes on).
  */
 #include "common/base/log.h"
-#include "common/http/http_server.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/purge.h"
@@ -30,7 +29,8 @@ static enum status delete_check(void *arg)
     const struct edit *del = arg;
     if (del->rec.state != KEY_LIVE && del->rec.state != KEY_UNLINKED)
         return ST_NOT_FOUND;
-    if (del->rec.state == KEY_LIVE && del->worker->master->config->protect)
+    if (del->rec.state == KEY_LIVE && del->worker->master->config->protect &&
+        !key_is_own(del->key.bytes, del->key.len))
         return ST_PROTECTED;
     return ST_OK;
 }
@@ -52,7 +52,7 @@ void delete_value(struct edit *edit, bool visible, void (*deleted)(void *edit, e
     if (st)
         deleted(edit, st);
     else if (visible)
-        edit_publish(edit, CHANGES_DELETE, 0, value_recorded);
+        edit_publish(edit, CHANGES_DELETE, NULL, value_recorded);
     else
         edit_commit(edit, false, value_recorded);
 }
@@ -61,7 +61,7 @@ static void value_recorded(void *arg, enum status st)
 {
     struct edit *edit = arg;
     if (!st)
-        st = purge_start(edit->worker, http_request_id(edit->req), &edit->key, &edit->rec, false,
+        st = purge_start(edit->worker, edit->order.request, &edit->key, &edit->rec, false,
                          value_purged, edit);
     if (st)
         edit->deleted(edit, st);
@@ -106,6 +106,6 @@ static void delete_settled(void *arg, enum status st UNUSED)
     bool risk = at_risk(del);
     if (risk)
         log_event(LOG_WARN, "delete", "request=%s event=no-tombstone copies=%zu",
-                  http_request_id(del->req), del->rec.garbage.count);
+                  del->order.request, del->rec.garbage.count);
     edit_end(del, risk ? ST_UNAVAILABLE : ST_OK, NULL);
 }

@@ -11,7 +11,8 @@
  * claimed: a write would be refused for want of volumes, or have fewer copies than it should. And
  * the janitor and its like hold a key for milliseconds: a client that met them would get a 409 for
  * nothing that another client did. It is no queue: two clients that want one key are not ordered,
- * and the second gets its 409. Nothing is held meanwhile; a body stays in the connection.
+ * and the second gets its 409. Only an order waits for him too, since S3's clients do not try again
+ * after a 409. Nothing is held meanwhile; a body stays in the connection.
  */
 #include "master/requests/edit.h"
 
@@ -19,6 +20,7 @@
 #include <string.h>
 
 #include "common/base/loop.h"
+#include "common/http/conditions.h"
 #include "common/http/http_server.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -28,8 +30,8 @@
 #include "master/volumes/volumes.h"
 
 /* LOCKED_MS, CLAIMED_MS: what a write waits at most, for a key and for disks: of a volume with very
- * many, they take a while. */
-enum { LOOK_MS = 5, LOCKED_MS = 2000, CLAIMED_MS = 10000, ANSWER_MS = 5000 };
+ * many, they take a while. ORDERED_MS: for other clients; less than S3's wait for an answer. */
+enum { LOOK_MS = 5, LOCKED_MS = 2000, CLAIMED_MS = 10000, ORDERED_MS = 20000, ANSWER_MS = 5000 };
 
 static void edit_look(void *arg);
 static void edit_lock(struct edit *edit);
@@ -37,34 +39,60 @@ static void edit_check(struct edit *edit);
 static void edit_answered(void *arg, const struct fanout_answer *answers, size_t count);
 static void edit_begin(struct edit *edit, enum status st);
 
+static struct edit *edit_new(struct worker *worker, const struct key *key,
+                             const struct edit_flow *flow)
+{
+    struct edit *edit = calloc(1, flow->size);
+    if (edit) {
+        edit->worker = worker;
+        edit->key = *key;
+        edit->flow = flow;
+        record_init(&edit->rec);
+    }
+    return edit;
+}
+
 void edit_start(struct worker *worker, struct http_request *req, const struct key *key,
                 const struct edit_flow *flow)
 {
-    struct edit *edit = calloc(1, flow->size);
+    struct edit *edit = edit_new(worker, key, flow);
     if (!edit) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    edit->worker = worker;
     edit->req = req;
-    edit->key = *key;
-    edit->flow = flow;
-    record_init(&edit->rec);
+    edit->order = edit_order_of(req);
     edit_look(edit);
 }
 
-/* False where it is to go on: when it has waited long enough, and without memory for a timer. */
-static bool waits(struct edit *edit)
+struct edit_order edit_order_of(const struct http_request *req)
 {
-    const struct master *master = edit->worker->master;
-    bool settling = volumes_settling(master->volumes, master->config->replicas);
-    if (!settling && !keylock_is_quiet(master->locks, &edit->key))
-        return false;
+    return (struct edit_order){.request = http_request_id(req),
+                               .match = http_request_field(req, "If-Match"),
+                               .none_match = http_request_field(req, "If-None-Match"),
+                               .unmodified = http_request_field(req, "If-Unmodified-Since")};
+}
+
+enum status edit_order(struct worker *worker, const struct key *key, const struct edit_flow *flow,
+                       const struct edit_order *order)
+{
+    struct edit *edit = edit_new(worker, key, flow);
+    if (!edit)
+        return ST_NO_MEMORY;
+    edit->order = *order;
+    edit->message = (struct loop_message){.fn = edit_look, .arg = edit};
+    loop_post(worker->loop, &edit->message);
+    return ST_OK;
+}
+
+/* False where it is to go on: when it has waited long enough, and without memory for a timer. */
+static bool waits(struct edit *edit, uint64_t most_ms)
+{
     if (!edit->timer) {
         edit->timer = loop_timer_new(edit->worker->loop, edit_look, edit);
         edit->began_ms = loop_now_ms();
     }
-    if (!edit->timer || loop_now_ms() - edit->began_ms >= (settling ? CLAIMED_MS : LOCKED_MS))
+    if (!edit->timer || loop_now_ms() - edit->began_ms >= most_ms)
         return false;
     loop_timer_set(edit->timer, LOOK_MS);
     return true;
@@ -75,9 +103,14 @@ static bool waits(struct edit *edit)
 static void edit_look(void *arg)
 {
     struct edit *edit = arg;
-    if (index_restored(edit->worker->master->index))
+    const struct master *master = edit->worker->master;
+    if (index_restored(master->index)) {
         edit_end(edit, ST_READ_ONLY, NULL);
-    else if (!waits(edit))
+        return;
+    }
+    bool settling = volumes_settling(master->volumes, master->config->replicas);
+    bool in_the_way = settling || keylock_is_quiet(master->locks, &edit->key);
+    if (!in_the_way || !waits(edit, settling ? CLAIMED_MS : LOCKED_MS))
         edit_lock(edit);
 }
 
@@ -85,6 +118,8 @@ static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
     edit->locked = keylock_try(master->locks, &edit->key);
+    if (!edit->locked && !edit->req && waits(edit, ORDERED_MS))
+        return;
     enum status st = edit->locked ? ST_OK : ST_CONFLICT;
     if (!st)
         st = index_get_all(master->index, &edit->key, &edit->rec);
@@ -101,8 +136,9 @@ static void edit_lock(struct edit *edit)
  * The index knows whether there is a value. Its entity tag and its time are what a GET of it says,
  * and copies on plain servers have tags and times of their own. So the volumes are asked: by a HEAD
  * of each copy with the same condition. A client may have seen any of them, so it is enough where
- * one copy is what the client names. Since the key is locked, what holds now holds until the
- * change is committed. If-Modified-Since means nothing here; an unlinked key has no value. */
+ * one copy is what the client names, or the tag of relayed reads, which the index has. Since the
+ * key is locked, what holds now holds until the change is committed. If-Modified-Since means
+ * nothing here; an unlinked key has no value. */
 
 static bool is_any(const char *tags)
 {
@@ -137,21 +173,36 @@ static enum status ask_volumes(struct edit *edit)
                                                   .generation = edit->rec.generation,
                                                   .naming = edit->rec.naming,
                                                   .field = field};
-    return fanout_start(edit->worker, http_request_id(edit->req), "HEAD", &edit->key, items, count,
+    return fanout_start(edit->worker, edit->order.request, "HEAD", &edit->key, items, count,
                         ANSWER_MS, edit_answered, edit);
+}
+
+static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
+{
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    char etag[META_ETAG];
+    if (!tags || is_any(tags))
+        return tags != NULL;
+    bool known = !index_get_meta(edit->worker->master->index, &edit->key, &edit->rec, &text, &meta);
+    if (known)
+        meta_etag(&meta, edit->rec.md5, etag);
+    buf_free(&text);
+    return known && conditions_name(tags, etag, weak);
 }
 
 static void edit_check(struct edit *edit)
 {
-    const char *match = http_request_field(edit->req, "If-Match");
-    const char *none_match = http_request_field(edit->req, "If-None-Match");
+    const char *match = edit->order.match;
+    const char *none_match = edit->order.none_match;
     bool exists = edit->rec.state == KEY_LIVE;
-    enum status st = (exists ? is_any(none_match) : match != NULL) ? ST_CONDITION : ST_OK;
+    bool fails = exists ? index_has_tag(edit, none_match, true) : match != NULL;
+    enum status st = fails ? ST_CONDITION : ST_OK;
     if (!st && exists) {
-        add_condition(edit, "If-Match", match);
         if (!match)
-            add_condition(edit, "If-Unmodified-Since",
-                          http_request_field(edit->req, "If-Unmodified-Since"));
+            add_condition(edit, "If-Unmodified-Since", edit->order.unmodified);
+        else if (!index_has_tag(edit, match, false))
+            add_condition(edit, "If-Match", match);
         add_condition(edit, "If-None-Match", none_match);
         st = buf_ok(&edit->conditions) ? ST_OK : ST_NO_MEMORY;
     }
@@ -206,6 +257,8 @@ static void begin_change(struct edit *edit, void (*committed)(void *edit, enum s
 {
     index_change_begin(&edit->change, edit->worker->loop, committed, edit);
     index_change_record(&edit->change, &edit->key, &edit->rec);
+    if (edit->rec.state == KEY_DELETED)
+        index_change_meta(&edit->change, &edit->key, &edit->rec, NULL);
 }
 
 void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enum status st))
@@ -215,11 +268,14 @@ void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enu
     index_commit(edit->worker->master->index, &edit->change);
 }
 
-void edit_publish(struct edit *edit, enum changes_event event, uint64_t size,
+void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,
                   void (*committed)(void *edit, enum status st))
 {
     begin_change(edit, committed);
-    index_change_event(&edit->change, event, &edit->key, size, edit->rec.md5);
+    if (meta)
+        index_change_meta(&edit->change, &edit->key, &edit->rec, meta);
+    if (!key_is_own(edit->key.bytes, edit->key.len))
+        index_change_event(&edit->change, event, &edit->key, meta ? meta->size : 0, edit->rec.md5);
     index_commit(edit->worker->master->index, &edit->change);
 }
 
@@ -230,8 +286,12 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     char text[VERDICT_TEXT];
     if (edit->locked)
         keylock_release(master->locks, &edit->key);
-    if (st)
-        http_reply_status(edit->req, st, why ? why : verdict_why(master, st, text));
+    if (st && !why)
+        why = verdict_why(master, st, text);
+    if (!edit->req)
+        edit->order.done(edit->order.arg, st, why, edit->rec.md5);
+    else if (st)
+        http_reply_status(edit->req, st, why);
     else
         http_reply(edit->req, edit->flow->status, NULL, 0);
     if (edit->flow->free)

@@ -20,14 +20,30 @@ struct http_request;
 struct loop_timer;
 struct worker;
 
+struct put_order;
+
+/* Once, when the key is unlocked. `why`: as of edit_end(); `md5`: of the key's value now. */
+typedef void edit_done(void *arg, enum status st, const char *why, const char *md5);
+
+/* Who wants an edit. What it points to stays until `done`. */
+struct edit_order {
+    const char *request;                         /* the id for logs */
+    const char *match, *none_match, *unmodified; /* its conditions; NULL: none */
+    const struct put_order *put;                 /* for put_flow */
+    edit_done *done;
+    void *arg;
+};
+
 struct edit {
     struct worker *worker;
-    struct http_request *req;
+    struct http_request *req; /* of the plain API, which gets the answer; or NULL */
+    struct edit_order order;
     struct key key;
     struct record rec; /* of the key, as the index has it or is to have it */
     /* edit.c's own: */
     const struct edit_flow *flow;
     bool locked; /* the key, until the end */
+    struct loop_message message;
     struct loop_timer *timer;
     uint64_t began_ms;     /* of loop_now_ms(): to wait */
     struct buf conditions; /* that the volumes are asked about: fields, each with a NUL behind it */
@@ -51,12 +67,18 @@ struct edit_flow {
 /* Answers the request, sooner or later. The key is copied. */
 void edit_start(struct worker *worker, struct http_request *req, const struct key *key,
                 const struct edit_flow *flow);
+/* The id and the conditions of a request. */
+struct edit_order edit_order_of(const struct http_request *req);
+/* An edit for who answers by himself, or not at all: with put_flow or delete_flow. It waits for
+ * other changes of the key. Never calls `done` before it returns; after an error not at all. */
+enum status edit_order(struct worker *worker, const struct key *key, const struct edit_flow *flow,
+                       const struct edit_order *order) MUST_CHECK;
 
 /* Has the index take the record as it is now, then calls committed(edit). `lazy`: it may get lost
  * with the machine's power. */
 void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enum status st));
-/* The same, and tells watchers what has become of the key; `size`: of a value that was put. */
-void edit_publish(struct edit *edit, enum changes_event event, uint64_t size,
+/* The same, and tells watchers what has become of the key; `meta`: of a value that was put. */
+void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,
                   void (*committed)(void *edit, enum status st));
 
 /* Unlocks, answers, frees. `why`: of a refusal, for people; NULL: what is wrong with the store as a

@@ -11,6 +11,7 @@
 
 struct buf;
 struct http_request;
+struct key;
 struct worker;
 
 /* True where a list with commas between its items has this one. */
@@ -23,6 +24,8 @@ bool input_number(const struct http_request *req, const char *name, uint64_t *nu
  * or more than 4096 bytes; ST_NO_MEMORY. */
 enum status input_text(const struct http_request *req, const char *name,
                        struct buf *out) MUST_CHECK;
+/* A client's key in the query, whose '/' may be left off. False: it is none. */
+bool input_key(const struct http_request *req, const char *name, struct key *key) MUST_CHECK;
 /* Appends the path, decoded, as the beginning of keys. The same errors. */
 enum status input_prefix(const struct http_request *req, struct buf *out) MUST_CHECK;
 

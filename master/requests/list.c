@@ -83,7 +83,7 @@ void list_start(struct worker *worker, struct http_request *req)
 static bool take_key(void *arg, const char *key, size_t len, enum key_state state)
 {
     struct list *list = arg;
-    if (state != list->wanted)
+    if (state != list->wanted || key_is_own(key, len))
         return true;
     if (list->limit ? list->count == list->limit || list->keys.len >= PAGE
                     : list->keys.len >= PIECE) {

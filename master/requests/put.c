@@ -21,12 +21,15 @@
  * but a power loss would then leave files on volumes that no record knows, and a second version of
  * the same generation could meet them when an index is made anew from the volumes.
  */
+#include "master/requests/put.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/log.h"
 #include "common/format/kept_fields.h"
 #include "common/http/http_server.h"
+#include "common/http/http_source.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/replicate.h"
@@ -41,15 +44,17 @@ enum {
 
 struct put {
     struct edit edit;
+    struct put_order value;
+    int64_t length;      /* -1: not known */
+    bool digest;         /* its MD5 is kept */
     uint64_t generation; /* of the new version */
     enum naming naming;  /* of its files */
     struct ranked *ranked;
     const char *candidates[RECORD_COPIES_MAX]; /* --replicas are 16 at most; into `ranked` */
     size_t candidate_count;
     struct replicate *rep;
-    char client_md5[MD5_HEX + 1]; /* what the client says that it sends, or "" */
-    struct buf fields;            /* that stay with the value (kept_fields.h) */
-    struct buf why;               /* of a refusal that is this key's, or value's; empty: none */
+    struct buf fields; /* that stay with the value (kept_fields.h) */
+    struct buf why;    /* of a refusal that is this key's, or value's; empty: none */
     uint64_t received;
 };
 
@@ -65,23 +70,47 @@ static const struct http_body_sink put_body = {put_body_data, put_body_ended};
 
 /* --- before the body --- */
 
+/* What a request of the plain API orders. */
+static enum status read_head(struct put *put)
+{
+    const struct http_request *req = put->edit.req;
+    const char *md5 = http_request_field(req, "Content-MD5");
+    if (!http_request_has_body(req))
+        return ST_LENGTH_REQUIRED;
+    if (md5 && md5_parse(md5, put->value.md5))
+        return ST_BAD_REQUEST;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < KEPT_HTTP && !st; i++)
+        st = kept_fields_add(&put->fields, kept_fields[i], http_request_field(req, kept_fields[i]));
+    put->length = http_request_body_length(req);
+    put->value.type = http_request_field(req, "Content-Type");
+    put->value.fields = put->fields.data;
+    put->value.overwrite = put->edit.worker->master->config->overwrite;
+    return st || buf_ok(&put->fields) ? st : ST_NO_MEMORY;
+}
+
 static enum status put_check(void *arg)
 {
     struct put *put = arg;
-    const struct http_request *req = put->edit.req;
-    unsigned long long limit = put->edit.worker->master->config->max_value;
-    int64_t length = http_request_body_length(req);
-    if (!http_request_has_body(req))
-        return ST_LENGTH_REQUIRED;
-    if (limit && length > 0 && (uint64_t)length > limit)
-        return ST_TOO_LARGE;
-    const char *md5 = http_request_field(req, "Content-MD5");
-    if (md5 && md5_parse(md5, put->client_md5))
-        return ST_BAD_REQUEST;
+    const struct config *config = put->edit.worker->master->config;
     enum status st = ST_OK;
-    for (size_t i = 0; i < KEPT_FIELDS && !st; i++)
-        st = kept_fields_add(&put->fields, kept_fields[i], http_request_field(req, kept_fields[i]));
-    return st || buf_ok(&put->fields) ? st : ST_NO_MEMORY;
+    put->digest = config->md5sum || !put->edit.req; /* S3's entity tags are MD5s */
+    if (put->edit.req) {
+        st = read_head(put);
+    } else {
+        put->value = *put->edit.order.put;
+        put->length = put->value.source ? put->value.source->length : 0;
+    }
+    bool too_large =
+        config->max_value && put->length > 0 && (uint64_t)put->length > config->max_value;
+    return too_large ? ST_TOO_LARGE : st;
+}
+
+static bool can_take(const struct put *put, const struct ranked *at)
+{
+    return volume_writable(at->state) &&
+           (!put->value.parts ||
+            (at->kind == VOLUME_LARDER && record_has_place(put->value.parts_at, at->place)));
 }
 
 /* The volumes that can take a copy now, best first; those that are slow come last. */
@@ -90,14 +119,15 @@ static enum status choose_candidates(struct put *put)
     const struct master *master = put->edit.worker->master;
     size_t count;
     bool full = false;
-    enum status st = volumes_rank(master->volumes, &put->edit.key, &put->ranked, &count);
+    const struct key *key = put->value.beside ? put->value.beside : &put->edit.key;
+    enum status st = volumes_rank(master->volumes, key, &put->ranked, &count);
     if (st || !put->ranked)
         return st ? st : ST_UNAVAILABLE;
     size_t most = master->config->replicas + SPARES;
     for (int slow = 0; slow < 2; slow++)
         for (size_t i = 0; i < count && put->candidate_count < most; i++) {
             enum volume_state state = put->ranked[i].state;
-            if (volume_writable(state) && (state == VOLUME_SLOW) == slow)
+            if (can_take(put, &put->ranked[i]) && (state == VOLUME_SLOW) == slow)
                 put->candidates[put->candidate_count++] = put->ranked[i].place;
             full = full || state == VOLUME_FULL;
         }
@@ -111,12 +141,12 @@ static void put_begin(void *arg)
     struct put *put = arg;
     const struct record *rec = &put->edit.rec;
     enum status st = ST_OK;
-    if (rec->state == KEY_LIVE && !put->edit.worker->master->config->overwrite) {
+    if (rec->state == KEY_LIVE && !put->value.overwrite) {
         st = ST_EXISTS;
     } else if (rec->garbage.count > GARBAGE_MAX) {
         /* Every version makes more, faster than the janitor could remove them. */
         log_event(LOG_WARN, "put", "request=%s event=much-garbage copies=%zu",
-                  http_request_id(put->edit.req), rec->garbage.count);
+                  put->edit.order.request, rec->garbage.count);
         buf_addf(&put->why,
                  "%zu copies of earlier values of this key wait to be removed; try later",
                  rec->garbage.count);
@@ -154,28 +184,32 @@ static void put_cleared(void *arg, enum status st)
 static void put_room(void *arg)
 {
     const struct put *put = arg;
-    http_request_resume_body(put->edit.req);
+    if (put->edit.req)
+        http_request_resume_body(put->edit.req);
+    else
+        put->value.source->resume(put->value.source);
 }
 
 static enum status start_replicas(struct put *put)
 {
     const struct config *config = put->edit.worker->master->config;
-    struct http_request *req = put->edit.req;
     struct buf path = BUF_INIT;
     enum status st = name_path(&path, &put->edit.key, put->generation, put->naming);
     const struct replicate_spec spec = {
         .worker = put->edit.worker,
-        .request = http_request_id(req),
+        .request = put->edit.order.request,
         .path = buf_text(&path),
         .candidates = put->candidates,
         .candidate_count = put->candidate_count,
         .wanted = config->replicas,
         .minimum = config->min_replicas,
-        .length = http_request_body_length(req),
-        .type = http_request_field(req, "Content-Type"),
-        .fields = put->fields.len ? buf_text(&put->fields) : NULL,
-        .digest = config->md5sum,
-        .expected_md5 = put->client_md5[0] ? put->client_md5 : NULL,
+        .length = put->length,
+        .type = put->value.type,
+        .fields = put->value.fields,
+        .digest = put->digest,
+        .expected_md5 = put->value.md5[0] ? put->value.md5 : NULL,
+        .checked_late = put->value.source != NULL,
+        .parts = put->value.parts,
         .room = put_room,
         .done = put_replicated,
         .arg = put,
@@ -193,8 +227,12 @@ static void put_intent_saved(void *arg, enum status st)
         st = start_replicas(put);
     if (st)
         put_end(put, st);
-    else
+    else if (put->edit.req)
         http_request_read_body(put->edit.req, &put_body, put);
+    else if (put->value.source && !put->value.parts)
+        put->value.source->read(put->value.source, &put_body, put);
+    else
+        replicate_end(put->rep);
 }
 
 static size_t put_body_data(void *arg, const char *data, size_t len)
@@ -213,7 +251,7 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
 static void put_body_ended(void *arg, enum status st)
 {
     struct put *put = arg;
-    if (!st && put->received == 0)
+    if (!st && put->received == 0 && put->edit.req)
         st = ST_LENGTH_REQUIRED; /* chunked, and empty */
     if (st)
         put_end(put, st);
@@ -266,8 +304,25 @@ static enum status note_result(struct put *put)
     rec->few_copies = kept < master->config->replicas;
     rec->suspect = false;
     rec->since = rec->few_copies ? loop_wall_ms() : 0;
-    (void)snprintf(rec->md5, sizeof rec->md5, "%s",
-                   master->config->md5sum ? replicate_md5(put->rep) : "");
+    (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->digest ? replicate_md5(put->rep) : "");
+    return st;
+}
+
+static enum status publish(struct put *put, enum changes_event event)
+{
+    struct buf lines = BUF_INIT;
+    meta_add_type(&lines, put->value.type);
+    if (put->value.fields)
+        buf_adds(&lines, put->value.fields);
+    if (put->value.note)
+        put->value.note(put->edit.order.arg, &lines);
+    const struct meta meta = {.size = put->value.parts ? (uint64_t)put->length : put->received,
+                              .time_ms = loop_wall_ms(),
+                              .fields = buf_text(&lines)};
+    enum status st = buf_ok(&lines) ? ST_OK : ST_NO_MEMORY;
+    if (!st)
+        edit_publish(&put->edit, event, &meta, put_committed);
+    buf_free(&lines);
     return st;
 }
 
@@ -281,11 +336,10 @@ static void put_replicated(void *arg, enum status st)
                  st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or make room" : "");
     if (!st)
         st = note_result(put);
+    if (!st)
+        st = publish(put, overwrites ? CHANGES_OVERWRITE : CHANGES_PUT);
     if (st)
         put_end(put, st);
-    else
-        edit_publish(&put->edit, overwrites ? CHANGES_OVERWRITE : CHANGES_PUT, put->received,
-                     put_committed);
 }
 
 static void put_committed(void *arg, enum status st)
@@ -294,9 +348,9 @@ static void put_committed(void *arg, enum status st)
     const struct record *rec = &put->edit.rec;
     if (!st && rec->few_copies)
         log_event(LOG_WARN, "put", "request=%s event=few-copies stored=%zu wanted=%u",
-                  http_request_id(put->edit.req), rec->place_count,
+                  put->edit.order.request, rec->place_count,
                   put->edit.worker->master->config->replicas);
-    if (!st && rec->md5[0])
+    if (!st && rec->md5[0] && put->edit.req)
         http_reply_field(put->edit.req, "Content-Md5", rec->md5);
     put_end(put, st);
 }

@@ -193,6 +193,8 @@ static enum status take_record(struct reconcile *reconcile, const struct json *j
         record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
     if (!st)
         index_change_record(&reconcile->change, &key, &rec);
+    if (!st && !value)
+        index_change_meta(&reconcile->change, &key, &rec, NULL);
     record_free(&rec);
     return st == ST_CORRUPT ? ST_BAD_REQUEST : st;
 }

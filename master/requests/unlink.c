@@ -30,7 +30,7 @@ static void unlink_begin(void *arg)
 {
     struct edit *un = arg;
     record_move(&un->rec, KEY_UNLINKED);
-    edit_publish(un, CHANGES_UNLINK, 0, unlink_recorded);
+    edit_publish(un, CHANGES_UNLINK, NULL, unlink_recorded);
 }
 
 const struct edit_flow unlink_flow = {

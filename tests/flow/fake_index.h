@@ -127,6 +127,19 @@ void index_change_record(struct index_change *change, const struct key *key,
     (void)there;
 }
 
+/* It keeps no metadata, like an index of minikeyvalue. */
+enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
+                           const struct record *rec UNUSED, struct buf *text UNUSED,
+                           struct meta *meta UNUSED)
+{
+    return ST_NOT_FOUND;
+}
+
+void index_change_meta(struct index_change *change UNUSED, const struct key *key UNUSED,
+                       const struct record *rec UNUSED, const struct meta *meta UNUSED)
+{
+}
+
 /* Noted when it is said, so a test sees which commit it belongs to. */
 void index_change_event(struct index_change *change UNUSED, enum changes_event event,
                         const struct key *key UNUSED, uint64_t size, const char *md5)

@@ -8,23 +8,16 @@
 #include "common/format/kept_fields.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
+#include "common/http/conditions.h"
 #include "common/http/http_server.h"
 #include "volume/masters/access_list.h"
-#include "volume/requests/conditions.h"
 #include "volume/requests/flow.h"
 #include "volume/service.h"
 
 void answer_plan(struct answer *answer, const struct http_request *req,
                  const struct store_value *value)
 {
-    const struct conditions conditions = {
-        .if_match = http_request_field(req, "If-Match"),
-        .if_none_match = http_request_field(req, "If-None-Match"),
-        .if_modified_since = http_request_field(req, "If-Modified-Since"),
-        .if_unmodified_since = http_request_field(req, "If-Unmodified-Since"),
-        .if_range = http_request_field(req, "If-Range"),
-        .range = http_request_field(req, "Range"),
-    };
+    const struct conditions conditions = conditions_of(http_request_head(req));
     /* The digest where it is known, else what nginx takes. */
     if (value->attributes.md5[0])
         (void)snprintf(answer->etag, ANSWER_ETAG, "\"%s\"", value->attributes.md5);
@@ -43,18 +36,13 @@ void answer_plan(struct answer *answer, const struct http_request *req,
 static void add_kept(struct http_request *req, const struct store_value *value, bool cached)
 {
     char lines[sizeof value->fields];
-    const char *list[KEPT_FIELDS];
-    memcpy(lines, value->fields, sizeof lines);
-    size_t count = kept_fields_split(lines, list);
-    for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; k < KEPT_FIELDS; k++) {
-            const char *name = kept_fields[k];
-            size_t len = strlen(name);
-            bool wanted = !cached || !strcmp(name, "Cache-Control") || !strcmp(name, "Expires");
-            if (wanted && !strncmp(list[i], name, len) && !strncmp(list[i] + len, ": ", 2) &&
-                store_is_field_value(list[i] + len + 2))
-                http_reply_field(req, name, list[i] + len + 2);
-        }
+    char *at = memcpy(lines, value->fields, strlen(value->fields) + 1);
+    for (const char *name, *text; kept_fields_next(&at, &name, &text);) {
+        bool wanted = !cached || !strcmp(name, "Cache-Control") || !strcmp(name, "Expires");
+        if (wanted && kept_fields_has(name) && store_is_field_value(name) &&
+            store_is_field_value(text))
+            http_reply_field(req, name, text);
+    }
 }
 
 void answer_fields(const struct answer *answer, struct http_request *req,

@@ -97,6 +97,15 @@ bool flow_join(struct flow *flow, void (*next)(void *arg))
            disk_queue_join(set_job(flow->service->queues, flow, NULL, next), &flow->job);
 }
 
+enum status flow_fields(const struct flow *flow, struct buf *lines)
+{
+    const struct http_head *head = http_request_head(flow->req);
+    enum status st = ST_OK;
+    for (size_t i = 0; i < head->field_count && !st; i++)
+        st = kept_fields_add(lines, head->fields[i].name, head->fields[i].value);
+    return st || buf_ok(lines) ? st : ST_NO_MEMORY;
+}
+
 bool flow_number(const char *text, uint64_t *number)
 {
     char *end;

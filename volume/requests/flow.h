@@ -58,6 +58,9 @@ bool flow_join(struct flow *flow, void (*next)(void *arg)) MUST_CHECK;
 /* The file system that the path is on, as far as one was seen; else 0. */
 dev_t flow_device(const struct flow *flow);
 
+/* Appends the fields of the request that are kept with its value (kept_fields.h). */
+enum status flow_fields(const struct flow *flow, struct buf *lines) MUST_CHECK;
+
 /* Digits and nothing else: no sign, no white space. NULL is no number. */
 bool flow_number(const char *text, uint64_t *number) MUST_CHECK;
 
@@ -67,7 +70,7 @@ void flow_refuse(struct http_request *req, enum status st);
 /* --- The flows; each owns `req` and `path` from here on. --- */
 
 void put_start(struct service *service, struct http_request *req, struct path *path);
-/* A PUT that says where the value is to be fetched from. */
+/* A PUT that says where the value is to be fetched from; a POST that names its parts. */
 void pull_start(struct service *service, struct http_request *req, struct path *path);
 /* The file is about to be removed, so no copy that was asked for before may turn up afterwards.
  * False: one is just getting its name, try again. */

@@ -25,9 +25,9 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/table.h"
+#include "common/http/conditions.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolume.h"
-#include "volume/requests/conditions.h"
 
 enum {
     RUN_ENTRIES = 8192,      /* read and sorted at once; a larger directory comes in sorted runs */

@@ -6,6 +6,9 @@
  * keeps no request from a disk): the source's answer goes chunk by chunk into the temp file
  * (pull_take), which is made durable → pull_finish: 201 or 204, with the MD5.
  *
+ * POST /path with `Larder-Joined` goes the same way with another source: the parts of an upload,
+ * which are on this disk, and which its body names (join.h).
+ *
  * Failures: 403 for anybody but a master of ours (for one who is not known the names of the masters
  * may be resolved first, on the thread); 502 and 504 where the source has not got it or
  * stands still; 422 where it is not what the index says; those of any PUT. Nothing is stored then.
@@ -30,6 +33,7 @@
 #include "volume/requests/flow.h"
 #include "volume/requests/requests.h"
 #include "volume/service.h"
+#include "volume/values/join.h"
 #include "volume/values/writing.h"
 
 enum {
@@ -39,7 +43,8 @@ enum {
     THREADS = 12,
     WAITING = 64,
     CHUNK_BYTES = 1024 * 1024,
-    IDLE_CONNECTIONS = 4, /* of a thread, to other volumes */
+    PARTS_BYTES = 16 * 1024 * 1024, /* of their list: 10,000 with the longest names */
+    IDLE_CONNECTIONS = 4,           /* of a thread, to other volumes */
     /* As the master has it when the bytes pass through it: a source that is silent for so long is
      * given up. It is also the time to connect in. */
     SILENCE_MS = 3000,
@@ -79,8 +84,9 @@ struct pull {
     enum pull_state state;
     struct pull *next;
     char expected[MD5_HEX + 1];
-    const char *url; /* into the request's field */
-    bool known;      /* who asks is a master of ours; else the thread looks */
+    const char *url;  /* into the request's field */
+    bool known;       /* who asks is a master of ours; else the thread looks */
+    struct buf parts; /* their list, where there is no URL */
     /* The thread's: */
     struct asker *asker;
     struct writing *value;
@@ -174,6 +180,30 @@ bool pull_give_up(const struct flow *flow)
 
 /* --- The head --- */
 
+static size_t parts_came(void *arg, const char *data, size_t len)
+{
+    struct pull *pull = arg;
+    if (pull->parts.len <= PARTS_BYTES)
+        buf_add(&pull->parts, data, len);
+    return len;
+}
+
+static void parts_ended(void *arg, enum status st)
+{
+    struct pull *pull = arg;
+    const char *type = http_request_field(pull->flow.req, "Content-Type");
+    (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
+    pull->known = true; /* who may PUT may join: no connection is opened for him */
+    if (!st &&
+        (pull->parts.len > PARTS_BYTES || pull->flow.path->directory || !pull->flow.path->file[0]))
+        st = ST_BAD_REQUEST;
+    if (!st)
+        st = buf_ok(&pull->parts) ? flow_fields(&pull->flow, &pull->fields) : ST_NO_MEMORY;
+    flow_run_in(pull->flow.service->pulls->queues, &pull->flow, st, pull_work, pull_finish);
+}
+
+static const struct http_body_sink parts_sink = {parts_came, parts_ended};
+
 void pull_start(struct service *service, struct http_request *req, struct path *path)
 {
     struct pulls *pulls = service->pulls;
@@ -185,7 +215,10 @@ void pull_start(struct service *service, struct http_request *req, struct path *
     pull->next = pulls->first;
     pulls->first = pull;
     (void)pthread_mutex_unlock(&pulls->lock);
-    flow_run_in(pulls->queues, &pull->flow, pull_check_head(pull), pull_work, pull_finish);
+    if (http_request_method(req) == HTTP_POST)
+        http_request_read_body(req, &parts_sink, pull);
+    else
+        flow_run_in(pulls->queues, &pull->flow, pull_check_head(pull), pull_work, pull_finish);
 }
 
 /* The path in the URL; NULL where it is none. It is sent on in a request of ours: no blank may end
@@ -252,9 +285,7 @@ static enum status begin_value(struct pull *pull, const struct http_call *source
     if (most && pull->length > most)
         return ST_TOO_LARGE;
     enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, pull->length);
-    for (size_t i = 0; i < KEPT_FIELDS && !st; i++)
-        st =
-            kept_fields_add(&pull->fields, kept_fields[i], http_call_field(source, kept_fields[i]));
+    http_call_each_field(source, kept_fields_collect, &pull->fields);
     if (!st)
         st = buf_ok(&pull->fields) ? writing_begin(&pull->value, &pull->flow.at) : ST_NO_MEMORY;
     if (st)
@@ -372,6 +403,23 @@ static void fetch(struct pull *pull)
     (void)pthread_mutex_unlock(&pulls->lock);
 }
 
+static enum status join_goes_on(void *arg, size_t added)
+{
+    struct pull *pull = arg;
+    unsigned long long most = pull->flow.service->config->max_value;
+    pull->length += added;
+    enum status st = most && pull->length > most ? ST_TOO_LARGE
+                                                 : flow_admit(&pull->flow, SUBVOLUME_WRITE, added);
+    return st ? st : go_on(pull, PULL_RUNS);
+}
+
+static enum status join_here(struct pull *pull)
+{
+    enum status st = writing_begin(&pull->value, &pull->flow.at);
+    struct join join = {&pull->flow.at, pull->value, pull->chunk, CHUNK_BYTES, join_goes_on, pull};
+    return st ? st : join_parts(&join, buf_text(&pull->parts));
+}
+
 static void pull_work(void *arg)
 {
     struct pull *pull = arg;
@@ -383,8 +431,10 @@ static void pull_work(void *arg)
     }
     pull->chunk = aligned_alloc(WRITING_BLOCK, CHUNK_BYTES);
     *st = pull->chunk ? go_on(pull, PULL_RUNS) : ST_NO_MEMORY;
-    if (!*st)
+    if (!*st && pull->url)
         fetch(pull);
+    else if (!*st)
+        *st = join_here(pull);
     if (!*st && pull->filled)
         *st = write_chunk(pull);
     if (!*st)
@@ -395,7 +445,7 @@ static void pull_work(void *arg)
     }
     pull->end.type = pull->type[0] ? pull->type : NULL;
     pull->end.fields = pull->fields.len ? buf_text(&pull->fields) : NULL;
-    pull->end.expected = pull->expected;
+    pull->end.expected = pull->url ? pull->expected : NULL;
     *st = writing_finish(pull->value, &pull->end);
 }
 
@@ -415,7 +465,7 @@ static void pull_finish(void *arg)
         http_reply_status(req, ST_FORBIDDEN, advice);
     } else if (pull->flow.result) {
         log_event(LOG_WARN, "pull", "request=%s path=\"%s\" source=\"%s\" error=\"%s\"",
-                  http_request_id(req), pull->flow.path->text, pull->url ? pull->url : "",
+                  http_request_id(req), pull->flow.path->text, pull->url ? pull->url : "parts",
                   status_text(pull->flow.result));
         flow_refuse(req, pull->flow.result);
     } else {
@@ -429,6 +479,7 @@ static void pull_finish(void *arg)
     *at = pull->next;
     (void)pthread_mutex_unlock(&service->pulls->lock);
     buf_free(&pull->fields);
+    buf_free(&pull->parts);
     free(pull->chunk);
     flow_free(&pull->flow);
 }

@@ -118,11 +118,9 @@ static bool is_framed(const struct http_request *req)
 static enum status read_fields(struct put *put)
 {
     const struct http_request *req = put->flow.req;
-    enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : ST_OK;
-    for (size_t i = 0; i < KEPT_FIELDS && !st; i++)
-        st = kept_fields_add(&put->fields, kept_fields[i], http_request_field(req, kept_fields[i]));
-    if (st || !buf_ok(&put->fields))
-        return st ? st : ST_NO_MEMORY;
+    enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_fields(&put->flow, &put->fields);
+    if (st)
+        return st;
     put->end.type = http_request_field(req, "Content-Type");
     put->end.fields = put->fields.len ? buf_text(&put->fields) : NULL;
     return ST_OK;

@@ -92,6 +92,10 @@ static void start_flow(struct service *service, struct http_request *req, struct
         unlink_start(service, req, path);
         break;
     default:
+        if (http_request_method(req) == HTTP_POST && http_request_field(req, KEPT_JOINED)) {
+            pull_start(service, req, path);
+            break;
+        }
         free(path);
         http_reply_status(req, ST_METHOD, NULL);
     }

@@ -22,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -147,18 +148,37 @@ static enum status write_and_hash(struct writing *w, const void *data, size_t le
     return st;
 }
 
-enum status writing_add(struct writing *w, const void *data, size_t len)
+static enum status spread(struct writing *w)
 {
-    if (w->written + len > LARGE)
-        disk_queue_large(subvolume_queue(w->sub));
-    enum status st = write_and_hash(w, data, len);
-    if (st || w->direct || w->written - w->spread < SPREAD_BYTES)
-        return st;
+    if (w->direct || w->written - w->spread < SPREAD_BYTES)
+        return ST_OK;
     if (w->disk->spread(w->fd, w->spread, w->written - w->spread) && errno != ENOSYS &&
         errno != EINVAL && errno != ESPIPE && errno != EOPNOTSUPP && errno != EPERM)
         return failed(w, "sync_file_range", errno);
     w->spread = w->written;
     return ST_OK;
+}
+
+enum status writing_add(struct writing *w, const void *data, size_t len)
+{
+    if (w->written + len > LARGE)
+        disk_queue_large(subvolume_queue(w->sub));
+    enum status st = write_and_hash(w, data, len);
+    return st ? st : spread(w);
+}
+
+/* What the kernel does not copy, for whatever reason, is written: that tells of a bad disk. */
+enum status writing_copy(struct writing *w, int fd, uint64_t offset, struct md5_more *bytes)
+{
+    struct md5_more ours = {&w->md5, bytes->data, bytes->len};
+    off_t from = (off_t)offset;
+    disk_queue_large(subvolume_queue(w->sub));
+    ssize_t n = copy_file_range(fd, &from, w->fd, NULL, bytes->len, 0);
+    size_t copied = n > 0 ? (size_t)n : 0;
+    w->written += copied;
+    enum status st = write_all(w, (const char *)bytes->data + copied, bytes->len - copied);
+    md5_run_add_both(&ours, bytes);
+    return st ? st : spread(w);
 }
 
 /* --- Finishing --- */

@@ -100,8 +100,8 @@ static bool check_alone(struct comparison *of, const struct scan_file *file)
     if (file->has_expected && file->expected != file->size)
         found(of, PROBLEM_SIZE, file->place, file->generation,
               "%" PRIu64 " bytes, and should have %" PRIu64, file->size, file->expected);
-    else if (file->size == 0)
-        found(of, PROBLEM_SIZE, file->place, file->generation, "empty, and no value is");
+    else if (file->size == 0 && !file->has_expected && strcmp(md5, MD5_OF_NOTHING) != 0)
+        found(of, PROBLEM_SIZE, file->place, file->generation, "empty, and the value is not");
     else if (md5[0] && file->md5[0] && strcmp(md5, file->md5) != 0)
         found(of, PROBLEM_MD5, file->place, file->generation, "its MD5 is %s, the index has %s",
               file->md5, md5);

@@ -411,7 +411,7 @@ struct checkpoint_load *newindex_load(struct newindex *index)
 static enum status put(struct newindex *index, const char *prefix, const void *name, size_t len,
                        const struct buf *value)
 {
-    char key[KEY_MAX + 16];
+    char key[KEY_ROOM + 16];
     size_t head = (size_t)(stpcpy(key, prefix) - key);
     struct buf why = BUF_INIT;
     if (!buf_ok(value))

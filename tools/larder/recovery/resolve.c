@@ -99,7 +99,7 @@ static int compare_files(const void *a, const void *b, void *arg)
 /* Whether the file is whole, as far as a listing tells; its bytes are for `verify --deep`. */
 static bool is_sound(const struct scan_file *file)
 {
-    return file->size > 0 && (!file->has_expected || file->expected == file->size);
+    return file->has_expected ? file->expected == file->size : file->size > 0;
 }
 
 /* How much speaks for what a copy says. */

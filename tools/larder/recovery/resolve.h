@@ -5,7 +5,7 @@
  *   1. The newest tombstone: versions up to its generation are deleted, their copies garbage.
  *   2. Of the rest, the highest generation of which any copy is sound is the version that readers
  *      see; copies of other generations are garbage. A copy is damaged where its size is not what
- *      its attribute says, or where it is empty (no value is).
+ *      its attribute says, or where it is empty and has no such attribute.
  *   3. Where its copies differ, what most of those say decides that have an MD5 (where none has
  *      one, of all); with equal numbers the newer, then the one that placement puts first. The
  *      others count as damaged: garbage. The same for its naming.

@@ -201,7 +201,7 @@ enum status scan_flush(struct scan *scan)
 enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key, uint32_t place,
                      const struct scan_file *file)
 {
-    unsigned char entry[KEY_MAX + TAIL];
+    unsigned char entry[KEY_ROOM + TAIL];
     unsigned char *at = entry + key->len;
     uint64_t generation = htobe64(file->generation);
     uint32_t number = htobe32(place);
@@ -216,7 +216,7 @@ enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *k
 
 enum status scan_add_suspect(struct scan *scan, const struct key *key)
 {
-    unsigned char entry[sizeof suspects + KEY_MAX];
+    unsigned char entry[sizeof suspects + KEY_ROOM];
     memcpy(entry, suspects, sizeof suspects);
     memcpy(entry + sizeof suspects, key->bytes, key->len);
     return put(scan, entry, sizeof suspects + key->len, "", 0);

@@ -1,5 +1,5 @@
 /* Conditional requests, the dates in them, and ranges. */
-#include "volume/requests/conditions.h"
+#include "common/http/conditions.h"
 
 #include <string.h>
 

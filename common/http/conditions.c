@@ -3,12 +3,14 @@
  * (13.1). The value's own tag is always a strong one. A list that is broken is read up to where it
  * breaks: what was named before counts.
  */
-#include "volume/requests/conditions.h"
+#include "common/http/conditions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+
+#include "common/http/http_head.h"
 
 /* --- Dates --- */
 
@@ -40,6 +42,18 @@ bool date_parse(const char *text, time_t *when)
 
 /* --- Conditions --- */
 
+struct conditions conditions_of(const struct http_head *head)
+{
+    return (struct conditions){
+        .if_match = http_head_field(head, "If-Match"),
+        .if_none_match = http_head_field(head, "If-None-Match"),
+        .if_modified_since = http_head_field(head, "If-Modified-Since"),
+        .if_unmodified_since = http_head_field(head, "If-Unmodified-Since"),
+        .if_range = http_head_field(head, "If-Range"),
+        .range = http_head_field(head, "Range"),
+    };
+}
+
 /* Compares one entity tag at *at with the value's. A weak one ("W/") is the same only where a weak
  * comparison is asked for. Moves *at behind the tag, NULL where it is none. */
 static bool same_tag(const char **at, const char *etag, bool weak)
@@ -52,8 +66,7 @@ static bool same_tag(const char **at, const char *etag, bool weak)
     return quote && (weak || !is_weak) && len == strlen(etag) && !memcmp(from, etag, len);
 }
 
-/* True where a list of entity tags, or '*', names the value. */
-static bool list_has(const char *list, const char *etag, bool weak)
+bool conditions_name(const char *list, const char *etag, bool weak)
 {
     if (list[strspn(list, " \t")] == '*')
         return true;
@@ -133,10 +146,10 @@ int conditions_status(const struct conditions *conditions, const char *etag, tim
     const char *until = conditions->if_unmodified_since;
     const char *range = conditions->range;
     time_t date;
-    if (conditions->if_match ? !list_has(conditions->if_match, etag, false)
+    if (conditions->if_match ? !conditions_name(conditions->if_match, etag, false)
                              : until && date_parse(until, &date) && modified > date)
         return 412;
-    if (conditions->if_none_match ? list_has(conditions->if_none_match, etag, true)
+    if (conditions->if_none_match ? conditions_name(conditions->if_none_match, etag, true)
                                   : since && date_parse(since, &date) && modified <= date)
         return 304;
     if (!range || strncasecmp(range, "bytes=", 6) != 0 ||

@@ -1,0 +1,61 @@
+#include "common/format/meta.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/format/kept_fields.h"
+
+enum { MD5_DIGITS = 8 }; /* enough to tell a version from the one before it */
+
+void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, const char *md5)
+{
+    buf_addf(out, "I1 %" PRIu64 " %" PRIu64 " %" PRIu64 " %.*s\n", generation, meta->size,
+             meta->time_ms, MD5_DIGITS, md5);
+    buf_adds(out, meta->fields);
+}
+
+void meta_add_type(struct buf *fields, const char *type)
+{
+    if (type && type[0] && strlen(type) <= META_TYPE_MAX && strcmp(type, META_TYPE_USUAL) != 0)
+        buf_addf(fields, "Content-Type: %s\n", type);
+}
+
+/* Digits, and a blank. */
+static bool read_number(const char **at, uint64_t *number)
+{
+    const char *first = *at;
+    for (*number = 0; **at >= '0' && **at <= '9' && *at - first < 19; ++*at)
+        *number = *number * 10 + (uint64_t)(**at - '0');
+    return *at > first && *(*at)++ == ' ';
+}
+
+bool meta_look(struct meta *meta, const char *text, uint64_t generation, const char *md5)
+{
+    uint64_t of;
+    size_t digits = strnlen(md5, MD5_DIGITS);
+    if (strncmp(text, "I1 ", 3) != 0)
+        return false;
+    text += 3;
+    if (!read_number(&text, &of) || of != generation || !read_number(&text, &meta->size) ||
+        !read_number(&text, &meta->time_ms) || strncmp(text, md5, digits) != 0 ||
+        text[digits] != '\n')
+        return false;
+    meta->fields = text + digits + 1;
+    return true;
+}
+
+/* S3's clients take a tag with a '-' for no MD5. */
+void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])
+{
+    size_t len;
+    const char *joined = kept_fields_find(meta->fields, KEPT_JOINED, &len);
+    const char *tag = joined ? joined : md5;
+    len = strspn(tag, "0123456789abcdef-");
+    if (len && len <= META_ETAG - sizeof "\"\"")
+        memcpy(mempcpy(mempcpy(etag, "\"", 1), tag, len), "\"", 2);
+    else
+        (void)snprintf(etag, META_ETAG, "\"%016" PRIx64 "%016" PRIx64 "-1\"", meta->time_ms,
+                       meta->size);
+}

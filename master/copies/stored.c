@@ -1,0 +1,198 @@
+/*
+ * The path: stored_find → and, where the index lacks the metadata, ask_next → answered → keep.
+ *
+ * It lacks that of values of minikeyvalue and of older masters, and all after a rebuild. A volume
+ * knows it from the file and its attributes.
+ */
+#include "master/copies/stored.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/format/kept_fields.h"
+#include "common/http/conditions.h"
+#include "common/http/http_client.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/index/keylock.h"
+#include "master/index/record_cache.h"
+#include "master/volumes/reach.h"
+#include "master/volumes/volumes.h"
+
+enum { ANSWER_MS = 5000 };
+
+struct search {
+    struct worker *worker;
+    struct stored *value;
+    uint64_t tried;
+    struct index_change change;
+    void (*found)(void *arg, enum status st);
+    void *arg;
+};
+
+void stored_free(struct stored *value)
+{
+    record_free(&value->rec);
+    buf_free(&value->text);
+}
+
+enum status stored_exists(struct worker *worker, const struct key *key)
+{
+    struct record_view view;
+    struct record_cache_ticket ticket;
+    enum status st = index_look(worker->master->index, key, &worker->texts[0], &view, &ticket);
+    return st || view.state == KEY_LIVE ? st : ST_NOT_FOUND;
+}
+
+enum status stored_read(struct index *index, struct stored *value)
+{
+    stored_free(value);
+    enum status st = index_get(index, &value->key, &value->rec);
+    if (st || value->rec.state != KEY_LIVE)
+        return st ? st : ST_NOT_FOUND;
+    st = index_get_meta(index, &value->key, &value->rec, &value->text, &value->meta);
+    return st == ST_NOT_FOUND ? ST_UNKNOWN : st;
+}
+
+static bool is_version(const struct record *rec, const struct stored *value)
+{
+    return rec->state == KEY_LIVE && rec->generation == value->rec.generation &&
+           strcmp(rec->md5, value->rec.md5) == 0;
+}
+
+bool stored_is_outdated(struct index *index, const struct stored *value)
+{
+    struct record now;
+    enum status st = index_get(index, &value->key, &now);
+    bool outdated = st == ST_NOT_FOUND || (!st && !is_version(&now, value));
+    record_free(&now);
+    return outdated;
+}
+
+const char *stored_next_place(struct worker *worker, const struct stored *value, uint64_t *tried)
+{
+    size_t count = value->rec.place_count;
+    size_t first = count ? worker_random(worker, count) : 0;
+    for (size_t n = 0; n < 2 * count; n++) { /* the slow ones in the second round */
+        size_t i = (first + n) % count;
+        enum volume_state state = volumes_state(worker->master->volumes, value->rec.places[i]);
+        if (!(*tried >> i & 1) && volume_readable(state) && (state != VOLUME_SLOW || n >= count)) {
+            *tried |= (uint64_t)1 << i;
+            return value->rec.places[i];
+        }
+    }
+    return NULL;
+}
+
+struct http_call *stored_call(struct worker *worker, const struct stored *value, const char *place,
+                              const struct http_call_spec *spec)
+{
+    struct buf path = BUF_INIT;
+    struct http_call *call = NULL;
+    if (!name_path(&path, &value->key, value->rec.generation, value->rec.naming))
+        call = reach_call(worker, place, buf_text(&path), spec);
+    buf_free(&path);
+    return call;
+}
+
+/* The tags of larder's volumes are MD5s; those of nginx have a '-'. */
+bool stored_is_answered(const struct stored *value, const struct http_call *call)
+{
+    const char *tag = http_call_field(call, "ETag");
+    bool is_md5 = tag && strlen(tag) == MD5_HEX + 2 && !strchr(tag, '-');
+    return !is_md5 || !value->rec.md5[0] || !strncmp(tag + 1, value->rec.md5, MD5_HEX);
+}
+
+/* --- asking the volumes --- */
+
+static void finish(struct search *search, enum status st)
+{
+    search->found(search->arg, st);
+    index_change_free(&search->change);
+    free(search);
+}
+
+static void kept(void *arg, enum status st UNUSED)
+{
+    struct search *search = arg;
+    keylock_release(search->worker->master->locks, &search->value->key);
+    finish(search, ST_OK);
+}
+
+/* For the next reader, if nothing is in the way: else he asks again. */
+static void keep(struct search *search)
+{
+    struct master *master = search->worker->master;
+    const struct stored *value = search->value;
+    struct buf text = BUF_INIT;
+    struct record now;
+    struct meta meta;
+    if (!master_may_write(master) || !keylock_try_quietly(master->locks, &value->key)) {
+        finish(search, ST_OK);
+        return;
+    }
+    if (!index_get_all(master->index, &value->key, &now) && is_version(&now, value) &&
+        index_get_meta(master->index, &value->key, &now, &text, &meta) == ST_NOT_FOUND) {
+        index_change_begin(&search->change, search->worker->loop, kept, search);
+        index_change_meta(&search->change, &value->key, &now, &value->meta);
+        search->change.lazy = true;
+        index_commit(master->index, &search->change);
+    } else {
+        kept(search, ST_OK);
+    }
+    record_free(&now);
+    buf_free(&text);
+}
+
+static bool read_answer(struct stored *value, const struct http_call *call)
+{
+    const char *length = http_call_field(call, "Content-Length");
+    const char *modified = http_call_field(call, "Last-Modified");
+    time_t when = 0;
+    if (http_call_status(call) != 200 || !length || !stored_is_answered(value, call))
+        return false;
+    buf_clear(&value->text);
+    http_call_each_field(call, kept_fields_collect, &value->text);
+    meta_add_type(&value->text, http_call_field(call, "Content-Type"));
+    value->meta = (struct meta){
+        .size = strtoull(length, NULL, 10),
+        .time_ms = modified && date_parse(modified, &when) && when > 0 ? (uint64_t)when * 1000 : 0,
+        .fields = buf_text(&value->text)};
+    /* A crash leaves empty files on servers that do not sync. */
+    return buf_ok(&value->text) && (value->meta.size || !strcmp(value->rec.md5, MD5_OF_NOTHING));
+}
+
+static void ask_next(struct search *search);
+
+static void answered(void *arg, struct http_call *call, enum status st)
+{
+    struct search *search = arg;
+    if (!st && read_answer(search->value, call))
+        keep(search);
+    else
+        ask_next(search);
+}
+
+static void ask_next(struct search *search)
+{
+    const struct http_call_spec spec = {
+        .method = "HEAD", .done = answered, .arg = search, .timeout_ms = ANSWER_MS};
+    const char *place = stored_next_place(search->worker, search->value, &search->tried);
+    if (place && stored_call(search->worker, search->value, place, &spec))
+        return;
+    enum status st = stored_read(search->worker->master->index, search->value); /* it may be gone */
+    finish(search, st == ST_UNKNOWN ? ST_UNAVAILABLE : st);
+}
+
+void stored_find(struct worker *worker, struct stored *value,
+                 void (*found)(void *arg, enum status st), void *arg)
+{
+    enum status st = stored_read(worker->master->index, value);
+    struct search *search = st == ST_UNKNOWN ? calloc(1, sizeof *search) : NULL;
+    if (!search) {
+        found(arg, st == ST_UNKNOWN ? ST_NO_MEMORY : st);
+        return;
+    }
+    *search = (struct search){.worker = worker, .value = value, .found = found, .arg = arg};
+    ask_next(search);
+}

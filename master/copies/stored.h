@@ -1,0 +1,49 @@
+/* A value that readers see, with all that is known of it: for who reads it by way of the master. */
+#ifndef LARDER_MASTER_STORED_H
+#define LARDER_MASTER_STORED_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/buf.h"
+#include "common/format/meta.h"
+#include "common/format/record.h"
+
+struct http_call;
+struct http_call_spec;
+struct index;
+struct worker;
+
+#define STORED_OUT_OF_REACH "no volume with a copy of it is up; try again later"
+
+/* All zero but for the key at first. */
+struct stored {
+    struct key key;
+    struct record rec;
+    struct meta meta;
+    struct buf text; /* that `meta` points into */
+};
+
+/* ST_OK, ST_NOT_FOUND, or why the index cannot tell. */
+enum status stored_exists(struct worker *worker, const struct key *key) MUST_CHECK;
+/* Fills it from the index; any thread. ST_NOT_FOUND; ST_UNKNOWN: only the record is there. */
+enum status stored_read(struct index *index, struct stored *value) MUST_CHECK;
+/* The same, and asks the volumes for what the index lacks: ST_UNAVAILABLE where none tells. Calls
+ * `found` once, as a rule before it returns. */
+void stored_find(struct worker *worker, struct stored *value,
+                 void (*found)(void *arg, enum status st), void *arg);
+/* It can be filled again. */
+void stored_free(struct stored *value);
+/* True where the key has another value by now, or none. */
+bool stored_is_outdated(struct index *index, const struct stored *value);
+
+/* Where a copy can be read, at random; NULL where all were tried. *tried is 0 at first. */
+const char *stored_next_place(struct worker *worker, const struct stored *value, uint64_t *tried);
+/* reach_call() for the copy there. */
+struct http_call *stored_call(struct worker *worker, const struct stored *value, const char *place,
+                              const struct http_call_spec *spec) MUST_CHECK;
+/* False where the answer is of another value: a key that was deleted and put again has the same
+ * file's name. */
+bool stored_is_answered(const struct stored *value, const struct http_call *call);
+
+#endif

@@ -1,0 +1,29 @@
+/* A value that is to be stored, whoever brings it: the `put` of an edit_order. */
+#ifndef LARDER_MASTER_PUT_H
+#define LARDER_MASTER_PUT_H
+
+#include <stdbool.h>
+
+#include "common/base/md5.h"
+
+struct buf;
+struct http_source;
+struct key;
+struct record;
+
+struct put_order {
+    struct http_source *source; /* NULL: the value is empty */
+    const char *type;           /* NULL: none */
+    const char *fields;         /* lines that are kept with it (kept_fields.h), or NULL */
+    /* May append more of them at the source's end, for the index alone; gets the order's `arg`. */
+    void (*note)(void *arg, struct buf *lines);
+    char md5[MD5_HEX + 1]; /* that it must have, or "" */
+    bool overwrite;
+    const struct key *beside; /* it goes to the places of this key; NULL: to those of its own */
+    /* Where volumes are to join it, and the source only tells its length: the list of the parts
+     * (replicate.h), and a record with the places that have all of them. */
+    const char *parts;
+    const struct record *parts_at;
+};
+
+#endif

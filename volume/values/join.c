@@ -1,0 +1,68 @@
+#include "volume/values/join.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/md5.h"
+#include "volume/disk/disk.h"
+#include "volume/disk/path.h"
+#include "volume/disk/subvolume.h"
+#include "volume/disk/subvolumes.h"
+#include "volume/values/writing.h"
+
+/* The joined value gets an MD5 of its own, which would vouch for a damaged part ever after: so each
+ * is compared with what it had. */
+static enum status add_bytes(struct join *join, const struct store_at *at,
+                             const struct store_value *part, const char *md5)
+{
+    struct subvolume *sub = subvolumes_find(at->all, at->subvolume);
+    unsigned char digest[MD5_SIZE];
+    char hex[MD5_HEX + 1];
+    struct md5_run run;
+    md5_run_begin(&run);
+    for (uint64_t offset = 0; offset < part->size;) {
+        ssize_t got = subvolume_disk(sub)->read(part->fd, join->chunk, join->chunk_bytes, offset);
+        if (got < 0 && errno == EINTR)
+            continue;
+        if (got <= 0)
+            return got ? subvolume_error(sub, at->request, "read", at->file, errno) : ST_DIGEST;
+        struct md5_more bytes = {&run, join->chunk, (size_t)got};
+        enum status st = writing_copy(join->value, part->fd, offset, &bytes);
+        offset += (uint64_t)got;
+        if (st || (st = join->goes_on(join->arg, (size_t)got)))
+            return st;
+    }
+    md5_run_end(&run, digest);
+    md5_hex(digest, hex);
+    return strncmp(hex, md5, MD5_HEX) ? ST_DIGEST : ST_OK;
+}
+
+static enum status add_part(struct join *join, const char *line, size_t len)
+{
+    struct store_at at = *join->at;
+    struct store_value part;
+    struct path path;
+    if (len <= MD5_HEX || line[MD5_HEX] != ' ' ||
+        path_parse(&path, line + MD5_HEX + 1, len - MD5_HEX - 1))
+        return ST_BAD_REQUEST;
+    at.file = path.file;
+    enum status st = store_open(&at, &part);
+    if (st)
+        return st;
+    st = add_bytes(join, &at, &part, line);
+    (void)subvolume_disk(subvolumes_find(at.all, at.subvolume))->close(part.fd);
+    return st;
+}
+
+enum status join_parts(struct join *join, const char *list)
+{
+    enum status st = *list ? ST_OK : ST_BAD_REQUEST;
+    while (*list && !st) {
+        size_t len = strcspn(list, "\n");
+        st = add_part(join, list, len);
+        list += len + (list[len] == '\n');
+    }
+    return st;
+}
