@@ -14,6 +14,7 @@
 
 /* The table needs the addresses of the config's members; there is one in a process. */
 static struct config the;
+static enum option_switch overwrite; /* unsaid, each door has a default of its own */
 static const struct option_spec specs[] = {
     {"port", 'p', OPTION_UNSIGNED, &the.port, 0, 65535, NULL, "PORT",
      "where it listens (3000; 0: any free one)"},
@@ -56,8 +57,8 @@ static const struct option_spec specs[] = {
     {"fallback", 0, OPTION_TEXT, &the.fallback, 0, 0, NULL, "[https://]HOST[:PORT]",
      "where a GET of a missing key is redirected"},
     {"protect", 0, OPTION_FLAG, &the.protect, 0, 0, NULL, NULL, "DELETE needs an UNLINK first"},
-    {"overwrite", 0, OPTION_FLAG, &the.overwrite, 0, 0, NULL, NULL,
-     "PUT replaces an existing value (else 403)"},
+    {"overwrite", 0, OPTION_SWITCH, &overwrite, 0, 0, NULL, NULL,
+     "PUT replaces a value, or --no-overwrite: 403 (only that of S3 does)"},
     {"md5sum", 0, OPTION_FLAG, &the.md5sum, 0, 0, NULL, NULL,
      "compute and keep MD5s (on; --no-md5sum turns it off)"},
     {"voltimeout", 0, OPTION_DURATION, &the.voltimeout_ms, 1, 600000, NULL, "TIME",
@@ -84,6 +85,18 @@ static const struct option_spec specs[] = {
      "changes kept in etcd for masters that are away (256MiB)"},
     {"stale-reads", 0, OPTION_FLAG, &the.stale_reads, 0, 0, NULL, NULL,
      "answer reads from what this master has, without asking etcd"},
+    {"s3", 0, OPTION_TEXT, &the.s3, 0, 0, NULL, "[ADDRESS:]PORT",
+     "where it speaks S3 (nowhere; the address: as --listen)"},
+    {"s3-domain", 0, OPTION_TEXT, &the.s3_domain, 0, 0, NULL, "DOMAIN",
+     "the host BUCKET.DOMAIN names a bucket (only paths do)"},
+    {"abandon-after", 0, OPTION_DURATION, &the.abandon_after_ms, 1, 0xffffffff, NULL, "TIME",
+     "uploads in parts that are open so long are removed (7d)"},
+    {"relay", 0, OPTION_FLAG, &the.relay, 0, 0, NULL, NULL,
+     "answer GET with the value, not with a redirect"},
+    {"cors", 0, OPTION_LIST, &the.cors, 0, 0, NULL, "ORIGIN,...",
+     "web pages that may use the store; '*': all (none)"},
+    {"credentials", 0, OPTION_TEXT, &the.credentials, 0, 0, NULL, "FILE",
+     "access keys and their rights (none: all is open)"},
 };
 static const struct option_program program = {
     .name = "larder-master",
@@ -103,6 +116,7 @@ static const struct config defaults = {
     .pool_threads = 8,
     .down_after_ms = 600000,
     .orphan_after_ms = 3600000,
+    .abandon_after_ms = 7 * 86400000,
     .grace_ms = 3000,
     .max_connections = 4096,
     .upload_pause_ms = 600000,
@@ -122,11 +136,29 @@ static bool complain(const char *text)
     return false;
 }
 
+/* PORT, :PORT, HOST:PORT or [IPV6]:PORT. */
+static bool read_s3_address(struct config *config)
+{
+    const char *host = config->s3 + (config->s3[0] == '[');
+    const char *colon = strrchr(host, ':');
+    const char *port = colon ? colon + 1 : host;
+    int len = colon ? (int)(colon - host) - (host != config->s3) : 0;
+    if (len > 0)
+        (void)snprintf(config->s3_listen, sizeof config->s3_listen, "%.*s", len, host);
+    else
+        (void)snprintf(config->s3_listen, sizeof config->s3_listen, "%s", config->listen);
+    config->s3_port = (unsigned)strtoul(port, NULL, 10);
+    return *port && strlen(port) <= 5 && !port[strspn(port, "0123456789")] &&
+           config->s3_port <= 65535 && !strchr(host, '/');
+}
+
 /* What no single option can tell. */
 static bool complete(struct config *config)
 {
     if (!config->db)
         return complain("--db DIR is required: where the index lives");
+    config->overwrite = overwrite == OPTION_ON;
+    config->s3_overwrite = overwrite != OPTION_OFF;
     if (config->min_replicas == 0)
         config->min_replicas = config->replicas / 2 + 1;
     if (config->min_replicas > config->replicas)
@@ -135,6 +167,12 @@ static bool complete(struct config *config)
         return complain("out of memory");
     if (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder")))
         return complain("out of memory");
+    if (config->s3 && !read_s3_address(config))
+        return complain("--s3 takes PORT or ADDRESS:PORT, as 9000 or 0.0.0.0:9000");
+    for (size_t i = 0; i < config->cors.count; i++)
+        if (strcmp(config->cors.items[i], "*") != 0 && !strstr(config->cors.items[i], "://"))
+            return complain(
+                "--cors takes origins with their scheme, as https://app.example, or '*'");
     char why[HTTP_TLS_WHY];
     return http_tls_setup(&config->tls, why) || complain(why);
 }
@@ -143,6 +181,7 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
     the = defaults;
+    overwrite = OPTION_UNSAID;
     the.threads = cores > 0 ? (unsigned)cores : 1;
     enum options_result result = options_parse(&program, argc, argv, rest);
     if (result == OPTIONS_OK && !complete(&the))

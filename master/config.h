@@ -19,6 +19,7 @@ struct config {
     char *fallback;           /* host[:port] where missing keys are redirected, or NULL */
     bool protect;             /* DELETE needs an UNLINK before */
     bool overwrite;           /* PUT may replace a value */
+    bool s3_overwrite;        /* … and one of S3 */
     bool md5sum;              /* MD5s are computed and kept */
     unsigned voltimeout_ms;   /* silence of a volume in a health check */
     unsigned orphan_after_ms; /* a file in no record is removed when it is older */
@@ -43,6 +44,14 @@ struct config {
     unsigned session_ttl_ms;
     unsigned long long log_retain_bytes;
     bool stale_reads;
+    char *s3; /* [ADDRESS:]PORT, or NULL; taken apart: */
+    char s3_listen[256];
+    unsigned s3_port;
+    char *s3_domain; /* hosts below it name buckets; or NULL */
+    unsigned abandon_after_ms;
+    bool relay;
+    struct option_list cors;
+    char *credentials;  /* a file, or NULL */
     unsigned log_level; /* enum log_level */
 };
 

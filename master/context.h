@@ -18,6 +18,8 @@ struct census;
 struct changes;
 struct cluster;
 struct config;
+struct credentials;
+struct expiry;
 struct http_client;
 struct http_request;
 struct http_server;
@@ -43,9 +45,11 @@ struct master {
     struct pool *pool;         /* for what blocks: scans */
     struct changes *changes;   /* of the index; for watchers */
     struct snapshots *snapshots;
-    struct census *census;   /* counts keys and copies */
-    struct janitor *janitor; /* runs on the first worker's loop */
-    struct worker *workers;  /* one a loop; the row stays until all threads have ended */
+    struct credentials *credentials; /* NULL: all is open */
+    struct expiry *expiry;           /* of uploads in parts; NULL without --s3 */
+    struct census *census;           /* counts keys and copies */
+    struct janitor *janitor;         /* runs on the first worker's loop */
+    struct worker *workers;          /* one a loop; the row stays until all threads have ended */
     size_t worker_count;
     uint64_t started_ms; /* of loop_now_ms() */
     /* Of loop_now_ms(): a volume has lately stored something else than was meant. */
@@ -57,6 +61,7 @@ struct worker {
     struct master *master;
     struct loop *loop;
     struct http_server *server;
+    struct http_server *s3;        /* NULL without --s3 */
     struct http_client *client;    /* for requests to volumes */
     uint64_t random;               /* state of worker_random() */
     struct buf texts[2];           /* of the GET that is being answered; kept for the next */

@@ -132,14 +132,17 @@ static bool is_command(const char *word)
            strcmp(word, "rebuild") == 0;
 }
 
-/* minikeyvalue's -v is "verbose", and has no value; ours is --volumes, and has one. */
-static void read_verbose(int argc, char **argv)
+/* minikeyvalue's -v is "verbose", and has no value; ours is --volumes, and has one. And -s3 is
+ * "-s 3", which getopt would take for --s3. */
+static void read_ambiguous(int argc, char **argv)
 {
-    static char verbose[] = "--log-level=debug";
+    static char verbose[] = "--log-level=debug", three[] = "--subvolumes=3";
     for (int i = 1; i < argc; i++)
         if (strcmp(argv[i], "-v") == 0 &&
             (i + 1 == argc || argv[i + 1][0] == '-' || is_command(argv[i + 1])))
             argv[i] = verbose;
+        else if (strcmp(argv[i], "-s3") == 0)
+            argv[i] = three;
 }
 
 /* --- running --- */
@@ -199,7 +202,7 @@ int main(int argc, char **argv)
     struct config config;
     int rest;
     int result = EXIT_USAGE;
-    read_verbose(argc, argv);
+    read_ambiguous(argc, argv);
     enum options_result options = config_read(&config, argc, argv, &rest);
     if (options == OPTIONS_EXIT) {
         result = EXIT_SUCCESS;

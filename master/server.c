@@ -19,6 +19,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/access/credentials.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -40,6 +41,8 @@
 #include "master/requests/input.h"
 #include "master/requests/routes.h"
 #include "master/requests/snapshots.h"
+#include "master/s3/door.h"
+#include "master/s3/expiry.h"
 #include "master/volumes/health.h"
 #include "master/volumes/registry.h"
 #include "master/volumes/subvolumes.h"
@@ -50,13 +53,12 @@
 enum {
     BLOCKS_PART = 8,
     KEY_FILTER_PART = 8,
-    POOL_QUEUE = 4096,            /* scans that wait; the next one is answered 503 */
-    IDLE_CONNECTIONS = 512,       /* a loop's to all volumes */
-    COPY_BYTES = 6 * 1024 * 1024, /* of values that a loop copies at the same time */
-    ADMIN_RESERVE = 16,           /* connections */
-    STOP_MS = 10000,              /* for requests under way, when the master is to end; */
-    CUT_OFF_MS = 500,             /* … where some were cut off, */
-    LET_GO_MS = 2000              /* … for volumes to hear that the master stops */
+    POOL_QUEUE = 4096,      /* scans that wait; the next one is answered 503 */
+    IDLE_CONNECTIONS = 512, /* a loop's to all volumes */
+    ADMIN_RESERVE = 16,     /* connections */
+    STOP_MS = 10000,        /* for requests under way, when the master is to end; */
+    CUT_OFF_MS = 500,       /* … where some were cut off, */
+    LET_GO_MS = 2000        /* … for volumes to hear that the master stops */
 };
 
 struct server {
@@ -150,6 +152,12 @@ static void *run_loop(void *arg)
     return NULL;
 }
 
+static void handle_or_unwrap(struct http_request *req, void *worker)
+{
+    if (!s3_handle_forwarded(req, worker))
+        routes_handle(req, worker);
+}
+
 /* The first worker binds the port with `exclusive`, so that a second master on it is refused; the
  * others share it. Connections are divided evenly between the loops, rounded up. */
 static enum status start_worker(struct server *server, size_t i, uint16_t port)
@@ -162,12 +170,12 @@ static enum status start_worker(struct server *server, size_t i, uint16_t port)
     worker->client = worker->loop ? http_client_new(worker->loop, IDLE_CONNECTIONS) : NULL;
     if (!worker->client)
         return ST_NO_MEMORY;
-    const struct http_server_options options = {
+    struct http_server_options options = {
         .loop = worker->loop,
         .listen = config->listen,
         .port = port,
         .exclusive = i == 0,
-        .handler = routes_handle,
+        .handler = config->s3 && server->master.cluster ? handle_or_unwrap : routes_handle,
         .answering = server->master.cluster ? gate_answering : NULL,
         .arg = worker,
         .name = "larder-master",
@@ -176,7 +184,19 @@ static enum status start_worker(struct server *server, size_t i, uint16_t port)
         .body_timeout_ms = config->upload_pause_ms,
         .write_timeout_ms = config->download_pause_ms,
     };
-    return http_server_start(&worker->server, &options);
+    enum status st = http_server_start(&worker->server, &options);
+    if (st || !config->s3)
+        return st;
+    options.listen = config->s3_listen;
+    options.port = i ? http_server_port(server->master.workers[0].s3) : (uint16_t)config->s3_port;
+    options.handler = s3_handle;
+    options.answering = NULL;
+    options.admin_reserve = 0;
+    st = http_server_start(&worker->s3, &options);
+    if (!st && !i)
+        log_event(LOG_INFO, "s3", "event=open address=%s s3-port=%u", options.listen,
+                  http_server_port(worker->s3));
+    return st;
 }
 
 /* The first one decides the port, where any free one was asked for. */
@@ -199,6 +219,8 @@ static enum status start_workers(struct server *server)
     server->health = health_new(&server->master.workers[0]);
     server->master.snapshots = snapshots_new(&server->master.workers[0]);
     server->master.census = census_new(&server->master.workers[0]);
+    if (config->s3 && !(server->master.expiry = expiry_new(&server->master.workers[0])))
+        return ST_NO_MEMORY;
     bool made = server->master.janitor && server->health && server->master.snapshots &&
                 server->master.census;
     return made ? ST_OK : ST_NO_MEMORY;
@@ -245,6 +267,16 @@ static enum status open_index(struct server *server)
     return index_open(&server->master.index, &options);
 }
 
+static enum status open_credentials(struct master *master)
+{
+    struct buf why = BUF_INIT;
+    enum status st = credentials_open(&master->credentials, master->config->credentials, &why);
+    if (st)
+        log_event(LOG_ERROR, "master", "event=bad-credentials error=\"%s\"", buf_text(&why));
+    buf_free(&why);
+    return st ? ST_BAD_REQUEST : ST_OK;
+}
+
 /* Nothing is written or removed on the word of an index that may be out of date. */
 static bool is_restored(const void *arg)
 {
@@ -263,8 +295,8 @@ static enum status start_parts(struct server *server)
     master->changes = changes_new((size_t)server->config->watch_log_bytes);
     if (!master->locks || !master->volumes || !master->pool || !master->changes)
         return ST_NO_MEMORY;
-    enum status st = ST_OK;
-    if (server->config->cluster.count) {
+    enum status st = server->config->credentials ? open_credentials(master) : ST_OK;
+    if (!st && server->config->cluster.count) {
         st = cluster_new(&master->cluster, server->config, master);
         master->may_write = cluster_has_turn;
         master->term = cluster_term;
@@ -318,16 +350,19 @@ static void free_parts(struct server *server)
     pool_free(master->pool);
     snapshots_free(master->snapshots);
     census_free(master->census);
+    expiry_free(master->expiry);
     index_close(master->index);
     health_free(server->health);
     janitor_free(master->janitor);
     for (size_t i = 0; i < master->worker_count; i++) {
         http_server_free(master->workers[i].server);
+        http_server_free(master->workers[i].s3);
         http_client_free(master->workers[i].client);
         loop_free(master->workers[i].loop);
         buf_free(&master->workers[i].texts[0]);
         buf_free(&master->workers[i].texts[1]);
     }
+    credentials_free(master->credentials);
     registry_free(master->registry);
     changes_free(master->changes);
     volumes_free(master->volumes);
@@ -382,10 +417,13 @@ static void drain(void *arg, struct worker *worker)
 {
     const struct server *server = arg;
     http_server_drain(worker->server);
+    if (worker->s3)
+        http_server_drain(worker->s3);
     if (worker != server->master.workers)
         return;
     janitor_stop(server->master.janitor);
     snapshots_stop(server->master.snapshots);
+    expiry_stop(server->master.expiry);
     census_stop(server->master.census);
 }
 
@@ -393,10 +431,12 @@ static void look_for_rest(void *arg, struct worker *worker)
 {
     struct server *server = arg;
     const struct master *master = &server->master;
-    server->rests = server->rests && http_server_idle(worker->server);
+    server->rests = server->rests && http_server_idle(worker->server) &&
+                    (!worker->s3 || http_server_idle(worker->s3));
     if (worker == master->workers)
         server->rests = server->rests && janitor_idle(master->janitor) &&
-                        census_idle(master->census) && health_idle(server->health);
+                        census_idle(master->census) && expiry_idle(master->expiry) &&
+                        health_idle(server->health);
 }
 
 /* Again and again until all loops are idle in one and the same round, as a request of one loop may

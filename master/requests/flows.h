@@ -11,10 +11,13 @@ struct key;
 struct worker;
 
 void get_start(struct worker *worker, struct http_request *req, const struct key *key);
+/* The same without a redirect (relay.c). */
+void get_relayed(struct worker *worker, struct http_request *req, const struct key *key);
 /* What changes a key: for edit_start(). */
 extern const struct edit_flow put_flow, delete_flow, unlink_flow, rebalance_flow;
 /* GET /prefix?list and ?unlinked; takes the prefix and the parameters from the request itself. */
 void list_start(struct worker *worker, struct http_request *req);
+void list_sizes_start(struct worker *worker, struct http_request *req);
 /* GET /prefix?watch; the same. */
 void watch_start(struct worker *worker, struct http_request *req);
 

@@ -10,11 +10,15 @@
 
 #include "common/format/key.h"
 #include "common/http/http_server.h"
+#include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/requests/cors.h"
+#include "master/requests/duplicate.h"
 #include "master/requests/edit.h"
 #include "master/requests/flows.h"
 #include "master/requests/gate.h"
+#include "master/requests/input.h"
 
 /* --- what larder does not do ---
  *
@@ -23,8 +27,8 @@
  * own. Such a request is answered before its body is read. */
 
 #define IN_PARTS                                                                                   \
-    "uploads in parts are not known here: PUT the value whole, it may be as large as the volumes " \
-    "take it (S3 clients: set their multipart threshold above its size)"
+    "uploads in parts are not known on this port: PUT the value whole, or give S3's clients the "  \
+    "port of --s3"
 #define NOT_THE_VALUE "a key has nothing but its value here: what S3 keeps beside it is not known"
 
 /* In the query of S3's requests. Other parameters mean nothing, and are ignored. */
@@ -69,6 +73,22 @@ static bool refuse_unsupported(struct http_request *req)
 
 /* --- where it goes --- */
 
+static void route_copy(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    struct key from;
+    if (input_key(req, "from", &from))
+        duplicate_start(worker, req, key, &from);
+    else
+        http_reply_status(req, ST_BAD_REQUEST, "from= takes the key that is to be copied");
+}
+
+/* A browser would have to be let in by the volumes, too. */
+static bool is_relayed(const struct config *config, const struct http_request *req)
+{
+    return (config->relay && !http_request_has(req, "redirect")) ||
+           http_request_has(req, "relay") || cors_origin(config, req);
+}
+
 static void route_change(struct worker *worker, struct http_request *req, const struct key *key)
 {
     const struct edit_flow *flow = NULL;
@@ -76,6 +96,10 @@ static void route_change(struct worker *worker, struct http_request *req, const 
         return;
     switch (http_request_method(req)) {
     case HTTP_PUT:
+        if (!http_request_has_body(req) && http_request_has(req, "from")) {
+            route_copy(worker, req, key);
+            return;
+        }
         flow = &put_flow;
         break;
     case HTTP_DELETE:
@@ -102,13 +126,17 @@ static void route(struct worker *worker, struct http_request *req)
     const char *path = http_request_path(req, &len);
     enum http_method method = http_request_method(req);
     bool reads = method == HTTP_GET || method == HTTP_HEAD;
-    if (len >= 7 && memcmp(path, "/admin/", 7) == 0) {
+    /* The tools that look after all keys come to the store's own, too. */
+    bool tends_own = key_is_own(path, len) &&
+                     (reads ? http_request_has(req, "record") : method == HTTP_REBALANCE);
+    if (len >= 7 && memcmp(path, "/admin/", 7) == 0 && !tends_own) {
         admin_start(worker, req);
         return;
     }
     atomic_fetch_add_explicit(&worker->requests, 1, memory_order_relaxed);
     if (reads && (http_request_has(req, "list") || http_request_has(req, "unlinked"))) {
-        list_start(worker, req);
+        bool sizes = http_request_has(req, "sizes") && !http_request_has(req, "unlinked");
+        (sizes ? list_sizes_start : list_start)(worker, req);
         return;
     }
     if (reads && http_request_has(req, "watch")) {
@@ -118,7 +146,7 @@ static void route(struct worker *worker, struct http_request *req)
     struct key key;
     enum status st = key_from_path(&key, path, len);
     /* "/%61dmin/x" is the same key as "/admin/x", so it is reserved as well. */
-    if (!st && key.len >= 7 && memcmp(key.bytes, "/admin/", 7) == 0)
+    if (!st && key.len >= 7 && memcmp(key.bytes, "/admin/", 7) == 0 && !tends_own)
         st = ST_NOT_FOUND;
     if (st)
         http_reply_status(req, st,
@@ -129,6 +157,8 @@ static void route(struct worker *worker, struct http_request *req)
         route_change(worker, req, &key);
     else if (http_request_has(req, "record"))
         keys_record(worker, req, &key);
+    else if (is_relayed(worker->master->config, req))
+        get_relayed(worker, req, &key);
     else
         get_start(worker, req, &key);
 }
@@ -136,6 +166,8 @@ static void route(struct worker *worker, struct http_request *req)
 void routes_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
+    if (cors_answer(worker->master->config, req))
+        return;
     if (worker->master->cluster)
         gate_start(worker, req, route);
     else

@@ -33,8 +33,11 @@ static void reply(struct worker *worker, struct http_request *req, const char *t
 static struct http_server_stats add_requests(const struct master *master)
 {
     struct http_server_stats sum = {0};
-    for (size_t i = 0; i < master->worker_count; i++)
+    for (size_t i = 0; i < master->worker_count; i++) {
         http_stats_add(&sum, http_server_stats(master->workers[i].server));
+        if (master->workers[i].s3)
+            http_stats_add(&sum, http_server_stats(master->workers[i].s3));
+    }
     return sum;
 }
 

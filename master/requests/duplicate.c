@@ -1,0 +1,97 @@
+/*
+ * The path: duplicate_start → duplicate_found: the original is known → a PUT that reads it →
+ * duplicate_stored.
+ */
+#include "master/requests/duplicate.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/format/kept_fields.h"
+#include "common/http/http_request.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/copies/stored.h"
+#include "master/requests/edit.h"
+#include "master/requests/flows.h"
+#include "master/requests/put.h"
+#include "master/requests/reader.h"
+
+enum status duplicate_fields(struct put_order *put, const struct stored *of, struct buf *text)
+{
+    size_t len = 0;
+    const char *type = kept_fields_find(of->meta.fields, "Content-Type", &len);
+    char *lines = strdup(of->meta.fields);
+    char *at = lines;
+    buf_clear(text);
+    for (const char *name, *value; kept_fields_next(&at, &name, &value);)
+        if (strcmp(name, KEPT_JOINED) != 0) /* the copy comes in one piece */
+            kept_fields_collect(text, name, value);
+    buf_addc(text, 0);
+    buf_add(text, type ? type : "", len);
+    enum status st = lines && buf_ok(text) ? ST_OK : ST_NO_MEMORY;
+    free(lines);
+    put->fields = buf_text(text);
+    put->type = type && !st ? text->data + text->len - len : NULL;
+    return st;
+}
+
+struct duplicate {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+    struct stored original;
+    struct put_order put;
+    struct buf fields;
+};
+
+static void duplicate_stored(void *arg, enum status st, const char *why, const char *md5)
+{
+    struct duplicate *copy = arg;
+    if (st) {
+        http_reply_status(copy->req, st == ST_DIGEST ? ST_CORRUPT : st, why);
+    } else {
+        http_reply_field(copy->req, "Content-Md5", md5);
+        http_reply(copy->req, 201, NULL, 0);
+    }
+    reader_free(copy->put.source);
+    stored_free(&copy->original);
+    buf_free(&copy->fields);
+    free(copy);
+}
+
+static void duplicate_found(void *arg, enum status st)
+{
+    struct duplicate *copy = arg;
+    struct edit_order order = edit_order_of(copy->req);
+    order.put = &copy->put;
+    order.done = duplicate_stored;
+    order.arg = copy;
+    const struct reader_spec spec = {.worker = copy->worker,
+                                     .request = order.request,
+                                     .value = &copy->original,
+                                     .length = copy->original.meta.size};
+    memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
+    copy->put.overwrite = copy->worker->master->config->overwrite;
+    if (!st)
+        st = duplicate_fields(&copy->put, &copy->original, &copy->fields);
+    if (!st && !(copy->put.source = reader_new(&spec)))
+        st = ST_NO_MEMORY;
+    if (!st)
+        st = edit_order(copy->worker, &copy->key, &put_flow, &order);
+    if (st)
+        duplicate_stored(copy, st, NULL, NULL);
+}
+
+void duplicate_start(struct worker *worker, struct http_request *req, const struct key *key,
+                     const struct key *from)
+{
+    struct duplicate *copy = malloc(sizeof *copy);
+    if (!copy) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *copy = (struct duplicate){.worker = worker, .req = req, .key = *key, .original.key = *from};
+    stored_find(worker, &copy->original, duplicate_found, copy);
+}

@@ -1,0 +1,221 @@
+/*
+ * The path: reader_read → turned → ask_next (a GET to a volume) → arrived: its bytes go to the sink
+ * → answered → turned: the next value, or the end.
+ *
+ * Another copy is tried only until the first byte was passed on. A volume says that a large value
+ * is damaged by breaking off before its end: to fetch the rest elsewhere would pass damage off as
+ * whole.
+ */
+#include "master/requests/reader.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/http/http_client.h"
+#include "master/context.h"
+#include "master/copies/stored.h"
+#include "master/repair/flag.h"
+#include "master/volumes/volumes.h"
+
+enum { WATCH_MS = 250, STALL_MS = 30000 };
+
+struct reader {
+    struct http_source source;
+    struct reader_spec spec;
+    const struct http_body_sink *sink;
+    void *arg;
+    struct loop_timer *timer; /* calls turned() */
+    /* Of the value that is being read: */
+    struct http_call *call;
+    const char *place;
+    uint64_t tried;    /* its places */
+    uint64_t received; /* of spec.length */
+    uint64_t left;     /* of all values */
+    struct buf rest;   /* what came in while the sink was full */
+    size_t rest_used;
+    bool in_sink, freed; /* from within the sink: it is to go when that has returned */
+};
+
+void reader_free(struct http_source *source)
+{
+    struct reader *reader = (struct reader *)source;
+    if (!reader)
+        return;
+    reader->freed = true;
+    if (reader->in_sink)
+        return;
+    if (reader->call)
+        http_call_cancel(reader->call);
+    loop_timer_free(reader->timer);
+    buf_free(&reader->rest);
+    free(reader);
+}
+
+static size_t pass_on(struct reader *reader, const char *data, size_t len)
+{
+    reader->in_sink = true;
+    size_t taken = reader->sink->data(reader->arg, data, len);
+    reader->in_sink = false;
+    return taken;
+}
+
+static bool is_whole(const struct reader *reader)
+{
+    return reader->spec.length == reader->spec.value->meta.size;
+}
+
+static bool is_wanted(const struct reader *reader, const struct http_call *call)
+{
+    const char *length = http_call_field(call, "Content-Length");
+    return http_call_status(call) == (is_whole(reader) ? 200 : 206) && length &&
+           strtoull(length, NULL, 10) == reader->spec.length &&
+           stored_is_answered(reader->spec.value, call);
+}
+
+static bool arrived(void *arg, const char *data, size_t len)
+{
+    struct reader *reader = arg;
+    if (!reader->received && !is_wanted(reader, reader->call))
+        return false;
+    reader->received += len;
+    reader->left -= len;
+    size_t taken = reader->rest.len ? 0 : pass_on(reader, data, len);
+    if (taken < len)
+        buf_add(&reader->rest, data + taken, len - taken);
+    else
+        http_call_resume(reader->call);
+    return !reader->freed && buf_ok(&reader->rest);
+}
+
+static void turned(void *arg);
+
+static void answered(void *arg, struct http_call *call, enum status st)
+{
+    struct reader *reader = arg;
+    const struct reader_spec *spec = &reader->spec;
+    int http = http_call_status(call);
+    reader->call = NULL;
+    if (reader->freed) {
+        reader_free(&reader->source);
+        return;
+    }
+    if (reader->received < spec->length &&
+        !stored_is_outdated(spec->worker->master->index, spec->value)) {
+        log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
+                  spec->request, reader->place, http, reader->received,
+                  st && st != ST_CLOSED ? status_text(st) : "it has not got the value");
+        if (st == ST_UNAVAILABLE)
+            volumes_failed(spec->worker->master->volumes, reader->place);
+        else if (http && http < 500 && master_may_write(spec->worker->master))
+            (void)flag_start(spec->worker, &spec->value->key, FLAG_SUSPECT, NULL, NULL);
+    }
+    turned(reader);
+}
+
+static enum status ask_next(struct reader *reader)
+{
+    const struct reader_spec *of = &reader->spec;
+    char range[64];
+    const char *const fields[] = {is_whole(reader) ? NULL : range, NULL};
+    const struct http_call_spec spec = {.method = "GET",
+                                        .fields = fields,
+                                        .write = arrived,
+                                        .pause_after_write = true,
+                                        .done = answered,
+                                        .arg = reader,
+                                        .stall_ms = STALL_MS};
+    (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, of->offset,
+                   of->offset + of->length - 1);
+    reader->place = stored_next_place(of->worker, of->value, &reader->tried);
+    if (!reader->place)
+        return ST_UNAVAILABLE;
+    reader->call = stored_call(of->worker, of->value, reader->place, &spec);
+    return reader->call ? ST_OK : ST_NO_MEMORY;
+}
+
+/* Nothing is under way, and more is to come. */
+static enum status go_on(struct reader *reader)
+{
+    struct reader_spec *spec = &reader->spec;
+    while (reader->received == spec->length) {
+        if (!(spec->value = spec->next(spec->arg)))
+            return ST_UNAVAILABLE;
+        spec->offset = reader->received = reader->tried = 0;
+        spec->length = spec->value->meta.size;
+    }
+    return reader->received ? ST_UNAVAILABLE : ask_next(reader);
+}
+
+/* False where the sink is full, or has freed the reader. */
+static bool pass_rest(struct reader *reader)
+{
+    struct buf *rest = &reader->rest;
+    if (reader->rest_used < rest->len)
+        reader->rest_used +=
+            pass_on(reader, rest->data + reader->rest_used, rest->len - reader->rest_used);
+    if (reader->freed) {
+        reader_free(&reader->source);
+        return false;
+    }
+    if (reader->rest_used < rest->len)
+        return false;
+    buf_truncate(rest, reader->rest_used = 0);
+    return true;
+}
+
+static void turned(void *arg)
+{
+    struct reader *reader = arg;
+    loop_timer_clear(reader->timer);
+    if (!pass_rest(reader))
+        return;
+    if (reader->call && !reader->received &&
+        volumes_lost(reader->spec.worker->master->volumes, reader->place)) {
+        http_call_cancel(reader->call);
+        reader->call = NULL;
+    }
+    enum status st = buf_ok(&reader->rest) ? ST_OK : ST_NO_MEMORY;
+    if (reader->call)
+        http_call_resume(reader->call);
+    else if (!st && reader->left)
+        st = go_on(reader);
+    if (!reader->call) {
+        const struct http_body_sink *sink = reader->sink;
+        reader->sink = NULL;
+        sink->end(reader->arg, st);
+    } else if (!reader->received) {
+        loop_timer_set(reader->timer, WATCH_MS);
+    }
+}
+
+static void reader_resume(struct http_source *source)
+{
+    struct reader *reader = (struct reader *)source;
+    if (reader->sink)
+        loop_timer_set(reader->timer, 0);
+}
+
+static void reader_read(struct http_source *source, const struct http_body_sink *sink, void *arg)
+{
+    struct reader *reader = (struct reader *)source;
+    reader->sink = sink;
+    reader->arg = arg;
+    reader_resume(source);
+}
+
+struct http_source *reader_new(const struct reader_spec *spec)
+{
+    struct reader *reader = calloc(1, sizeof *reader);
+    if (!reader || !(reader->timer = loop_timer_new(spec->worker->loop, turned, reader))) {
+        free(reader);
+        return NULL;
+    }
+    reader->source = (struct http_source){(int64_t)spec->length, reader_read, reader_resume};
+    reader->spec = *spec;
+    reader->left = spec->length;
+    if (spec->next)
+        reader->spec.length = 0;
+    return &reader->source;
+}

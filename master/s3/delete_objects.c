@@ -1,0 +1,141 @@
+/* DeleteObject and DeleteObjects. What is not there counts as deleted. */
+#include <string.h>
+#include <strings.h>
+
+#include "master/s3/document.h"
+#include "master/s3/operations.h"
+#include "master/s3/removal.h"
+#include "master/s3/s3.h"
+
+enum { OBJECTS_MAX = 1000 };
+
+void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
+{
+    if (st && st != ST_NOT_FOUND)
+        s3_fail(s3, st, why);
+    else
+        s3_answer(s3, 204);
+}
+
+void s3_delete_object(struct s3 *s3)
+{
+    s3_edit(s3, &s3->key, NULL, s3_deleted, s3);
+}
+
+struct deleting {
+    struct s3 *s3;
+    struct removal removal;
+    unsigned count;
+    bool quiet;
+    /* Of the <Object> that is being read: */
+    struct buf key, match;
+    enum s3_error error;
+};
+
+static void deleting_clear(void *state)
+{
+    struct deleting *deleting = state;
+    buf_free(&deleting->removal.list);
+    buf_free(&deleting->key);
+    buf_free(&deleting->match);
+}
+
+static void tell_error(struct s3 *s3, const char *key, enum s3_error error, const char *why)
+{
+    buf_adds(&s3->xml, "<Error>");
+    s3_xml(s3, "Key", key + s3->bucket_len);
+    s3_xml(s3, "Code", s3_errors[error].code);
+    s3_xml(s3, "Message", why ? why : s3_errors[error].text);
+    buf_adds(&s3->xml, "</Error>");
+}
+
+static bool take_object(struct deleting *deleting)
+{
+    struct s3 *s3 = deleting->s3;
+    struct buf *key = &deleting->key;
+    if (key->len <= s3->bucket_len || !buf_ok(key) || !buf_ok(&deleting->match) ||
+        ++deleting->count > OBJECTS_MAX)
+        return false;
+    if (!account_may(s3->signer.account, RIGHT_WRITE, key->data, key->len))
+        deleting->error = S3_AccessDenied;
+    if (deleting->error)
+        tell_error(s3, key->data, deleting->error, NULL);
+    else
+        removal_add(&deleting->removal, key->data, buf_text(&deleting->match));
+    buf_clear(key);
+    buf_clear(&deleting->match);
+    deleting->error = S3_OK;
+    return true;
+}
+
+static bool element(void *state, const char *name, const char *text)
+{
+    struct deleting *deleting = state;
+    struct s3 *s3 = deleting->s3;
+    if (!strcmp(name, "Object"))
+        return take_object(deleting);
+    if (!strcmp(name, "Key")) {
+        buf_clear(&deleting->key);
+        buf_addf(&deleting->key, "%s%s", s3->key.bytes, text);
+    } else if (!strcmp(name, "ETag") && *text) {
+        buf_clear(&deleting->match);
+        buf_adds(&deleting->match, s3_quoted(text, s3->match));
+        return strlen(text) < META_ETAG && !strpbrk(text, "\r\n"); /* it becomes a field */
+    } else if (!strcmp(name, "VersionId") && *text && strcmp(text, "null") != 0) {
+        deleting->error = S3_NoSuchVersion;
+    } else if (!strcmp(name, "Size") || !strcmp(name, "LastModifiedTime")) {
+        deleting->error = S3_NotImplemented;
+    } else if (!strcmp(name, "Quiet")) {
+        deleting->quiet = !strcasecmp(text, "true");
+    }
+    return true;
+}
+
+static void each_deleted(void *arg, const char *key, enum status st, const char *why)
+{
+    const struct deleting *deleting = arg;
+    struct s3 *s3 = deleting->s3;
+    if (st) {
+        tell_error(s3, key, s3_error_of(st), why ? why : s3_why(st));
+    } else if (!deleting->quiet) {
+        buf_adds(&s3->xml, "<Deleted>");
+        s3_xml(s3, "Key", key + s3->bucket_len);
+        buf_adds(&s3->xml, "</Deleted>");
+    }
+}
+
+static void all_deleted(void *arg, enum status st)
+{
+    const struct deleting *deleting = arg;
+    if (st)
+        s3_fail(deleting->s3, st, NULL);
+    else
+        s3_answer(deleting->s3, 200);
+}
+
+static void document_read(void *state)
+{
+    struct deleting *deleting = state;
+    s3_may_take_long(deleting->s3);
+    removal_start(&deleting->removal);
+}
+
+void s3_delete_objects(struct s3 *s3)
+{
+    static const struct s3_document document = {
+        .root = "Delete",
+        .expected = "the body must be a <Delete> with up to 1000 <Object>s, each with a <Key>",
+        .checksums = true,
+        .element = element,
+        .read = document_read};
+    struct deleting *deleting = s3_state(s3, sizeof *deleting, deleting_clear);
+    if (!deleting)
+        return;
+    deleting->removal = (struct removal){.worker = s3->worker,
+                                         .request = http_request_id(s3->req),
+                                         .each = each_deleted,
+                                         .done = all_deleted,
+                                         .arg = deleting};
+    s3_xml_begin(s3, "DeleteResult");
+    s3_read_document(s3, &document);
+}

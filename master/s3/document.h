@@ -1,0 +1,22 @@
+/* The XML in the body of a request. */
+#ifndef LARDER_MASTER_S3_DOCUMENT_H
+#define LARDER_MASTER_S3_DOCUMENT_H
+
+#include <stdbool.h>
+
+struct s3;
+
+/* Its functions get the operation's state. */
+struct s3_document {
+    const char *root;     /* NULL: any */
+    const char *expected; /* what the client is told where it is malformed; may be NULL */
+    bool checksums;       /* x-amz-checksum-… is of the body */
+    /* An element has ended; it only takes note, since the body is not verified yet. False: the
+     * document is malformed. */
+    bool (*element)(void *state, const char *name, const char *text);
+    void (*read)(void *state); /* all of it, and it is good; else the request is refused */
+};
+
+void s3_read_document(struct s3 *s3, const struct s3_document *kind);
+
+#endif

@@ -1,0 +1,19 @@
+/* The S3 door (larder-s3(7)), as the server sees it. */
+#ifndef LARDER_MASTER_S3_DOOR_H
+#define LARDER_MASTER_S3_DOOR_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct http_request;
+struct worker;
+
+#define S3_FORWARDED "/admin/forwarded" /* on the plain port: what another master passes on */
+
+/* An http_handler; `arg` is the struct worker. */
+void s3_handle(struct http_request *req, void *arg);
+/* False, and nothing was done, for a request that is not below S3_FORWARDED. */
+bool s3_handle_forwarded(struct http_request *req, struct worker *worker) MUST_CHECK;
+
+#endif

@@ -1,0 +1,229 @@
+/*
+ * ListObjects in both versions, ListObjectVersions and ListMultipartUploads: a page of the catalog
+ * in four dresses.
+ */
+#include <string.h>
+
+#include "common/base/text.h"
+#include "master/requests/catalog.h"
+#include "master/requests/input.h"
+#include "master/s3/names.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+
+enum { ENTRIES_MAX = 1000 };
+enum kind { V1, V2, VERSIONS, UPLOADS };
+
+/* The names of its parameters, and of its elements. */
+static const struct dress {
+    const char *marker, *most;
+    const char *root, *bucket, *said_marker, *said_most, *entry;
+} dresses[] = {
+    [V1] = {"marker", "max-keys", "ListBucketResult", "Name", "Marker", "MaxKeys", "Contents"},
+    [V2] = {"start-after", "max-keys", "ListBucketResult", "Name", "StartAfter", "MaxKeys",
+            "Contents"},
+    [VERSIONS] = {"key-marker", "max-keys", "ListVersionsResult", "Name", "KeyMarker", "MaxKeys",
+                  "Version"},
+    [UPLOADS] = {"key-marker", "max-uploads", "ListMultipartUploadsResult", "Bucket", "KeyMarker",
+                 "MaxUploads", "Upload"},
+};
+
+struct list {
+    struct s3 *s3;
+    enum kind kind;
+    struct catalog page;
+    size_t hidden; /* bytes before the name of an object in the catalog's keys */
+    struct buf marker;
+    struct buf token; /* V2: where to go on; UPLOADS: behind which id */
+    uint64_t most;
+    bool as_url, owners;
+};
+
+static void list_clear(void *state)
+{
+    struct list *list = state;
+    catalog_free(&list->page);
+    buf_free(&list->marker);
+    buf_free(&list->token);
+}
+
+static void add_name(const struct list *list, const char *element, const struct catalog_entry *at)
+{
+    size_t tail = at->kind == CATALOG_FOLDER ? 0 : list->page.tail;
+    s3_xml_bytes(list->s3, element, at->key + list->hidden, at->len - list->hidden - tail,
+                 list->as_url);
+}
+
+static void add_entry(const struct list *list, const struct catalog_entry *at)
+{
+    struct s3 *s3 = list->s3;
+    buf_addf(&s3->xml, "<%s>", dresses[list->kind].entry);
+    add_name(list, "Key", at);
+    if (list->kind == UPLOADS) {
+        s3_xml(s3, "UploadId", at->key + at->len - UPLOAD_ID);
+        s3_xml_time(s3, "Initiated", names_time(at->key + at->len - UPLOAD_ID));
+        s3_xml_account(s3, "Initiator");
+    } else {
+        s3_xml_time(s3, "LastModified", at->time_ms);
+        s3_xml(s3, "ETag", at->etag);
+        s3_xml_number(s3, "Size", at->size);
+    }
+    if (list->kind == VERSIONS)
+        buf_adds(&s3->xml, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
+    if (list->owners)
+        s3_xml_account(s3, "Owner");
+    buf_addf(&s3->xml, "<StorageClass>STANDARD</StorageClass></%s>", dresses[list->kind].entry);
+}
+
+static void add_question(const struct list *list)
+{
+    struct s3 *s3 = list->s3;
+    const struct dress *dress = &dresses[list->kind];
+    const struct catalog *page = &list->page;
+    s3_xml_bucket(s3, dress->bucket);
+    s3_xml_bytes(s3, "Prefix", page->prefix.data + list->hidden, page->prefix.len - list->hidden,
+                 list->as_url && list->kind != V1);
+    if (list->kind != V2 || list->marker.len)
+        s3_xml_bytes(s3, dress->said_marker, buf_text(&list->marker), list->marker.len,
+                     list->as_url);
+    if (list->kind == V2 && s3_has(s3, "continuation-token"))
+        s3_xml(s3, "ContinuationToken", buf_text(&list->token));
+    if (list->kind >= VERSIONS)
+        s3_xml(s3, list->kind == UPLOADS ? "UploadIdMarker" : "VersionIdMarker",
+               buf_text(&list->token));
+    s3_xml_number(s3, dress->said_most, list->most);
+    if (page->delimiter.len)
+        s3_xml_bytes(s3, "Delimiter", page->delimiter.data, page->delimiter.len, list->as_url);
+    if (list->as_url)
+        s3_xml(s3, "EncodingType", "url");
+}
+
+static void add_way_on(const struct list *list, const struct catalog_entry *last)
+{
+    struct s3 *s3 = list->s3;
+    if (list->kind == V2) {
+        buf_adds(&s3->xml, "<NextContinuationToken>");
+        base64_add(&s3->xml, last->key + list->hidden, last->len - list->hidden);
+        buf_adds(&s3->xml, "</NextContinuationToken>");
+    } else if (list->kind != V1 || list->page.delimiter.len || last->kind == CATALOG_NAME) {
+        add_name(list, list->kind == V1 ? "NextMarker" : "NextKeyMarker", last);
+    }
+    if (list->kind == VERSIONS)
+        s3_xml(s3, "NextVersionIdMarker", "null");
+    if (list->kind == UPLOADS && last->kind != CATALOG_FOLDER)
+        s3_xml(s3, "NextUploadIdMarker", last->key + last->len - UPLOAD_ID);
+}
+
+static void listed(void *arg, enum status st)
+{
+    const struct list *list = arg;
+    struct s3 *s3 = list->s3;
+    const struct catalog *page = &list->page;
+    if (st) {
+        s3_fail(s3, st, catalog_why(page));
+        return;
+    }
+    const struct catalog_entry *end = page->entries + page->count;
+    bool truncated = page->count && page->next.len;
+    size_t count = 0;
+    s3_xml_begin(s3, dresses[list->kind].root);
+    add_question(list);
+    s3_xml(s3, "IsTruncated", truncated ? "true" : "false");
+    if (truncated)
+        add_way_on(list, end - 1);
+    for (const struct catalog_entry *at = page->entries; at < end; at++) {
+        count += at->kind != CATALOG_NAME;
+        if (at->kind == (page->names_only ? CATALOG_NAME : CATALOG_VALUE))
+            add_entry(list, at);
+    }
+    for (const struct catalog_entry *at = page->entries; at < end; at++)
+        if (at->kind == CATALOG_FOLDER) {
+            buf_adds(&s3->xml, "<CommonPrefixes>");
+            add_name(list, "Prefix", at);
+            buf_adds(&s3->xml, "</CommonPrefixes>");
+        }
+    if (list->kind == V2)
+        s3_xml_number(s3, "KeyCount", count);
+    s3_answer(s3, 200);
+}
+
+static bool says(const struct s3 *s3, const char *parameter, const char *word)
+{
+    char text[8];
+    return key_query(s3->head->query, s3->head->query_len, parameter, text, sizeof text) > 0 &&
+           !strcmp(text, word);
+}
+
+/* Behind the marker; without one behind "/BUCKET/", which is a key, and no object. */
+static bool read_start(struct list *list)
+{
+    struct buf *start = &list->page.start;
+    char name[KEY_MAX];
+    buf_add(start, list->page.prefix.data, list->hidden);
+    if (list->kind == V2 && list->token.len) {
+        long len = base64_decode(name, sizeof name, list->token.data, list->token.len);
+        if (len < 0)
+            return false;
+        buf_add(start, name, (size_t)len);
+    } else {
+        buf_adds(start, buf_text(&list->marker));
+    }
+    if (list->kind == UPLOADS && list->marker.len)
+        buf_addf(start, "\1%s", list->token.len ? list->token.data : "g"); /* behind all ids */
+    buf_addc(start, 0);
+    return true;
+}
+
+static bool read_question(struct list *list)
+{
+    const struct s3 *s3 = list->s3;
+    struct catalog *page = &list->page;
+    list->most = ENTRIES_MAX;
+    list->as_url = says(s3, "encoding-type", "url");
+    list->owners = list->kind != V2 || says(s3, "fetch-owner", "true");
+    return s3_text(s3, "prefix", &page->prefix) && s3_text(s3, "delimiter", &page->delimiter) &&
+           s3_text(s3, dresses[list->kind].marker, &list->marker) &&
+           s3_text(s3, list->kind == V2 ? "continuation-token" : "upload-id-marker",
+                   &list->token) &&
+           input_number(s3->req, dresses[list->kind].most, &list->most) && read_start(list);
+}
+
+static void list_begin(struct s3 *s3, enum kind kind)
+{
+    struct list *list = s3_state(s3, sizeof *list, list_clear);
+    if (!list)
+        return;
+    struct catalog *page = &list->page;
+    list->kind = kind;
+    if (kind == UPLOADS) {
+        *page = (struct catalog){.tail = UPLOAD_TAIL, .names_only = true, .own = true};
+        buf_adds(&page->prefix, NAMES_UPLOADS);
+    }
+    size_t own = page->prefix.len;
+    buf_adds(&page->prefix, s3->key.bytes);
+    list->hidden = page->prefix.len;
+    if (!read_question(list)) {
+        s3_refuse(s3, S3_InvalidArgument, NULL);
+    } else if (!account_may(s3->signer.account, own ? RIGHT_WRITE : RIGHT_READ,
+                            page->prefix.data + own, page->prefix.len - own)) {
+        s3_fail(s3, ST_DENIED, NULL);
+    } else {
+        page->limit = list->most < ENTRIES_MAX ? (size_t)list->most : ENTRIES_MAX;
+        catalog_start(page, s3->worker, listed, list);
+    }
+}
+
+void s3_list_objects(struct s3 *s3)
+{
+    list_begin(s3, says(s3, "list-type", "2") ? V2 : V1);
+}
+
+void s3_list_versions(struct s3 *s3)
+{
+    list_begin(s3, VERSIONS);
+}
+
+void s3_list_uploads(struct s3 *s3)
+{
+    list_begin(s3, UPLOADS);
+}

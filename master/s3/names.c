@@ -1,0 +1,65 @@
+#include "master/s3/names.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/durable.h"
+#include "common/base/loop.h"
+
+enum { TIME_DIGITS = 12, OBJECT_MAX = 1 + KEY_BUCKET_MAX + 1 + KEY_MAX, KIND = sizeof KEY_OWN - 1 };
+
+_Static_assert(KIND + 1 + OBJECT_MAX + UPLOAD_TAIL + PART_TAIL <= KEY_ROOM, "a part has a key");
+
+void names_bucket(struct key *to, const struct key *of)
+{
+    to->len = (size_t)snprintf(to->bytes, sizeof to->bytes, NAMES_BUCKETS "%.*s",
+                               (int)strcspn(of->bytes + 1, "/") + 1, of->bytes);
+}
+
+bool names_new_id(char id[UPLOAD_ID + 1])
+{
+    char now[24];
+    (void)snprintf(now, sizeof now, "%0*" PRIx64, TIME_DIGITS, loop_wall_ms());
+    if (durable_new_identity(id))
+        return false;
+    memcpy(id, now, TIME_DIGITS);
+    return true;
+}
+
+uint64_t names_time(const char *id)
+{
+    char digits[TIME_DIGITS + 1] = "";
+    return strtoull(memcpy(digits, id, TIME_DIGITS), NULL, 16);
+}
+
+bool names_upload(struct key *to, const struct key *of, const char *id)
+{
+    if (strspn(id, "0123456789abcdef") != UPLOAD_ID || id[UPLOAD_ID])
+        return false;
+    to->len = (size_t)snprintf(to->bytes, sizeof to->bytes, NAMES_UPLOADS "%.*s\1%.*s", OBJECT_MAX,
+                               of->bytes, UPLOAD_ID, id);
+    return true;
+}
+
+void names_part(struct key *to, const struct key *upload, unsigned number)
+{
+    *to = *upload;
+    to->bytes[KIND] = NAMES_PARTS[KIND];
+    to->len += (size_t)snprintf(to->bytes + to->len, sizeof to->bytes - to->len, "/%05u", number);
+}
+
+bool names_upload_of(struct key *to, const char *own, size_t len)
+{
+    if (len <= KIND + UPLOAD_TAIL + 1 ||
+        key_from_bytes(to, own, own[KIND] == NAMES_PARTS[KIND] ? len - PART_TAIL : len))
+        return false;
+    to->bytes[KIND] = NAMES_UPLOADS[KIND];
+    return to->bytes[to->len - UPLOAD_TAIL] == '\1';
+}
+
+unsigned names_number(const char *part, size_t len)
+{
+    return (unsigned)strtoul(part + len - PART_TAIL + 1, NULL, 10);
+}

@@ -1,0 +1,71 @@
+/* S3's operations, by their files, and what they need of each other. Each ends by answering. */
+#ifndef LARDER_MASTER_S3_OPERATIONS_H
+#define LARDER_MASTER_S3_OPERATIONS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "master/requests/edit.h"
+
+struct catalog;
+struct s3;
+
+/* buckets.c */
+void s3_list_buckets(struct s3 *s3);
+void s3_create_bucket(struct s3 *s3);
+void s3_head_bucket(struct s3 *s3);
+void s3_delete_bucket(struct s3 *s3);
+/* Whether the bucket of a key exists: ST_OK, ST_NOT_FOUND; perhaps before it returns. `marks`, for
+ * the request's own: it is to stay when its keys have gone. */
+void s3_find_bucket(struct s3 *s3, const struct key *of, bool marks,
+                    void (*found)(struct s3 *s3, enum status st));
+/* s3_fail() that tells a missing key from a missing bucket. */
+void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st);
+
+/* settings.c */
+void s3_get_setting(struct s3 *s3);
+void s3_put_acl(struct s3 *s3);
+/* True where the query says that neither the value nor the bucket itself is meant. */
+bool s3_names_setting(const struct s3 *s3);
+
+/* lists.c */
+void s3_list_objects(struct s3 *s3);
+void s3_list_versions(struct s3 *s3);
+void s3_list_uploads(struct s3 *s3);
+
+/* get_object.c */
+void s3_get_object(struct s3 *s3);
+
+/* put_object.c */
+void s3_put_object(struct s3 *s3);
+void s3_create_upload(struct s3 *s3);
+void s3_upload_part(struct s3 *s3);
+/* Stores `put`, or deletes the key where that is NULL; a client's key under the request's
+ * conditions and --overwrite. Calls `done` once; with an error perhaps before it returns. */
+void s3_edit(struct s3 *s3, const struct key *key, struct put_order *put, edit_done *done,
+             void *arg);
+/* s3_fail() for that: an If-Match where there is no value is a missing key. */
+void s3_fail_writing(struct s3 *s3, enum status st, const char *why);
+
+/* delete_objects.c */
+void s3_delete_object(struct s3 *s3);
+void s3_delete_objects(struct s3 *s3);
+edit_done s3_deleted; /* answers; its `arg` is the struct s3 */
+
+/* uploads.c, complete.c */
+void s3_list_parts(struct s3 *s3);
+void s3_abort_upload(struct s3 *s3);
+void s3_complete_upload(struct s3 *s3);
+/* The mark of the upload that the request names. False: that is no upload's id. */
+bool s3_name_upload(const struct s3 *s3, struct key *upload) MUST_CHECK;
+/* The same. False: it is not open, which was answered. */
+bool s3_open_upload(struct s3 *s3, struct key *upload) MUST_CHECK;
+/* Has a catalog ask for its parts behind that number. */
+void s3_want_parts(struct catalog *page, const struct key *upload, uint64_t after);
+
+/* forward.c */
+void s3_forward(struct s3 *s3);
+/* Gives a request that was passed on the head that its client sent. False: it was answered. */
+bool s3_unwrap(struct s3 *s3) MUST_CHECK;
+
+#endif

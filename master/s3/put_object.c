@@ -1,0 +1,316 @@
+/*
+ * All that stores one value: PutObject, CopyObject, UploadPart, UploadPartCopy, and
+ * CreateMultipartUpload, whose value is the empty mark of the upload. The path:
+ *   take_body, or find_original → original_found     where the bytes come from
+ *   store                                            a PUT (requests/put.c)
+ *   stored
+ */
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/access/payload.h"
+#include "common/format/kept_fields.h"
+#include "common/http/conditions.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/copies/stored.h"
+#include "master/requests/duplicate.h"
+#include "master/requests/edit.h"
+#include "master/requests/flows.h"
+#include "master/requests/input.h"
+#include "master/requests/put.h"
+#include "master/requests/reader.h"
+#include "master/s3/names.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+
+enum { USERS_MAX = 2048 }; /* bytes of the names and values of the user's metadata */
+
+struct writing {
+    struct s3 *s3;
+    enum { OBJECT, PART, UPLOAD } kind;
+    struct key key; /* that is written */
+    struct put_order put;
+    struct buf fields;
+    bool copies;
+    struct stored original;
+};
+
+static void writing_clear(void *state)
+{
+    struct writing *writing = state;
+    if (writing->copies)
+        reader_free(writing->put.source);
+    stored_free(&writing->original);
+    buf_free(&writing->fields);
+}
+
+/* --- the end --- */
+
+static void answer(const struct writing *writing, const char *md5)
+{
+    struct s3 *s3 = writing->s3;
+    const char *name, *value;
+    if (writing->kind == UPLOAD) {
+        s3_xml_begin(s3, "InitiateMultipartUploadResult");
+        s3_xml_bucket(s3, "Bucket");
+        s3_xml(s3, "Key", s3->key.bytes + s3->bucket_len);
+        s3_xml(s3, "UploadId", writing->key.bytes + writing->key.len - UPLOAD_ID);
+    } else if (writing->copies) {
+        s3_xml_begin(s3, writing->kind == PART ? "CopyPartResult" : "CopyObjectResult");
+        s3_xml_time(s3, "LastModified", loop_wall_ms());
+        buf_addf(&s3->xml, "<ETag>\"%s\"</ETag>", md5);
+    } else {
+        http_reply_fieldf(s3->req, "ETag", "\"%s\"", md5);
+        if (payload_checksum(s3->payload, &name, &value))
+            http_reply_field(s3->req, name, value);
+    }
+    s3_answer(s3, 200);
+}
+
+static void stored(void *arg, enum status st, const char *why, const char *md5)
+{
+    const struct writing *writing = arg;
+    if (st)
+        s3_fail_writing(writing->s3, st == ST_DIGEST && writing->copies ? ST_CORRUPT : st, why);
+    else
+        answer(writing, md5);
+}
+
+void s3_fail_writing(struct s3 *s3, enum status st, const char *why)
+{
+    if (st == ST_CONDITION && s3_field(s3, "If-Match") &&
+        stored_exists(s3->worker, &s3->key) == ST_NOT_FOUND)
+        st = ST_NOT_FOUND;
+    s3_fail(s3, st, why);
+}
+
+void s3_edit(struct s3 *s3, const struct key *key, struct put_order *put, edit_done *done,
+             void *arg)
+{
+    struct edit_order order = {
+        .request = http_request_id(s3->req), .put = put, .done = done, .arg = arg};
+    if (!key_is_own(key->bytes, key->len)) {
+        order.match = s3_quoted(s3_field(s3, "If-Match"), s3->match);
+        order.none_match = s3_quoted(s3_field(s3, "If-None-Match"), s3->none_match);
+        if (put)
+            put->overwrite = s3->worker->master->config->s3_overwrite;
+    }
+    enum status st = edit_order(s3->worker, key, put ? &put_flow : &delete_flow, &order);
+    if (st)
+        done(arg, st, NULL, "");
+}
+
+static void store(struct writing *writing, enum status st)
+{
+    if (st)
+        s3_fail(writing->s3, st, NULL);
+    else
+        s3_edit(writing->s3, &writing->key, &writing->put, stored, writing);
+}
+
+/* --- what is kept with the value --- */
+
+/* Without "aws-chunked", which is of the request alone. */
+static enum status add_encodings(struct buf *lines, const char *list)
+{
+    struct buf kept = BUF_INIT;
+    for (const char *at = list; *at;) {
+        size_t before = strspn(at, ", ");
+        size_t len = strcspn(at + before, ", ");
+        if (len != strlen("aws-chunked") || strncasecmp(at + before, "aws-chunked", len) != 0)
+            buf_add(&kept, kept.len ? at : at + before, kept.len ? before + len : len);
+        at += before + len;
+    }
+    enum status st =
+        buf_ok(&kept) ? kept_fields_add(lines, "Content-Encoding", kept.data) : ST_NO_MEMORY;
+    buf_free(&kept);
+    return st;
+}
+
+/* An upload that could not be completed for want of room for one more line is refused now. */
+static enum status take_fields(struct writing *writing)
+{
+    const struct http_head *head = writing->s3->head;
+    struct buf *lines = &writing->fields;
+    enum status st = ST_OK;
+    size_t users = 0;
+    for (const struct http_field *at = head->fields; at < head->fields + head->field_count && !st;
+         at++) {
+        if (kept_fields_is_users(at->name))
+            users += strlen(at->name) - strlen(KEPT_USERS) + strlen(at->value);
+        if (!strcasecmp(at->name, "Content-Encoding"))
+            st = add_encodings(lines, at->value);
+        else if (strcasecmp(at->name, KEPT_JOINED) != 0)
+            st = kept_fields_add(lines, at->name, at->value);
+    }
+    size_t len = lines->len;
+    if (!st && writing->kind == UPLOAD)
+        st = kept_fields_add(lines, KEPT_JOINED, MD5_OF_NOTHING "-10000 " MD5_OF_NOTHING);
+    buf_truncate(lines, len);
+    writing->put.type = http_head_field(head, "Content-Type");
+    writing->put.fields = lines->data;
+    if (users > USERS_MAX || (writing->put.type && strlen(writing->put.type) > META_TYPE_MAX))
+        return ST_FIELDS_TOO_LARGE;
+    return st || buf_ok(lines) ? st : ST_NO_MEMORY;
+}
+
+static void note_checksum(void *arg, struct buf *lines)
+{
+    const struct writing *writing = arg;
+    const char *name, *value;
+    if (payload_checksum(writing->s3->payload, &name, &value))
+        buf_addf(lines, "%s: %s\n", name, value);
+}
+
+/* --- where the bytes come from --- */
+
+static void take_body(struct writing *writing)
+{
+    struct s3 *s3 = writing->s3;
+    const char *md5 = s3_field(s3, "Content-MD5");
+    if (md5 && md5_parse(md5, writing->put.md5)) {
+        s3_refuse(s3, S3_InvalidDigest, NULL);
+        return;
+    }
+    enum status st = http_request_no_length(s3->req)
+                         ? ST_LENGTH_REQUIRED
+                         : payload_new(&s3->payload, s3->req, s3->head, &s3->signer, true);
+    if (!st)
+        writing->put.source = payload_source(s3->payload);
+    writing->put.note = note_checksum;
+    store(writing, st || writing->kind == PART ? st : take_fields(writing));
+}
+
+static bool conditions_hold(struct s3 *s3, const struct stored *of)
+{
+    const struct conditions conditions = {
+        .if_match = s3_quoted(s3_field(s3, "x-amz-copy-source-if-match"), s3->match),
+        .if_none_match = s3_quoted(s3_field(s3, "x-amz-copy-source-if-none-match"), s3->none_match),
+        .if_modified_since = s3_field(s3, "x-amz-copy-source-if-modified-since"),
+        .if_unmodified_since = s3_field(s3, "x-amz-copy-source-if-unmodified-since"),
+    };
+    char etag[META_ETAG];
+    uint64_t offset, length;
+    meta_etag(&of->meta, of->rec.md5, etag);
+    return conditions_status(&conditions, etag, (time_t)(of->meta.time_ms / 1000), of->meta.size,
+                             &offset, &length) == 200;
+}
+
+/* "bytes=FIRST-LAST", and no other form. */
+static enum s3_error read_range(const char *range, struct reader_spec *spec)
+{
+    char first[21], last[21], more;
+    uint64_t end;
+    if (sscanf(range, "bytes=%20[0-9]-%20[0-9]%c", first, last, &more) != 2 ||
+        !input_is_number(first, &spec->offset) || !input_is_number(last, &end) ||
+        end < spec->offset)
+        return S3_InvalidArgument;
+    spec->length = end - spec->offset + 1;
+    return end < spec->value->meta.size ? S3_OK : S3_InvalidRange;
+}
+
+static void original_found(void *arg, enum status st)
+{
+    struct writing *writing = arg;
+    struct s3 *s3 = writing->s3;
+    const struct stored *of = &writing->original;
+    const char *range = writing->kind == PART ? s3_field(s3, "x-amz-copy-source-range") : NULL;
+    const char *directive = s3_field(s3, "x-amz-metadata-directive");
+    bool replaces = directive && !strcasecmp(directive, "REPLACE");
+    struct reader_spec spec = {.worker = s3->worker,
+                               .request = http_request_id(s3->req),
+                               .value = of,
+                               .length = of->meta.size};
+    enum s3_error error = range ? read_range(range, &spec) : S3_OK;
+    if (st || !conditions_hold(s3, of)) {
+        s3_fail_reading(s3, &of->key, st ? st : ST_CONDITION);
+    } else if (error) {
+        s3_refuse(s3, error, "x-amz-copy-source-range must be bytes=FIRST-LAST, within the value");
+    } else if (!replaces && !strcmp(of->key.bytes, writing->key.bytes)) {
+        s3_refuse(s3, S3_InvalidRequest,
+                  "a copy onto itself needs x-amz-metadata-directive: REPLACE");
+    } else {
+        if (spec.length == of->meta.size)
+            memcpy(writing->put.md5, of->rec.md5, MD5_HEX);
+        if (writing->kind == OBJECT)
+            st = replaces ? take_fields(writing)
+                          : duplicate_fields(&writing->put, of, &writing->fields);
+        writing->put.source = reader_new(&spec);
+        s3_may_take_long(s3);
+        store(writing, writing->put.source ? st : ST_NO_MEMORY);
+    }
+}
+
+/* "[/]BUCKET/KEY[?versionId=…]", encoded. */
+static void find_original(struct writing *writing, const char *source)
+{
+    struct s3 *s3 = writing->s3;
+    struct key *key = &writing->original.key;
+    struct buf path = BUF_INIT;
+    const char *version = strstr(source, "?versionId=");
+    size_t bucket_len = 0;
+    writing->copies = true;
+    if (*source != '/' && strncasecmp(source, "%2F", 3) != 0)
+        buf_addc(&path, '/');
+    buf_add(&path, source, version ? (size_t)(version - source) : strlen(source));
+    bool good = buf_ok(&path) && !s3_read_path(key, &bucket_len, path.data, path.len);
+    buf_free(&path);
+    if (!good || key->len == bucket_len)
+        s3_refuse(s3, S3_InvalidArgument, "x-amz-copy-source must be BUCKET/KEY, percent-encoded");
+    else if (!s3_may(s3, RIGHT_READ, key))
+        s3_fail(s3, ST_DENIED, NULL);
+    else if (version && strcmp(version, "?versionId=null") != 0)
+        s3_refuse(s3, S3_NoSuchVersion, NULL);
+    else
+        stored_find(s3->worker, &writing->original, original_found, writing);
+}
+
+static void begin(struct s3 *s3, unsigned kind, const struct key *key)
+{
+    const char *source = s3_field(s3, "x-amz-copy-source");
+    struct writing *writing = s3_state(s3, sizeof *writing, writing_clear);
+    if (!writing)
+        return;
+    writing->kind = kind;
+    writing->key = *key;
+    writing->put = (struct put_order){.overwrite = true, .beside = &s3->key};
+    if (kind == UPLOAD)
+        store(writing, take_fields(writing));
+    else if (source)
+        find_original(writing, source);
+    else
+        take_body(writing);
+}
+
+/* --- the operations --- */
+
+void s3_put_object(struct s3 *s3)
+{
+    begin(s3, OBJECT, &s3->key);
+}
+
+void s3_create_upload(struct s3 *s3)
+{
+    char id[UPLOAD_ID + 1];
+    struct key upload;
+    if (!s3->worker->master->config->s3_overwrite && !stored_exists(s3->worker, &s3->key))
+        s3_fail(s3, ST_EXISTS, NULL);
+    else if (names_new_id(id) && names_upload(&upload, &s3->key, id))
+        begin(s3, UPLOAD, &upload);
+    else
+        s3_fail(s3, ST_IO, "the kernel gives no random bytes");
+}
+
+void s3_upload_part(struct s3 *s3)
+{
+    struct key upload, part;
+    uint64_t number = 0;
+    if (!input_number(s3->req, "partNumber", &number) || !number || number > PARTS_MAX) {
+        s3_refuse(s3, S3_InvalidArgument, "partNumber must be 1 to 10000");
+    } else if (s3_open_upload(s3, &upload)) {
+        names_part(&part, &upload, (unsigned)number);
+        begin(s3, PART, &part);
+    }
+}

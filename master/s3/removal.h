@@ -1,0 +1,27 @@
+/* Deletes many keys, some at a time. */
+#ifndef LARDER_MASTER_S3_REMOVAL_H
+#define LARDER_MASTER_S3_REMOVAL_H
+
+#include <stddef.h>
+
+#include "common/base/buf.h"
+#include "common/base/status.h"
+
+/* The caller's. */
+struct removal {
+    struct worker *worker;
+    const char *request; /* the id for logs */
+    /* ST_OK also where there was no such key. May be NULL. */
+    void (*each)(void *arg, const char *key, enum status st, const char *why);
+    void (*done)(void *arg, enum status st);
+    void *arg;
+    struct buf list; /* what was added; freed before `done` */
+    size_t next, under_way;
+};
+
+/* `match`: the entity tag that it must have, or "". */
+void removal_add(struct removal *removal, const char *key, const char *match);
+/* Calls `done` once, perhaps before it returns. */
+void removal_start(struct removal *removal);
+
+#endif

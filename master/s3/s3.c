@@ -1,0 +1,250 @@
+#include "master/s3/s3.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/access/payload.h"
+#include "common/base/text.h"
+#include "master/context.h"
+#include "master/requests/input.h"
+
+enum { SILENCE_MS = 10000 }; /* boto3 bears 60 s */
+
+struct s3 *s3_new(struct worker *worker, struct http_request *req)
+{
+    struct s3 *s3 = calloc(1, sizeof *s3);
+    atomic_fetch_add_explicit(&worker->requests, 1, memory_order_relaxed);
+    if (!s3) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return NULL;
+    }
+    s3->worker = worker;
+    s3->req = req;
+    s3->head = http_request_head(req);
+    http_reply_field(req, "x-amz-request-id", http_request_id(req));
+    return s3;
+}
+
+void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state))
+{
+    struct s3 **state = calloc(1, size);
+    if (!state) {
+        s3_fail(s3, ST_NO_MEMORY, NULL);
+        return NULL;
+    }
+    *state = s3;
+    s3->state = state;
+    s3->clear = clear;
+    return state;
+}
+
+void s3_free(struct s3 *s3)
+{
+    if (s3->clear)
+        s3->clear(s3->state);
+    free(s3->state);
+    payload_free(s3->payload);
+    account_release(s3->signer.account);
+    loop_timer_free(s3->timer);
+    buf_free(&s3->xml);
+    free(s3->unwrapped);
+    free(s3);
+}
+
+/* --- what it asks --- */
+
+enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path, size_t len)
+{
+    enum status st = key_from_path(key, path, len);
+    if (st)
+        return st == ST_URI_TOO_LONG ? S3_KeyTooLongError : S3_InvalidURI;
+    size_t name = strcspn(key->bytes + 1, "/");
+    if (!name || name > KEY_BUCKET_MAX)
+        return S3_InvalidBucketName;
+    *bucket_len = name + 2;
+    if (key->len < *bucket_len)
+        memcpy(key->bytes + key->len++, "/", 2);
+    return strncmp(key->bytes, "/admin/", 7) ? S3_OK : S3_InvalidBucketName;
+}
+
+const char *s3_field(const struct s3 *s3, const char *name)
+{
+    return http_head_field(s3->head, name);
+}
+
+bool s3_has(const struct s3 *s3, const char *name)
+{
+    return key_query_has(s3->head->query, s3->head->query_len, name);
+}
+
+bool s3_text(const struct s3 *s3, const char *name, struct buf *out)
+{
+    return !input_text(s3->req, name, out) && strlen(buf_text(out)) == out->len;
+}
+
+const char *s3_quoted(const char *tags, char room[META_ETAG])
+{
+    if (!tags || strpbrk(tags, "\"*,"))
+        return tags;
+    (void)snprintf(room, META_ETAG, "\"%s\"", tags);
+    return room;
+}
+
+bool s3_may(const struct s3 *s3, enum right right, const struct key *key)
+{
+    return account_may(s3->signer.account, right, key->bytes, key->len);
+}
+
+/* --- XML --- */
+
+void s3_xml_begin(struct s3 *s3, const char *root)
+{
+    s3->root = root;
+    buf_addf(&s3->xml, "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">", root);
+}
+
+/* What is no UTF-8 would make all of the document unreadable; encoding-type=url keeps it. */
+static void add_escaped(struct buf *out, const char *text, size_t len)
+{
+    size_t from = 0;
+    for (size_t i = 0; i < len;) {
+        unsigned char c = (unsigned char)text[i];
+        size_t plain =
+            c >= 0x80 ? text_utf8(text + i, len - i) : c >= ' ' && c != '<' && c != '>' && c != '&';
+        i += plain;
+        if (plain)
+            continue;
+        buf_add(out, text + from, i - from);
+        if (c >= ' ' && c < 0x80)
+            buf_adds(out, c == '<' ? "&lt;" : c == '>' ? "&gt;" : "&amp;");
+        else
+            buf_addf(out, "&#%d;", c < ' ' ? c : 0xfffd);
+        from = ++i;
+    }
+    buf_add(out, text + from, len - from);
+}
+
+static void add_tag(struct buf *out, const char *opening, const char *name)
+{
+    char *at = buf_extend(out, strlen(opening) + strlen(name) + 1);
+    if (at)
+        *stpcpy(stpcpy(at, opening), name) = '>';
+}
+
+void s3_xml_bytes(struct s3 *s3, const char *name, const char *text, size_t len, bool as_url)
+{
+    add_tag(&s3->xml, "<", name);
+    if (as_url)
+        key_encode(&s3->xml, text, len);
+    else
+        add_escaped(&s3->xml, text, len);
+    add_tag(&s3->xml, "</", name);
+}
+
+void s3_xml(struct s3 *s3, const char *name, const char *text)
+{
+    s3_xml_bytes(s3, name, text, strlen(text), false);
+}
+
+void s3_xml_number(struct s3 *s3, const char *name, uint64_t number)
+{
+    buf_addf(&s3->xml, "<%s>%" PRIu64 "</%s>", name, number, name);
+}
+
+/* Whole seconds, as in Last-Modified: clients compare the two. */
+void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms)
+{
+    time_t when = (time_t)(ms / 1000);
+    struct tm tm = {0};
+    char text[40];
+    (void)gmtime_r(&when, &tm);
+    s3_xml_bytes(s3, name, text, strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S.000Z", &tm), false);
+}
+
+void s3_xml_bucket(struct s3 *s3, const char *name)
+{
+    s3_xml_bytes(s3, name, s3->key.bytes + 1, s3->bucket_len - 2, false);
+}
+
+void s3_xml_account(struct s3 *s3, const char *name)
+{
+    if (name)
+        add_tag(&s3->xml, "<", name);
+    s3_xml(s3, "ID", account_name(s3->signer.account));
+    s3_xml(s3, "DisplayName", account_name(s3->signer.account));
+    if (name)
+        add_tag(&s3->xml, "</", name);
+}
+
+/* --- answers --- */
+
+static void blank_sent(void *arg, bool alive UNUSED)
+{
+    struct s3 *s3 = arg;
+    s3->sending = false;
+    if (s3->answered)
+        s3_answer(s3, 200);
+    else
+        loop_timer_set(s3->timer, SILENCE_MS);
+}
+
+static void send_blank(void *arg)
+{
+    struct s3 *s3 = arg;
+    const char *text = s3->started ? " " : S3_DECLARATION;
+    if (!s3->started) {
+        http_reply_field(s3->req, "Content-Type", "application/xml");
+        http_reply_start(s3->req, 200);
+    }
+    s3->started = s3->sending = true;
+    http_reply_piece(s3->req, text, strlen(text), blank_sent, s3);
+}
+
+void s3_may_take_long(struct s3 *s3)
+{
+    if (!s3->timer && (s3->timer = loop_timer_new(s3->worker->loop, send_blank, s3)))
+        loop_timer_set(s3->timer, SILENCE_MS);
+}
+
+/* An error after a 200 cuts the connection: minio-py would take an <Error> for a success. */
+void s3_answer(struct s3 *s3, int status)
+{
+    struct buf text = BUF_INIT;
+    s3->answered = true;
+    if (s3->sending && status == 200)
+        return;
+    if (s3->xml.len && !s3->started) {
+        http_reply_field(s3->req, "Content-Type", "application/xml");
+        buf_adds(&text, S3_DECLARATION);
+    }
+    buf_add(&text, buf_text(&s3->xml), s3->xml.len);
+    if (s3->root)
+        add_tag(&text, "</", s3->root);
+    bool whole = buf_ok(&text) && buf_ok(&s3->xml);
+    if (s3->started && whole && status == 200)
+        http_reply_piece(s3->req, text.data, text.len, NULL, NULL);
+    if (s3->started)
+        http_reply_end(s3->req, whole && status == 200);
+    else
+        http_reply(s3->req, whole ? status : 500, text.data, whole ? text.len : 0);
+    buf_free(&text);
+    s3_free(s3);
+}
+
+void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
+{
+    buf_clear(&s3->xml);
+    s3->root = "Error";
+    buf_adds(&s3->xml, "<Error>");
+    s3_xml(s3, "Code", s3_errors[error].code);
+    s3_xml(s3, "Message", why ? why : s3_errors[error].text);
+    s3_xml_bytes(s3, "Resource", s3->head->path, s3->head->path_len, false);
+    s3_xml(s3, "RequestId", http_request_id(s3->req));
+    s3_answer(s3, s3_errors[error].http);
+}
+
+void s3_fail(struct s3 *s3, enum status st, const char *why)
+{
+    s3_refuse(s3, s3_error_of(st), why ? why : s3_why(st));
+}

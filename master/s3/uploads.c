@@ -1,0 +1,115 @@
+/* An upload in parts while it is open: whether it is, ListParts, AbortMultipartUpload. */
+#include "master/context.h"
+#include "master/copies/stored.h"
+#include "master/requests/catalog.h"
+#include "master/requests/input.h"
+#include "master/s3/expiry.h"
+#include "master/s3/names.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+
+enum { LISTED_MAX = 1000 };
+
+bool s3_name_upload(const struct s3 *s3, struct key *upload)
+{
+    char id[UPLOAD_ID + 1];
+    return key_query(s3->head->query, s3->head->query_len, "uploadId", id, sizeof id) > 0 &&
+           names_upload(upload, &s3->key, id);
+}
+
+bool s3_open_upload(struct s3 *s3, struct key *upload)
+{
+    enum status st = s3_name_upload(s3, upload) ? stored_exists(s3->worker, upload) : ST_NOT_FOUND;
+    if (st == ST_NOT_FOUND)
+        s3_refuse(s3, S3_NoSuchUpload, NULL);
+    else if (st)
+        s3_fail(s3, st, NULL);
+    return !st;
+}
+
+void s3_want_parts(struct catalog *page, const struct key *upload, uint64_t after)
+{
+    struct key first;
+    names_part(&first, upload, (after < PARTS_MAX ? (unsigned)after : PARTS_MAX) + 1);
+    buf_add(&page->prefix, first.bytes, upload->len + 1);
+    buf_add(&page->start, first.bytes, first.len);
+    page->own = true;
+}
+
+static void aborted(void *arg, enum status st, const char *why, const char *md5)
+{
+    struct s3 *s3 = arg;
+    expiry_wake(s3->worker->master->expiry);
+    s3_deleted(s3, st, why, md5);
+}
+
+void s3_abort_upload(struct s3 *s3)
+{
+    struct key upload;
+    if (s3_open_upload(s3, &upload))
+        s3_edit(s3, &upload, NULL, aborted, s3);
+}
+
+struct parts {
+    struct s3 *s3;
+    struct key upload;
+    struct catalog page;
+    uint64_t after, most;
+};
+
+static void parts_clear(void *state)
+{
+    struct parts *parts = state;
+    catalog_free(&parts->page);
+}
+
+static void parts_listed(void *arg, enum status st)
+{
+    const struct parts *parts = arg;
+    const struct catalog *page = &parts->page;
+    struct s3 *s3 = parts->s3;
+    uint64_t last = parts->after;
+    if (st) {
+        s3_fail(s3, st, catalog_why(page));
+        return;
+    }
+    s3_xml_begin(s3, "ListPartsResult");
+    s3_xml_bucket(s3, "Bucket");
+    s3_xml(s3, "Key", s3->key.bytes + s3->bucket_len);
+    s3_xml(s3, "UploadId", parts->upload.bytes + parts->upload.len - UPLOAD_ID);
+    s3_xml_account(s3, "Initiator");
+    s3_xml_account(s3, "Owner");
+    s3_xml(s3, "StorageClass", "STANDARD");
+    for (const struct catalog_entry *at = page->entries; at < page->entries + page->count; at++) {
+        last = names_number(at->key, at->len);
+        if (at->kind != CATALOG_VALUE)
+            continue;
+        buf_adds(&s3->xml, "<Part>");
+        s3_xml_number(s3, "PartNumber", last);
+        s3_xml_time(s3, "LastModified", at->time_ms);
+        s3_xml(s3, "ETag", at->etag);
+        s3_xml_number(s3, "Size", at->size);
+        buf_adds(&s3->xml, "</Part>");
+    }
+    s3_xml_number(s3, "PartNumberMarker", parts->after);
+    s3_xml_number(s3, "NextPartNumberMarker", last);
+    s3_xml_number(s3, "MaxParts", page->limit);
+    s3_xml(s3, "IsTruncated", page->count && page->next.len ? "true" : "false");
+    s3_answer(s3, 200);
+}
+
+void s3_list_parts(struct s3 *s3)
+{
+    struct parts *parts = s3_state(s3, sizeof *parts, parts_clear);
+    if (!parts || !s3_open_upload(s3, &parts->upload))
+        return;
+    parts->most = LISTED_MAX;
+    if (!input_number(s3->req, "part-number-marker", &parts->after) ||
+        !input_number(s3->req, "max-parts", &parts->most)) {
+        s3_refuse(s3, S3_InvalidArgument, NULL);
+        return;
+    }
+    s3_want_parts(&parts->page, &parts->upload, parts->after);
+    parts->page.limit = parts->most < LISTED_MAX ? (size_t)parts->most : LISTED_MAX;
+    catalog_start(&parts->page, s3->worker, parts_listed, parts);
+}
