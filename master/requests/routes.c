@@ -85,7 +85,8 @@ static void route_copy(struct worker *worker, struct http_request *req, const st
 /* A browser would have to be let in by the volumes, too. */
 static bool is_relayed(const struct config *config, const struct http_request *req)
 {
-    return (config->relay && !http_request_has(req, "redirect")) ||
+    return (config->relay && !http_request_has(req, "redirect") &&
+            !http_request_has(req, "avoid")) ||
            http_request_has(req, "relay") || cors_origin(config, req);
 }
 

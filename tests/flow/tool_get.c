@@ -30,7 +30,7 @@ static void setup(void)
     (void)snprintf(location_b, sizeof location_b, "Location: %s", url);
     free(url);
     /* The master sends to a, and to b those that could not use a. */
-    (void)fake_method("GET", "http://m:1/k", 302, location_a);
+    (void)fake_method("GET", "http://m:1/k?redirect", 302, location_a);
     (void)fake_method("GET", "http://m:1/k?avoid=a%3A1/sv00", 302, location_b);
     (void)fake_method("GET", "http://m:1/k?avoid=a%3A1/sv00,b%3A1/sv01", 503, NULL);
 }
@@ -114,7 +114,7 @@ static char md5_field[64];
 static void with_md5(const char *md5)
 {
     (void)snprintf(md5_field, sizeof md5_field, "Content-Md5: %s", md5);
-    fake_find("GET", "http://m:1/k")->fields[1] = md5_field;
+    fake_find("GET", "http://m:1/k?redirect")->fields[1] = md5_field;
     fake_find("GET", "http://m:1/k?avoid=a%3A1/sv00")->fields[1] = md5_field;
 }
 
@@ -142,7 +142,7 @@ END_TEST
 
 START_TEST(a_key_that_is_not_there)
 {
-    (void)fake_method("GET", "http://m:1/k", 404, NULL);
+    (void)fake_method("GET", "http://m:1/k?redirect", 404, NULL);
     ck_assert_int_eq(get(), EXIT_FAILED);
     ck_assert_uint_eq(count_files(), 0);
 }

@@ -209,6 +209,8 @@ static enum get_outcome get_locate(struct get *get)
     struct buf query = BUF_INIT;
     if (get->avoid.len)
         buf_addf(&query, "?avoid=%s", buf_text(&get->avoid));
+    else
+        buf_adds(&query, "?redirect"); /* also from a master with --relay */
     enum status st = buf_ok(&query)
                          ? client_key_request(get->client, "GET", &get->key, buf_text(&query))
                          : ST_NO_MEMORY;

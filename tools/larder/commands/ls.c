@@ -1,13 +1,14 @@
 /*
  * larder ls: the keys that begin with a prefix, in bytewise order.
  *
- * Out of /admin/keys rather than the plain list, since that has states, MD5s and places in one
- * answer, in pages of a bounded size, so memory does not grow with the list. Output is in one form
- * for scripts: a key a line, encoded, so neither line ends nor spaces in keys can break it.
+ * States and places are in /admin/keys, sizes and times in the list that any reader may ask for;
+ * both come in pages, so memory does not grow. Output is in one form for scripts: a key a line,
+ * encoded, so neither line ends nor spaces in keys can break it.
  */
 #include <inttypes.h>
 #include <stdbool.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
@@ -15,6 +16,7 @@
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/api/values.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/say.h"
@@ -23,14 +25,19 @@ struct ls {
     char *master;
     bool unlinked;
     bool longer;
+    bool sizes;
     bool json;
     bool raw;       /* keys as bytes, in the output and in PREFIX */
     bool null;      /* raw, each with a NUL behind it */
     uint64_t count; /* printed so far; the commas of JSON hang on it */
+    struct values values;
+    enum status values_st;
+    struct listed value;
+    bool sized; /* `value` is of the key that is being printed */
 };
 
 /* Encoded keys need no escapes of JSON. */
-static void add_json(const struct info *info, struct buf *out)
+static void add_json(const struct ls *ls, const struct info *info, struct buf *out)
 {
     const struct record *record = &info->record;
     buf_adds(out, "{\"key\":\"");
@@ -41,7 +48,21 @@ static void add_json(const struct info *info, struct buf *out)
         buf_adds(out, i ? "," : "");
         json_add_string(out, record->places[i], strlen(record->places[i]));
     }
-    buf_addf(out, "],\"few\":%s}", record->few_copies ? "true" : "false");
+    buf_addf(out, "],\"few\":%s", record->few_copies ? "true" : "false");
+    if (ls->sized)
+        buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64, ls->value.size, ls->value.time_ms);
+    buf_addc(out, '}');
+}
+
+static void add_size(const struct ls *ls, struct buf *out)
+{
+    time_t when = (time_t)(ls->value.time_ms / 1000);
+    struct tm tm;
+    char date[32];
+    if (ls->sized && localtime_r(&when, &tm) && strftime(date, sizeof date, "%F %T", &tm))
+        buf_addf(out, "%13" PRIu64 " %s ", ls->value.size, date);
+    else
+        buf_addf(out, "%13s %10s %8s ", "-", "-", "-");
 }
 
 /* Columns of fixed width first, the key last: it may have any length. */
@@ -52,6 +73,8 @@ static void add_line(const struct ls *ls, const struct info *info, struct buf *o
         buf_addf(out, "%-8s %13" PRIu64 " %-32s %2zu%s ", key_state_text(record->state),
                  record->generation, record->md5[0] ? record->md5 : "-", record->place_count,
                  record->few_copies ? "!" : " ");
+    if (ls->sizes)
+        add_size(ls, out);
     if (ls->raw || ls->null)
         buf_add(out, info->key.bytes, info->key.len);
     else
@@ -65,7 +88,7 @@ static enum status print_key(struct ls *ls, const struct info *info)
     struct buf line = BUF_INIT;
     if (ls->json) {
         buf_adds(&line, ls->count ? ",\n" : "\n");
-        add_json(info, &line);
+        add_json(ls, info, &line);
     } else {
         add_line(ls, info, &line);
     }
@@ -76,21 +99,61 @@ static enum status print_key(struct ls *ls, const struct info *info)
     return st;
 }
 
-/* Every failure has been said by keylist_next(), but for lack of memory. */
-static enum status print_keys(struct ls *ls, struct keylist *list, const struct buf *prefix)
+/* Both lists are in the same order. */
+static void find_size(struct ls *ls, const struct key *key)
 {
+    while (!ls->values_st && strcmp(ls->value.key.bytes, key->bytes) < 0)
+        ls->values_st = values_next(&ls->values, &ls->value);
+    ls->sized = !ls->values_st && !strcmp(ls->value.key.bytes, key->bytes);
+}
+
+/* Every failure has been said by the lists, but for lack of memory. */
+static enum status print_records(struct ls *ls, struct client *client, const struct buf *prefix)
+{
+    struct keylist *list = keylist_new(client, prefix->data, prefix->len);
     struct info info;
     enum key_state wanted = ls->unlinked ? KEY_UNLINKED : KEY_LIVE;
     info_init(&info);
-    enum status st = ST_OK;
+    enum status st = list ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = keylist_next(list, &info))) {
         if (info.key.len < prefix->len || memcmp(info.key.bytes, prefix->data, prefix->len) != 0)
             break; /* the list begins at the prefix, so this is behind all that have it */
-        if (info.record.state == wanted)
-            st = print_key(ls, &info);
+        if (info.record.state != wanted || key_is_own(info.key.bytes, info.key.len))
+            continue;
+        if ((ls->sizes || ls->json) && !ls->unlinked)
+            find_size(ls, &info.key);
+        st = print_key(ls, &info);
     }
     info_free(&info);
-    return st == ST_NOT_FOUND ? ST_OK : st;
+    keylist_free(list);
+    return (!st || st == ST_NOT_FOUND) && ls->sizes ? ls->values_st : st;
+}
+
+static enum status print_values(struct ls *ls)
+{
+    struct info info;
+    enum status st = ST_OK;
+    info_init(&info);
+    info.record.state = KEY_LIVE;
+    ls->values.quiet = false;
+    ls->sized = true;
+    while (!st && !(st = values_next(&ls->values, &ls->value))) {
+        info.key = ls->value.key;
+        memcpy(info.record.md5, ls->value.md5, MD5_HEX);
+        st = print_key(ls, &info);
+    }
+    return st;
+}
+
+/* Records take the right `admin`; names alone come without a question to any volume that way. */
+static bool wants_records(const struct ls *ls, struct client *client)
+{
+    if (ls->longer || ls->unlinked)
+        return true;
+    if (ls->sizes && !ls->json)
+        return false;
+    return client_request(client, "HEAD", "/admin/volumes") ||
+           (client_status(client) != 401 && client_status(client) != 403);
 }
 
 /* The JSON document is closed also after a failure: the exit status tells, and the reader gets what
@@ -100,20 +163,19 @@ static int list_keys(void *arg, char *const *texts, int count)
     struct ls *ls = arg;
     struct buf prefix = BUF_INIT;
     struct client *client = NULL;
-    struct keylist *list = NULL;
     int result = EXIT_TROUBLE;
     if (arguments_prefix(count ? texts[0] : "", ls->raw || ls->null, &prefix) &&
-        (client = client_new(ls->master)))
-        list = keylist_new(client, prefix.data, prefix.len);
-    if (list) {
+        (client = client_new(ls->master))) {
+        ls->values = (struct values){.client = client, .prefix = &prefix, .quiet = !ls->sizes};
         if (ls->json)
             say("{\"keys\": [");
-        enum status st = print_keys(ls, list, &prefix);
+        enum status st =
+            wants_records(ls, client) ? print_records(ls, client, &prefix) : print_values(ls);
         if (ls->json)
             say("\n]}\n");
-        result = say_flush() && !st ? EXIT_WELL : EXIT_FAILED;
+        result = say_flush() && (!st || st == ST_NOT_FOUND) ? EXIT_WELL : EXIT_FAILED;
     }
-    keylist_free(list);
+    values_free(&ls->values);
     client_free(client);
     buf_free(&prefix);
     return result;
@@ -124,10 +186,10 @@ static const char summary[] =
     "Keys are printed percent-encoded, just as the other commands and URLs take them, so they\n"
     "have no spaces, quotes or line ends. --raw prints their bytes; give them back with --raw.\n"
     "With --long a line is: STATE GENERATION MD5 COPIES KEY; MD5 is '-' where it is not known,\n"
-    "and COPIES is followed by '!' where they are too few.\n"
+    "and COPIES is followed by '!' where they are too few. With --sizes: BYTES DATE TIME KEY.\n"
     "With --json: {\"keys\": [{\"key\":encoded, \"state\":\"live\"|\"unlinked\", "
     "\"generation\":N,\n"
-    "\"md5\":hex or \"\", \"volumes\":[...], \"few\":true|false}, ...]}\n"
+    "\"md5\":hex or \"\", \"volumes\":[...], \"few\":true|false, \"size\":N, \"time\":ms}, ...]}\n"
     "Exit status: 0, also where there is no such key; 1 the list is not complete; 2 wrong usage.";
 
 int ls_run(int argc, char **argv)
@@ -137,6 +199,8 @@ int ls_run(int argc, char **argv)
         {"master", 'm', OPTION_TEXT, &ls.master, 0, 0, NULL, "URL", "the master"},
         {"unlinked", 'u', OPTION_FLAG, &ls.unlinked, 0, 0, NULL, NULL, "unlinked keys instead"},
         {"long", 'l', OPTION_FLAG, &ls.longer, 0, 0, NULL, NULL, "more about each key"},
+        {"sizes", 's', OPTION_FLAG, &ls.sizes, 0, 0, NULL, NULL,
+         "sizes, and when they were stored"},
         {"json", 'j', OPTION_FLAG, &ls.json, 0, 0, NULL, NULL, "one JSON document"},
         {"raw", 0, OPTION_FLAG, &ls.raw, 0, 0, NULL, NULL, "keys as they are, also PREFIX"},
         {"null", '0', OPTION_FLAG, &ls.null, 0, 0, NULL, NULL,
