@@ -33,7 +33,7 @@ def run(argv, timeout, env=None):
     return done.stdout
 
 
-def load(url, op, clients, seconds=None, **options):
+def load(url, op, clients, seconds=None, env=None, **options):
     """`larder bench`: its JSON. An error is no result: what is answered wrongly is answered fast."""
     argv = [BIN + "/larder", "bench", url, "--op", op, "--clients", str(clients), "--json"]
     if seconds is not None:
@@ -42,7 +42,7 @@ def load(url, op, clients, seconds=None, **options):
         argv += ["--" + name, str(value)]
     try:
         done = subprocess.run(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.PIPE, timeout=600)
+                              stderr=subprocess.PIPE, timeout=600, env={**os.environ, **(env or {})})
     except subprocess.TimeoutExpired:
         raise Failed("larder bench --op %s did not end in 600 s" % op)
     if not done.stdout:
@@ -156,10 +156,19 @@ http {
   fastcgi_temp_path %(temp)s/fastcgi;
   uwsgi_temp_path %(temp)s/uwsgi;
   scgi_temp_path %(temp)s/scgi;
+  upstream volumes { %(upstream)s keepalive 64; keepalive_requests 1000000000; }
   server {
     listen 127.0.0.1:%(port)d reuseport;
     location /302/ { return 302 http://127.0.0.1:3001/sv03/64/37/L2JlbmNoLzAwMDAwMDAwMDE=; }
     location /404/ { return 404; }
+    location /bench/read/ {
+      proxy_pass http://volumes;
+      proxy_http_version 1.1;
+      proxy_set_header Connection "";
+      proxy_buffering off;
+      proxy_buffer_size 64k;
+      proxy_buffers 4 64k;
+    }
     location / {
       root %(dir)s;
       client_max_body_size 0;
@@ -178,15 +187,16 @@ def nginx_path():
 class Nginx(Server):
     """Debian's nginx as the limit of what can be answered here."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, volumes=()):
         temp, home = os.path.join(folder, "temp"), os.path.join(folder, "files")
         os.makedirs(temp)
         os.makedirs(home)
         port = free_port()
         conf = os.path.join(temp, "nginx.conf")
+        upstream = "".join("server %s;" % v for v in volumes or ["127.0.0.1:%d down" % port])
         with open(conf, "w") as f:
             f.write(NGINX_CONF % {"user": "user root;" if os.getuid() == 0 else "", "temp": temp,
-                                  "dir": home, "port": port})
+                                  "dir": home, "port": port, "upstream": upstream})
         super().__init__("nginx", [nginx_path(), "-e", "stderr", "-p", temp, "-c", conf], port,
                          "/404/", os.path.join(folder, "nginx.log"))
 

@@ -17,8 +17,9 @@ import report
 import rows
 import rows_base
 import rows_masters
+import rows_s3
 
-QUICK_LIMIT, FULL_LIMIT = 150, 40 * 60  # seconds, that the rows share
+QUICK_LIMIT, FULL_LIMIT = 210, 40 * 60  # seconds, that the rows share
 
 
 def settings():
@@ -81,6 +82,7 @@ def main(wanted):
                 bench.nginx = means.Nginx(os.path.join(root, "nginx")).start()
             rows.all_rows(bench)
             rows_masters.all_rows(bench)
+            rows_s3.all_rows(bench)
             rows.last_rows(bench)
     except KeyboardInterrupt:
         interrupted = True

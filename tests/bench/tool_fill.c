@@ -22,6 +22,8 @@
 #include "common/base/buf.h"
 #include "common/base/md5.h"
 #include "common/format/key.h"
+#include "common/format/ldb.h"
+#include "common/format/meta.h"
 #include "common/format/name.h"
 #include "common/format/placement.h"
 #include "common/format/record.h"
@@ -60,6 +62,35 @@ static enum status add_key(struct newindex *index, uint64_t number, const char *
     return st;
 }
 
+/* As rclone leaves it: a type, and a time of its own. */
+static enum status add_metadata(const char *dir, uint64_t keys)
+{
+    struct ldb *db = NULL;
+    struct ldb_batch *batch = ldb_batch_new();
+    struct buf text = BUF_INIT;
+    char *error = NULL;
+    enum status st = batch ? ldb_open(&db, dir, &(struct ldb_options){0}, &error) : ST_NO_MEMORY;
+    for (uint64_t i = 0; !st && i < keys; i++) {
+        char key[64];
+        const struct meta meta = {
+            i * 7919 % 5000000, 1700000000000 + i * 1009,
+            "Content-Type: image/jpeg\nx-amz-meta-mtime: 1700000000.123456789\n"};
+        int len = snprintf(key, sizeof key, "!i/bench/%010llu", (unsigned long long)i);
+        buf_clear(&text);
+        meta_encode(&text, &meta, 0, byte_md5);
+        ldb_batch_put(batch, key, (size_t)len, text.data, text.len);
+        if (i % 1000 == 0 || i + 1 == keys) {
+            st = ldb_write(db, batch, false, &error);
+            ldb_batch_clear(batch);
+        }
+    }
+    ldb_batch_free(batch);
+    ldb_close(db);
+    buf_free(&text);
+    free(error);
+    return st;
+}
+
 static int fill_index(const char *dir, uint64_t keys, unsigned subvolumes,
                       const char *const *volumes, size_t count)
 {
@@ -70,10 +101,12 @@ static int fill_index(const char *dir, uint64_t keys, unsigned subvolumes,
         st = add_key(index, i, volumes, count, subvolumes);
     if (!st)
         st = newindex_finish(index, &old);
+    newindex_free(index);
+    if (!st)
+        st = add_metadata(dir, keys);
     if (st)
         (void)fprintf(stderr, "tool_fill: filling the index %s: %s\n", dir, status_text(st));
     free(old);
-    newindex_free(index);
     return st != ST_OK;
 }
 
