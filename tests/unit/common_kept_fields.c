@@ -4,20 +4,25 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/md5.h"
+#include "common/format/meta.h"
 #include "tests/unit/suite.h"
 
 START_TEST(lines_and_back)
 {
     struct buf lines = BUF_INIT;
-    const char *list[KEPT_FIELDS];
+    const char *name, *value;
     ck_assert_int_eq(kept_fields_add(&lines, "Cache-Control", "no-store"), ST_OK);
     ck_assert_int_eq(kept_fields_add(&lines, "Content-Language", NULL), ST_OK);
     ck_assert_int_eq(kept_fields_add(&lines, "Content-Encoding", ""), ST_OK);
     ck_assert_int_eq(kept_fields_add(&lines, "Expires", "0"), ST_OK);
     ck_assert_str_eq(buf_text(&lines), "Cache-Control: no-store\nExpires: 0\n");
-    ck_assert_uint_eq(kept_fields_split(lines.data, list), 2);
-    ck_assert_str_eq(list[0], "Cache-Control: no-store");
-    ck_assert_str_eq(list[1], "Expires: 0");
+    char *at = lines.data;
+    ck_assert(kept_fields_next(&at, &name, &value));
+    ck_assert_str_eq(value, "no-store");
+    ck_assert(kept_fields_next(&at, &name, &value));
+    ck_assert_str_eq(name, "Expires");
+    ck_assert(!kept_fields_next(&at, &name, &value));
     buf_free(&lines);
 }
 END_TEST
@@ -25,33 +30,56 @@ END_TEST
 START_TEST(the_limit_is_for_all_lines)
 {
     struct buf lines = BUF_INIT;
-    char value[KEPT_FIELDS_MAX];
+    char value[KEPT_HTTP_MAX];
     memset(value, 'x', sizeof value);
-    value[KEPT_FIELDS_MAX - strlen("Expires: \n")] = 0;
+    value[KEPT_HTTP_MAX - strlen("Expires: \n")] = 0;
     ck_assert_int_eq(kept_fields_add(&lines, "Expires", value), ST_OK);
-    ck_assert_uint_eq(lines.len, KEPT_FIELDS_MAX);
+    ck_assert_uint_eq(lines.len, KEPT_HTTP_MAX);
     ck_assert_int_eq(kept_fields_add(&lines, "Expires", "0"), ST_FIELDS_TOO_LARGE);
-    ck_assert_uint_eq(lines.len, KEPT_FIELDS_MAX);
+    ck_assert_uint_eq(lines.len, KEPT_HTTP_MAX);
     buf_free(&lines);
 }
 END_TEST
 
 START_TEST(no_more_than_there_can_be)
 {
-    char text[] = "a: 1\nb: 2\nc: 3\nd: 4\ne: 5\nf: 6\n";
-    char cut[] = "a: 1\nb";
-    const char *list[KEPT_FIELDS];
-    ck_assert_uint_eq(kept_fields_split(text, list), KEPT_FIELDS);
-    ck_assert_str_eq(list[4], "e: 5");
-    ck_assert_uint_eq(kept_fields_split(cut, list), 2);
-    ck_assert_str_eq(list[1], "b");
+    struct buf lines = BUF_INIT;
+    ck_assert_int_eq(kept_fields_add(&lines, "Cookie", "a"), ST_OK);
+    ck_assert_int_eq(kept_fields_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
+    ck_assert_str_eq(buf_text(&lines), "x-amz-meta-a: \n");
+    for (unsigned i = 1; i < KEPT_FIELDS; i++)
+        ck_assert_int_eq(kept_fields_add(&lines, "x-amz-meta-b", "c"), ST_OK);
+    ck_assert_int_eq(kept_fields_add(&lines, "x-amz-meta-b", "c"), ST_FIELDS_TOO_LARGE);
+    buf_free(&lines);
+}
+END_TEST
+
+START_TEST(metadata_is_of_one_version)
+{
+    unsigned seed = 14;
+    for (unsigned i = 0; i < 1000; i++) {
+        struct buf text = BUF_INIT;
+        uint64_t generation = (uint64_t)rand_r(&seed) >> i % 32;
+        const char *md5 = i % 2 ? MD5_OF_NOTHING : "";
+        struct meta read, meta = {(uint64_t)rand_r(&seed) << i % 32, (uint64_t)rand_r(&seed),
+                                  i % 3 ? "Expires: 0\n" : ""};
+        meta_encode(&text, &meta, generation, md5);
+        ck_assert(meta_look(&read, text.data, generation, md5));
+        ck_assert(read.size == meta.size && read.time_ms == meta.time_ms);
+        ck_assert_str_eq(read.fields, meta.fields);
+        ck_assert(!meta_look(&read, text.data, generation + 1, md5));
+        ck_assert(!meta_look(&read, text.data, generation, i % 2 ? "" : MD5_OF_NOTHING));
+        buf_truncate(&text, (size_t)rand_r(&seed) % (text.len - strlen(meta.fields)));
+        ck_assert(!meta_look(&read, text.data, generation, md5));
+        buf_free(&text);
+    }
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {lines_and_back, the_limit_is_for_all_lines,
-                                  no_more_than_there_can_be, NULL};
+                                  no_more_than_there_can_be, metadata_is_of_one_version, NULL};
     Suite *suite = suite_create("kept_fields");
     suite_case(suite, "kept_fields", tests);
     return suite_run(suite);

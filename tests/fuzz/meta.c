@@ -1,0 +1,35 @@
+/* Metadata in the index: what is read can be written again, and its lines make sound fields. */
+#include "common/format/meta.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/format/kept_fields.h"
+#include "tests/fuzz/fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct buf text = BUF_INIT, again = BUF_INIT, kept = BUF_INIT;
+    struct meta meta, read;
+    char etag[META_ETAG];
+    buf_adds(&text, "I1 0 ");
+    buf_add(&text, data, size);
+    if (meta_look(&meta, text.data, 0, "")) {
+        meta_encode(&again, &meta, 0, "");
+        check(meta_look(&read, again.data, 0, "") && read.size == meta.size &&
+                  read.time_ms == meta.time_ms && !strcmp(read.fields, meta.fields),
+              "written again, it is the same");
+        meta_etag(&meta, "", etag);
+        check(strchr(etag + 1, '"') == etag + strlen(etag) - 1, "a tag stands in quotes");
+    }
+    char *at = text.data;
+    for (const char *name, *value; kept_fields_next(&at, &name, &value);) {
+        check(!strpbrk(name, ": \r\n"), "a name is one word");
+        kept_fields_collect(&kept, name, value);
+    }
+    check(kept.len <= KEPT_FIELDS_MAX, "no more is kept than there is room for");
+    buf_free(&text);
+    buf_free(&again);
+    buf_free(&kept);
+    return 0;
+}
