@@ -73,6 +73,7 @@ static void duplicate_found(void *arg, enum status st)
                                      .value = &copy->original,
                                      .length = copy->original.meta.size};
     memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
+    copy->put.original = &copy->original;
     copy->put.overwrite = copy->worker->master->config->overwrite;
     if (!st)
         st = duplicate_fields(&copy->put, &copy->original, &copy->fields);

@@ -25,6 +25,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/log.h"
 #include "common/format/kept_fields.h"
@@ -33,6 +34,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/replicate.h"
+#include "master/copies/stored.h"
 #include "master/requests/edit.h"
 #include "master/requests/flows.h"
 #include "master/volumes/volumes.h"
@@ -100,6 +102,10 @@ static enum status put_check(void *arg)
     } else {
         put->value = *put->edit.order.put;
         put->length = put->value.source ? put->value.source->length : 0;
+        const struct stored *of = put->value.original;
+        if (of && !strcmp(of->key.bytes, put->edit.key.bytes) &&
+            stored_is_outdated(put->edit.worker->master->index, of))
+            st = ST_CONFLICT;
     }
     bool too_large =
         config->max_value && put->length > 0 && (uint64_t)put->length > config->max_value;

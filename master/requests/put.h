@@ -10,6 +10,7 @@ struct buf;
 struct http_source;
 struct key;
 struct record;
+struct stored;
 
 struct put_order {
     struct http_source *source; /* NULL: the value is empty */
@@ -19,6 +20,9 @@ struct put_order {
     void (*note)(void *arg, struct buf *lines);
     char md5[MD5_HEX + 1]; /* that it must have, or "" */
     bool overwrite;
+    /* What it is a copy of, or NULL. A copy onto itself must not undo a change that it has waited
+     * for: ST_CONFLICT. */
+    const struct stored *original;
     const struct key *beside; /* it goes to the places of this key; NULL: to those of its own */
     /* Where volumes are to join it, and the source only tells its length: the list of the parts
      * (replicate.h), and a record with the places that have all of them. */

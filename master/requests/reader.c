@@ -11,8 +11,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/log.h"
+#include "common/base/md5.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/copies/stored.h"
@@ -30,10 +32,11 @@ struct reader {
     /* Of the value that is being read: */
     struct http_call *call;
     const char *place;
-    uint64_t tried;    /* its places */
-    uint64_t received; /* of spec.length */
-    uint64_t left;     /* of all values */
-    struct buf rest;   /* what came in while the sink was full */
+    uint64_t tried;     /* its places */
+    uint64_t received;  /* of spec.length */
+    struct md5_run md5; /* of those, with spec.next */
+    uint64_t left;      /* of all values */
+    struct buf rest;    /* what came in while the sink was full */
     size_t rest_used;
     bool in_sink, freed; /* from within the sink: it is to go when that has returned */
 };
@@ -74,10 +77,28 @@ static bool is_wanted(const struct reader *reader, const struct http_call *call)
            stored_is_answered(reader->spec.value, call);
 }
 
+/* What is made of several values gets an MD5 of its own, which would vouch for a damaged one ever
+ * after; and plain servers send what they have. False: with these bytes it ends, and is damaged. */
+static bool is_sound(struct reader *reader, const char *data, size_t len)
+{
+    unsigned char digest[MD5_SIZE];
+    char hex[MD5_HEX + 1];
+    if (!reader->received)
+        md5_run_begin(&reader->md5);
+    md5_run_add(&(struct md5_more){&reader->md5, data, len});
+    if (reader->received + len < reader->spec.length)
+        return true;
+    md5_run_end(&reader->md5, digest);
+    md5_hex(digest, hex);
+    return !strcmp(hex, reader->spec.value->rec.md5);
+}
+
 static bool arrived(void *arg, const char *data, size_t len)
 {
     struct reader *reader = arg;
     if (!reader->received && !is_wanted(reader, reader->call))
+        return false;
+    if (reader->spec.next && !is_sound(reader, data, len))
         return false;
     reader->received += len;
     reader->left -= len;

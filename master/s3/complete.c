@@ -29,6 +29,7 @@
 #include "master/requests/reader.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
+#include "master/s3/joined.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -46,7 +47,7 @@ struct complete {
     struct buf parts;  /* of struct part, as the client names them */
     struct part named; /* the one that he is naming */
     bool disordered;
-    char joined[META_ETAG + UPLOAD_ID]; /* the value's KEPT_JOINED */
+    char joined[META_ETAG + UPLOAD_ID]; /* how the value's KEPT_JOINED begins */
     struct stored upload;
     struct catalog page;
     struct pool_job job;
@@ -114,7 +115,7 @@ static bool was_completed(struct complete *complete)
     const char *joined = stored_read(s3->worker->master->index, &value)
                              ? NULL
                              : kept_fields_find(value.meta.fields, KEPT_JOINED, &len);
-    bool same = joined && len == strlen(complete->joined) && !memcmp(joined, complete->joined, len);
+    bool same = joined && !strncmp(joined, complete->joined, strlen(complete->joined));
     stored_free(&value);
     if (same)
         s3_edit(s3, &complete->upload.key, NULL, closed, complete);
@@ -187,6 +188,23 @@ static void locate(void *arg)
     }
 }
 
+static void add_joined(struct complete *complete)
+{
+    struct buf *lines = &complete->fields;
+    buf_addf(lines, KEPT_JOINED ": %s", complete->joined);
+    size_t without_sizes = lines->len, first = 0;
+    for (size_t i = 1; i <= part_count(complete); i++) {
+        uint64_t size = part_at(complete, first)->size;
+        if (i == part_count(complete) || part_at(complete, i)->size != size) {
+            buf_addf(lines, JOINED_RUN, i - first, size);
+            first = i;
+        }
+    }
+    if (lines->len >= KEPT_FIELDS_MAX)
+        buf_truncate(lines, without_sizes);
+    buf_addc(lines, '\n');
+}
+
 static void located(void *arg)
 {
     struct complete *complete = arg;
@@ -199,7 +217,8 @@ static void located(void *arg)
     for (size_t i = 0; i < part_count(complete); i++)
         spec.length += part_at(complete, i)->size;
     enum status st = duplicate_fields(put, &complete->upload, &complete->kept);
-    buf_addf(&complete->fields, "%s" KEPT_JOINED ": %s\n", put->fields, complete->joined);
+    buf_adds(&complete->fields, put->fields);
+    add_joined(complete);
     put->fields = complete->fields.data;
     put->parts = complete->list.data;
     put->parts_at = &complete->at;

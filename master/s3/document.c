@@ -103,8 +103,9 @@ static size_t came(void *arg, const char *data, size_t len)
     md5_run_add(&(struct md5_more){&doc->md5, data, len});
     doc->bytes += len;
     doc->unended += len;
-    if (doc->bytes > BYTES_MAX || doc->unended > TOKEN_MAX ||
-        XML_Parse(doc->parser, data, (int)len, XML_FALSE) != XML_STATUS_OK) {
+    if (doc->bytes > BYTES_MAX ||
+        XML_Parse(doc->parser, data, (int)len, XML_FALSE) != XML_STATUS_OK ||
+        doc->unended > TOKEN_MAX) {
         doc->bad = true;
         ended(doc, ST_OK);
     }

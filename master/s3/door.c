@@ -36,6 +36,7 @@ static const struct s3_operation {
     {OBJECT, HTTP_GET, "uploadId", WRITES, s3_list_parts},
     {OBJECT, HTTP_GET, "acl", READS, s3_get_setting},
     {OBJECT, HTTP_GET, "tagging", READS, s3_get_setting},
+    {OBJECT, HTTP_GET, "attributes", READS | NO_BUCKET, s3_get_attributes},
     {OBJECT, HTTP_GET, NULL, READS | NO_BUCKET, s3_get_object},
     {OBJECT, HTTP_PUT, "uploadId", WRITES, s3_upload_part},
     {OBJECT, HTTP_PUT, "partNumber", WRITES, s3_upload_part},
@@ -91,7 +92,8 @@ static bool asks_too_much(const struct s3 *s3)
     for (size_t i = 0; !reads(s3) && i < sizeof fields / sizeof fields[0]; i++)
         if (s3_field(s3, fields[i]))
             return true;
-    return false;
+    /* In a signed URL: ignored, it would make an empty value of the copy. */
+    return !reads(s3) && s3_has(s3, "x-amz-copy-source") && !s3_field(s3, "x-amz-copy-source");
 }
 
 /* BUCKET of BUCKET.DOMAIN[:PORT]; "" for any other host. */

@@ -1,4 +1,5 @@
 /* GetObject and HeadObject: S3's side of a relayed read (requests/relay.h). */
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -7,6 +8,7 @@
 #include "master/copies/stored.h"
 #include "master/requests/input.h"
 #include "master/requests/relay.h"
+#include "master/s3/joined.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
@@ -23,17 +25,31 @@ static const struct {
 };
 enum { OVERRIDES = sizeof overrides / sizeof overrides[0] };
 
-/* A value that came whole is its own first part. Where the parts of another ended is not kept. */
+/* The state of a request with a partNumber. */
+struct part {
+    struct s3 *s3;
+    uint64_t number;
+    char range[48];
+};
+
+/* A value that came whole is its own first part. */
 static enum status narrow(void *arg, const struct stored *value, struct conditions *conditions)
 {
     struct s3 *s3 = arg;
-    uint64_t part = 1;
-    size_t len;
+    struct part *part = s3->state;
     conditions->if_match = s3_quoted(conditions->if_match, s3->match);
     conditions->if_none_match = s3_quoted(conditions->if_none_match, s3->none_match);
-    if (s3_has(s3, "partNumber") && kept_fields_find(value->meta.fields, KEPT_JOINED, &len))
-        return ST_NOT_IMPLEMENTED;
-    return input_number(s3->req, "partNumber", &part) && part == 1 ? ST_OK : ST_BAD_REQUEST;
+    if (!part)
+        return ST_OK;
+    struct joined at = joined_of(&value->meta);
+    if (part->number == 1 && at.count <= 1)
+        return ST_OK;
+    if (!joined_seek(&at, part->number))
+        return part->number > at.count ? ST_BAD_REQUEST : ST_NOT_IMPLEMENTED;
+    (void)snprintf(part->range, sizeof part->range, "bytes=%" PRIu64 "-%" PRIu64, at.offset,
+                   at.offset + at.size - 1);
+    conditions->range = part->range;
+    return at.size ? ST_OK : ST_RANGE;
 }
 
 static bool is_overridden(const struct s3 *s3, const char *field)
@@ -44,11 +60,14 @@ static bool is_overridden(const struct s3 *s3, const char *field)
     return false;
 }
 
-static void describe(void *arg, const struct stored *value UNUSED, char *lines, int status)
+static void describe(void *arg, const struct stored *value, char *lines, int status)
 {
     const struct s3 *s3 = arg;
     const char *mode = s3_field(s3, "x-amz-checksum-mode");
     bool checksum = status == 200 && mode && !strcasecmp(mode, "ENABLED");
+    uint64_t parts = s3->state ? joined_of(&value->meta).count : 0;
+    if (parts)
+        http_reply_fieldf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
     for (const char *name, *text; kept_fields_next(&lines, &name, &text);) {
         bool is_checksum = !strncmp(name, "x-amz-checksum-", strlen("x-amz-checksum-"));
         if (is_checksum ? checksum : strcmp(name, KEPT_JOINED) != 0 && !is_overridden(s3, name))
@@ -70,9 +89,9 @@ static void over(void *arg, enum status st)
     if (!st)
         s3_free(s3);
     else if (st == ST_BAD_REQUEST)
-        s3_refuse(s3, S3_InvalidPart, "the value came in one piece: it has part 1 only");
+        s3_refuse(s3, S3_InvalidPart, "the value has fewer parts");
     else if (st == ST_NOT_IMPLEMENTED)
-        s3_fail(s3, st, "the parts of a value are joined: ask for a Range, not a partNumber");
+        s3_fail(s3, st, "where its parts end was not kept: ask for a Range, not a partNumber");
     else
         s3_fail_reading(s3, &s3->key, st);
 }
@@ -80,5 +99,15 @@ static void over(void *arg, enum status st)
 void s3_get_object(struct s3 *s3)
 {
     static const struct relay_door door = {narrow, describe, over};
+    if (s3_has(s3, "partNumber")) {
+        struct part *part = s3_state(s3, sizeof *part, NULL);
+        if (!part)
+            return;
+        if (!input_number(s3->req, "partNumber", &part->number) || !part->number ||
+            s3_field(s3, "Range")) {
+            s3_refuse(s3, S3_InvalidArgument, "partNumber must be 1 to 10000, and without a Range");
+            return;
+        }
+    }
     relay_start(s3->worker, s3->req, &s3->key, &door, s3);
 }

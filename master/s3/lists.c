@@ -75,6 +75,14 @@ static void add_entry(const struct list *list, const struct catalog_entry *at)
     buf_addf(&s3->xml, "<StorageClass>STANDARD</StorageClass></%s>", dresses[list->kind].entry);
 }
 
+/* V1's clients do not decode the prefix at the top; but they could not read these bytes at all. */
+static bool has_controls(const char *text)
+{
+    while (*text && ((unsigned char)*text >= ' ' || strchr("\t\n\r", *text)))
+        text++;
+    return *text != 0;
+}
+
 static void add_question(const struct list *list)
 {
     struct s3 *s3 = list->s3;
@@ -82,7 +90,7 @@ static void add_question(const struct list *list)
     const struct catalog *page = &list->page;
     s3_xml_bucket(s3, dress->bucket);
     s3_xml_bytes(s3, "Prefix", page->prefix.data + list->hidden, page->prefix.len - list->hidden,
-                 list->as_url && list->kind != V1);
+                 list->as_url && (list->kind != V1 || has_controls(page->prefix.data)));
     if (list->kind != V2 || list->marker.len)
         s3_xml_bytes(s3, dress->said_marker, buf_text(&list->marker), list->marker.len,
                      list->as_url);

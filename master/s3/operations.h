@@ -33,8 +33,9 @@ void s3_list_objects(struct s3 *s3);
 void s3_list_versions(struct s3 *s3);
 void s3_list_uploads(struct s3 *s3);
 
-/* get_object.c */
+/* get_object.c, attributes.c */
 void s3_get_object(struct s3 *s3);
+void s3_get_attributes(struct s3 *s3);
 
 /* put_object.c */
 void s3_put_object(struct s3 *s3);

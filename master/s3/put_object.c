@@ -21,6 +21,7 @@
 #include "master/requests/input.h"
 #include "master/requests/put.h"
 #include "master/requests/reader.h"
+#include "master/s3/expiry.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -72,7 +73,11 @@ static void answer(const struct writing *writing, const char *md5)
 static void stored(void *arg, enum status st, const char *why, const char *md5)
 {
     const struct writing *writing = arg;
-    if (st)
+    struct expiry *expiry = writing->s3->worker->master->expiry;
+    struct key upload;
+    if (writing->kind == PART && !s3_open_upload(writing->s3, &upload))
+        expiry_wake(expiry); /* the upload has ended while this part came */
+    else if (st)
         s3_fail_writing(writing->s3, st == ST_DIGEST && writing->copies ? ST_CORRUPT : st, why);
     else
         answer(writing, md5);
@@ -237,6 +242,7 @@ static void original_found(void *arg, enum status st)
         if (writing->kind == OBJECT)
             st = replaces ? take_fields(writing)
                           : duplicate_fields(&writing->put, of, &writing->fields);
+        writing->put.original = of;
         writing->put.source = reader_new(&spec);
         s3_may_take_long(s3);
         store(writing, writing->put.source ? st : ST_NO_MEMORY);

@@ -1,0 +1,120 @@
+/* GetObjectAttributes: what HeadObject tells, as XML, and the sizes of the parts. */
+#include <string.h>
+#include <strings.h>
+
+#include "common/format/kept_fields.h"
+#include "common/http/conditions.h"
+#include "master/copies/stored.h"
+#include "master/requests/input.h"
+#include "master/s3/joined.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+
+enum { LISTED_MAX = 1000 };
+
+struct attributes {
+    struct s3 *s3;
+    struct stored value;
+    uint64_t after, most; /* of the parts */
+};
+
+static void attributes_clear(void *state)
+{
+    struct attributes *attributes = state;
+    stored_free(&attributes->value);
+}
+
+/* Some clients send a list, others a field for each. */
+static bool wants(const struct s3 *s3, const char *attribute)
+{
+    for (size_t i = 0; i < s3->head->field_count; i++)
+        if (!strcasecmp(s3->head->fields[i].name, "x-amz-object-attributes") &&
+            strstr(s3->head->fields[i].value, attribute))
+            return true;
+    return false;
+}
+
+static void add_checksum(struct s3 *s3, const struct meta *meta)
+{
+    static const char *const kinds[][2] = {{"x-amz-checksum-crc32", "ChecksumCRC32"},
+                                           {"x-amz-checksum-crc32c", "ChecksumCRC32C"},
+                                           {"x-amz-checksum-crc64nvme", "ChecksumCRC64NVME"},
+                                           {"x-amz-checksum-sha1", "ChecksumSHA1"},
+                                           {"x-amz-checksum-sha256", "ChecksumSHA256"}};
+    for (size_t i = 0, len; i < sizeof kinds / sizeof kinds[0]; i++) {
+        const char *sum = kept_fields_find(meta->fields, kinds[i][0], &len);
+        if (!sum)
+            continue;
+        buf_adds(&s3->xml, "<Checksum>");
+        s3_xml_bytes(s3, kinds[i][1], sum, len, false);
+        buf_adds(&s3->xml, "<ChecksumType>FULL_OBJECT</ChecksumType></Checksum>");
+    }
+}
+
+static void add_parts(const struct attributes *attributes)
+{
+    struct s3 *s3 = attributes->s3;
+    struct joined at = joined_of(&attributes->value.meta);
+    uint64_t most = attributes->most < LISTED_MAX ? attributes->most : LISTED_MAX;
+    uint64_t last = attributes->after;
+    if (!at.count)
+        return;
+    buf_adds(&s3->xml, "<ObjectParts>");
+    while (last - attributes->after < most && joined_seek(&at, last + 1)) {
+        buf_adds(&s3->xml, "<Part>");
+        s3_xml_number(s3, "PartNumber", ++last);
+        s3_xml_number(s3, "Size", at.size);
+        buf_adds(&s3->xml, "</Part>");
+    }
+    bool truncated = last > attributes->after && last < at.count;
+    s3_xml_number(s3, "PartsCount", at.count);
+    s3_xml_number(s3, "PartNumberMarker", attributes->after);
+    s3_xml_number(s3, "MaxParts", most);
+    s3_xml(s3, "IsTruncated", truncated ? "true" : "false");
+    if (truncated)
+        s3_xml_number(s3, "NextPartNumberMarker", last);
+    buf_adds(&s3->xml, "</ObjectParts>");
+}
+
+static void found(void *arg, enum status st)
+{
+    const struct attributes *attributes = arg;
+    const struct meta *meta = &attributes->value.meta;
+    struct s3 *s3 = attributes->s3;
+    char etag[META_ETAG], date[DATE_SIZE];
+    if (st) {
+        s3_fail_reading(s3, &s3->key, st);
+        return;
+    }
+    meta_etag(meta, attributes->value.rec.md5, etag);
+    date_format((time_t)(meta->time_ms / 1000), date);
+    http_reply_field(s3->req, "Last-Modified", date);
+    s3_xml_begin(s3, "GetObjectAttributesResponse");
+    if (wants(s3, "ETag")) /* here alone without its quotes */
+        s3_xml_bytes(s3, "ETag", etag + 1, strlen(etag) - 2, false);
+    if (wants(s3, "Checksum"))
+        add_checksum(s3, meta);
+    if (wants(s3, "ObjectParts"))
+        add_parts(attributes);
+    if (wants(s3, "StorageClass"))
+        s3_xml(s3, "StorageClass", "STANDARD");
+    if (wants(s3, "ObjectSize"))
+        s3_xml_number(s3, "ObjectSize", meta->size);
+    s3_answer(s3, 200);
+}
+
+void s3_get_attributes(struct s3 *s3)
+{
+    const char *after = s3_field(s3, "x-amz-part-number-marker");
+    const char *most = s3_field(s3, "x-amz-max-parts");
+    struct attributes *attributes = s3_state(s3, sizeof *attributes, attributes_clear);
+    if (!attributes)
+        return;
+    attributes->value.key = s3->key;
+    attributes->most = LISTED_MAX;
+    if ((after && !input_is_number(after, &attributes->after)) ||
+        (most && !input_is_number(most, &attributes->most)))
+        s3_refuse(s3, S3_InvalidArgument, "x-amz-max-parts and -part-number-marker take numbers");
+    else
+        stored_find(s3->worker, &attributes->value, found, attributes);
+}
