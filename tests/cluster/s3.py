@@ -1,0 +1,211 @@
+"""A small client of S3 that signs, and what the tests of the S3 door share."""
+import base64
+import hashlib
+import hmac
+import itertools
+import os
+import random
+import time
+from urllib.parse import quote
+from xml.etree import ElementTree
+from xml.sax.saxutils import escape
+
+from harness import SLOW, Cluster, ClusterTest, Raw, free_port, key_of_path, md5, poll
+
+MIB = 1024 * 1024
+PART = random.Random(1).randbytes(5 * MIB)  # the least that a part may be
+V4 = "AWS4-HMAC-SHA256"
+
+
+def sha256(data):
+    return hashlib.sha256(data).hexdigest()
+
+
+def b64(data):
+    return base64.b64encode(data).decode()
+
+
+def etag(value):
+    return '"%s"' % md5(value)
+
+
+def joined_etag(parts):
+    return '"%s-%d"' % (md5(b"".join(hashlib.md5(p).digest() for p in parts)), len(parts))
+
+
+def texts(answer, path):
+    """Of all elements at a path below the root."""
+    steps = "/".join("{*}" + step for step in path.split("/"))
+    return [e.text or "" for e in ElementTree.fromstring(answer.body).findall(steps)]
+
+
+def text(answer, path):
+    return next(iter(texts(answer, path)), None)
+
+
+def parts_document(parts):
+    """Of pairs of number and value."""
+    return ("<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % "".join(
+        "<Part><ETag>%s</ETag><PartNumber>%d</PartNumber></Part>" % (etag(value), number)
+        for number, value in parts)).encode()
+
+
+def delete_document(names, more=""):
+    return ("<Delete>%s%s</Delete>" % (more, "".join(
+        "<Object><Key>%s</Key></Object>" % escape(name) for name in names))).encode()
+
+
+class S3:
+    """Each request has a connection of its own. Keyword arguments are the query, '_' for '-'."""
+
+    def __init__(self, port, account=None, host=None, skew=0):
+        self.port, self.account, self.skew = port, account, skew
+        self.host = host or "127.0.0.1:%d" % port
+
+    def request_head(self, method, path, body=None, fields=None, expires=None, **query):
+        """`expires`: the signature is in the query."""
+        fields = {"host": self.host, **{n.lower(): v for n, v in (fields or {}).items()}}
+        query = {n.replace("_", "-"): str(v) if isinstance(v, int) else v for n, v in query.items()}
+        if self.account:
+            self._sign(method, path, body, fields, query, expires)
+        if body is not None and "transfer-encoding" not in fields:
+            fields["content-length"] = len(body)
+        return ("%s %s%s HTTP/1.1\r\n%s\r\n" % (
+            method, quote(path), "?" + self._query(query) if query else "",
+            "".join("%s: %s\r\n" % field for field in fields.items()))).encode()
+
+    @staticmethod
+    def _query(query):
+        return "&".join("%s=%s" % (n, quote(v, safe="")) for n, v in sorted(query.items()))
+
+    def _sign(self, method, path, body, fields, query, expires):
+        date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time() + self.skew))
+        scope = date[:8] + "/anywhere/s3/aws4_request"
+        credential, key = self.account[0] + "/" + scope, b"AWS4" + self.account[1].encode()
+        if not expires:
+            fields["x-amz-date"] = date
+            fields.setdefault("x-amz-content-sha256", sha256(body or b""))
+        names = ";".join(sorted(fields))
+        if expires:
+            query.update({"X-Amz-Algorithm": V4, "X-Amz-Credential": credential, "X-Amz-Date": date,
+                          "X-Amz-Expires": str(expires), "X-Amz-SignedHeaders": names})
+        request = "\n".join([method, quote(path), self._query(query),
+                             *("%s:%s" % field for field in sorted(fields.items())), "", names,
+                             fields.get("x-amz-content-sha256", "UNSIGNED-PAYLOAD")])
+        for step in (*scope.split("/"), "\n".join([V4, date, scope, sha256(request.encode())])):
+            key = hmac.digest(key, step.encode(), "sha256")
+        if expires:
+            query["X-Amz-Signature"] = key.hex()
+        else:
+            fields["authorization"] = "%s Credential=%s,SignedHeaders=%s,Signature=%s" % (
+                V4, credential, names, key.hex())
+
+    def begin(self, *request, **query):
+        """A connection on which the head of a request was sent, and not its body."""
+        return Raw(self.port, 60).send(self.request_head(*request, **query))
+
+    def request(self, method, path, body=None, fields=None, **query):
+        with self.begin(method, path, body, fields, **query) as connection:
+            return connection.send(body or b"").answer(method)
+
+    def get(self, path, fields=None, **query):
+        return self.request("GET", path, None, fields, **query)
+
+    def head(self, path, fields=None, **query):
+        return self.request("HEAD", path, None, fields, **query)
+
+    def delete(self, path, fields=None, **query):
+        return self.request("DELETE", path, None, fields, **query)
+
+    def put(self, *request, **query):
+        return self.request("PUT", *request, **query)
+
+    def post(self, *request, **query):
+        return self.request("POST", *request, **query)
+
+    def copy(self, source, path, fields=None, **query):
+        return self.put(path, None, {"x-amz-copy-source": quote(source), **(fields or {})}, **query)
+
+    def complete(self, path, upload, parts, fields=None):
+        return self.post(path, parts_document(enumerate(parts, 1)), fields, uploadId=upload)
+
+
+def with_door(*master_options, **options):
+    """The options of a Cluster."""
+    return {"subvolumes": 2, **options,
+            "master_options": ["--s3", str(free_port()), "--grace", "100ms", *master_options]}
+
+
+def door_of(master, **options):
+    return S3(int(master.argv[master.argv.index("--s3") + 1]), **options)
+
+
+def files_of(c, prefix):
+    """The files of the keys that begin so, in the order of the volumes."""
+    return [os.path.join(volume.dir, name) for volume in c.volumes for name in c.files(volume)
+            if key_of_path(name.partition("/")[2].partition(".")[0])[0].startswith(prefix.encode())]
+
+
+def damage(path):
+    with open(path, "r+b") as file:
+        file.write(b"rot")
+
+
+class S3Test(ClusterTest):
+    """A test has the client `s3` and the bucket `b`: in the store of its class, or from store()."""
+
+    SHARED = False
+    _buckets = itertools.count()
+
+    @classmethod
+    def setUpClass(cls):
+        if cls.SHARED:
+            cls.cluster = Cluster(**with_door("--s3-domain", "s3.example"))
+
+    def setUp(self):
+        if self.SHARED:
+            self.enter(self.cluster.master)
+
+    def store(self, *master_options, account=None, **options):
+        c = self.new_cluster(**with_door(*master_options, **options))
+        self.enter(c.master, account=account)
+        return c
+
+    def enter(self, master, **options):
+        self.s3, self.b = door_of(master, **options), "/bucket-%03d" % next(self._buckets)
+        self.ok(self.s3.put(self.b))
+
+    def ok(self, answer):
+        return self.expect(answer, 200)
+
+    def refused(self, answer, status, code):
+        self.assertEqual(text(self.expect(answer, status), "Code"), code, answer)
+        self.assertEqual(text(answer, "RequestId"), answer.headers["x-amz-request-id"])
+
+    def has(self, key, value, fields=None):
+        answer = self.ok(self.s3.get(key))
+        self.assertEqual((len(answer.body), md5(answer.body)), (len(value), md5(value)), key)
+        self.assertEqual({name: answer.headers.get(name) for name in fields or {}}, fields or {})
+
+    def upload(self, key, parts=(), fields=None):
+        """The id of an upload that has these parts, and is open."""
+        upload = text(self.ok(self.s3.post(key, None, fields, uploads="")), "UploadId")
+        for number, part in reversed(list(enumerate(parts, 1))):
+            answer = self.ok(self.s3.put(key, part, uploadId=upload, partNumber=number))
+            self.assertEqual(answer.headers["etag"], etag(part))
+        return upload
+
+    def put_in_parts(self, key, parts, fields=None):
+        return self.ok(self.s3.complete(key, self.upload(key, parts, fields), parts))
+
+    def held(self, key, value, fields=None, **query):
+        """The connection of a PUT that is under way, and lacks its last byte."""
+        fields = {"Expect": "100-continue", **(fields or {})}
+        connection = self.s3.begin("PUT", key, value, fields, **query)
+        self.addCleanup(connection.close)
+        self.expect(connection.answer(), 100)
+        return connection.send(value[:-1])
+
+    def wait_no_uploads(self, c):
+        poll("the files of uploads are gone", 20 * SLOW, every=0.1, condition=lambda: not (
+            files_of(c, "/admin/s3/p" + self.b) or files_of(c, "/admin/s3/u" + self.b)))
