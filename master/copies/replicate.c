@@ -378,6 +378,10 @@ static enum status write_fields(struct replicate *rep)
     if (spec->checked_there)
         buf_addf(&rep->lines, "Content-MD5: %s\n", spec->expected_md5);
     buf_adds(&rep->lines, spec->fields ? spec->fields : "");
+    size_t len;
+    if (spec->parts && !kept_fields_find(buf_text(&rep->lines), KEPT_JOINED, &len))
+        buf_adds(&rep->lines,
+                 KEPT_JOINED ": \n"); /* it says what is meant; empty, it is not kept */
     if (!buf_ok(&rep->lines))
         return ST_NO_MEMORY;
     char *rest = NULL;

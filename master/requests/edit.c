@@ -80,9 +80,15 @@ enum status edit_order(struct worker *worker, const struct key *key, const struc
     if (!edit)
         return ST_NO_MEMORY;
     edit->order = *order;
-    edit->message = (struct loop_message){.fn = edit_look, .arg = edit};
-    loop_post(worker->loop, &edit->message);
+    edit_again(edit);
     return ST_OK;
+}
+
+void edit_again(struct edit *edit)
+{
+    edit->began_ms = loop_now_ms();
+    edit->message = (struct loop_message){.fn = edit_look, .arg = edit};
+    loop_post(edit->worker->loop, &edit->message);
 }
 
 /* False where it is to go on: when it has waited long enough, and without memory for a timer. */
@@ -277,6 +283,14 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
     if (!key_is_own(edit->key.bytes, edit->key.len))
         index_change_event(&edit->change, event, &edit->key, meta ? meta->size : 0, edit->rec.md5);
     index_commit(edit->worker->master->index, &edit->change);
+}
+
+void edit_give_way(struct edit *edit)
+{
+    keylock_release(edit->worker->master->locks, &edit->key);
+    edit->locked = false;
+    buf_clear(&edit->conditions);
+    record_free(&edit->rec);
 }
 
 /* Unlocked before the answer: who has it may change the key again at once. */

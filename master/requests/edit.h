@@ -42,7 +42,7 @@ struct edit {
     struct record rec; /* of the key, as the index has it or is to have it */
     /* edit.c's own: */
     const struct edit_flow *flow;
-    bool locked; /* the key, until the end */
+    bool locked; /* the key */
     struct loop_message message;
     struct loop_timer *timer;
     uint64_t began_ms;     /* of loop_now_ms(): to wait */
@@ -80,6 +80,11 @@ void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enu
 /* The same, and tells watchers what has become of the key; `meta`: of a value that was put. */
 void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,
                   void (*committed)(void *edit, enum status st));
+
+/* Unlocks, and forgets the record. edit_again() goes the whole way to the flow's `check` and
+ * `begin` once more, from the loop's next turn on; the flow must not end it meanwhile. */
+void edit_give_way(struct edit *edit);
+void edit_again(struct edit *edit);
 
 /* Unlocks, answers, frees. `why`: of a refusal, for people; NULL: what is wrong with the store as a
  * whole, or the text of the status. */

@@ -40,6 +40,8 @@
 #include "master/volumes/volumes.h"
 
 enum {
+    PAUSE_MS = 1000,   /* without a byte, after which an order gives way */
+    RETURN_MS = 60000, /* that it may need to get its key back */
     SPARES = 2,        /* candidates beyond --replicas, for those that fail */
     GARBAGE_MAX = 2000 /* copies that wait to be removed; with more a key has to come to rest */
 };
@@ -58,12 +60,25 @@ struct put {
     struct buf fields; /* that stay with the value (kept_fields.h) */
     struct buf why;    /* of a refusal that is this key's, or value's; empty: none */
     uint64_t received;
+    /* Of an order, which gives way while its source pauses: */
+    enum { HOLDING, LEAVING, AWAY, RETURNING } lock;
+    struct loop_timer *pause;
+    uint64_t received_then; /* when that was set */
+    uint64_t due;           /* of its intent */
+    bool called, ended;     /* the source has gone on meanwhile; to its end */
+    enum status failure;    /* that waits for the end of LEAVING or RETURNING */
+    bool overtaken;         /* the key has got a later generation */
+    struct buf part;        /* then: its files, as a list of one part, */
+    struct record part_at;  /* and their places */
 };
 
 static void put_cleared(void *arg, enum status st);
 static void put_intent_saved(void *arg, enum status st);
 static size_t put_body_data(void *arg, const char *data, size_t len);
 static void put_body_ended(void *arg, enum status st);
+static void watch_pauses(struct put *put);
+static void call_back(struct put *put);
+static void put_returned(struct put *put);
 static void put_replicated(void *arg, enum status st);
 static void put_committed(void *arg, enum status st);
 static void put_end(struct put *put, enum status st);
@@ -91,6 +106,15 @@ static enum status read_head(struct put *put)
     return st || buf_ok(&put->fields) ? st : ST_NO_MEMORY;
 }
 
+static bool undoes_change(const struct put *put)
+{
+    const struct stored *of = put->value.original;
+    const struct record *now = &put->edit.rec;
+    return of && !strcmp(of->key.bytes, put->edit.key.bytes) &&
+           (now->state != KEY_LIVE || now->generation != of->rec.generation ||
+            strcmp(now->md5, of->rec.md5) != 0);
+}
+
 static enum status put_check(void *arg)
 {
     struct put *put = arg;
@@ -102,9 +126,7 @@ static enum status put_check(void *arg)
     } else {
         put->value = *put->edit.order.put;
         put->length = put->value.source ? put->value.source->length : 0;
-        const struct stored *of = put->value.original;
-        if (of && !strcmp(of->key.bytes, put->edit.key.bytes) &&
-            stored_is_outdated(put->edit.worker->master->index, of))
+        if (undoes_change(put))
             st = ST_CONFLICT;
     }
     bool too_large =
@@ -147,6 +169,10 @@ static void put_begin(void *arg)
     struct put *put = arg;
     const struct record *rec = &put->edit.rec;
     enum status st = ST_OK;
+    if (put->lock == RETURNING) {
+        put_returned(put);
+        return;
+    }
     if (rec->state == KEY_LIVE && !put->value.overwrite) {
         st = ST_EXISTS;
     } else if (rec->garbage.count > GARBAGE_MAX) {
@@ -231,20 +257,26 @@ static void put_intent_saved(void *arg, enum status st)
     struct put *put = arg;
     if (!st)
         st = start_replicas(put);
-    if (st)
+    if (st) {
         put_end(put, st);
-    else if (put->edit.req)
+    } else if (put->edit.req) {
         http_request_read_body(put->edit.req, &put_body, put);
-    else if (put->value.source && !put->value.parts)
+    } else if (put->value.source && !put->value.parts) {
+        watch_pauses(put);
         put->value.source->read(put->value.source, &put_body, put);
-    else
+    } else {
         replicate_end(put->rep);
+    }
 }
 
 static size_t put_body_data(void *arg, const char *data, size_t len)
 {
     struct put *put = arg;
     unsigned long long limit = put->edit.worker->master->config->max_value;
+    if (put->lock != HOLDING) {
+        call_back(put);
+        return 0;
+    }
     size_t taken = replicate_data(put->rep, data, len);
     put->received += taken;
     if (limit && put->received > limit) { /* a chunked body did not say so before */
@@ -259,10 +291,119 @@ static void put_body_ended(void *arg, enum status st)
     struct put *put = arg;
     if (!st && put->received == 0 && put->edit.req)
         st = ST_LENGTH_REQUIRED; /* chunked, and empty */
+    put->ended = true;
     if (st)
         put_end(put, st);
+    else if (put->lock != HOLDING)
+        call_back(put);
     else
         replicate_end(put->rep);
+}
+
+/* --- giving way ---
+ *
+ * S3's clients give up on a connection that hangs and send the value on another; and of several
+ * writes the one that ends last wins. So an order whose source pauses lets go of its key:
+ *   put_paused     the intent gets a time, which keeps the janitor from it instead of the lock
+ *   put_left       unlocked; no volume can complete the value, since its last byte is held back
+ *   call_back      the source goes on
+ *   put_returned   locked, the conditions hold still, and nobody has touched the intent
+ *   put_anew       where it was overtaken, the volumes copy its files to the next generation */
+
+static void put_left(void *arg, enum status st)
+{
+    struct put *put = arg;
+    put->lock = AWAY;
+    edit_give_way(&put->edit);
+    if (st || put->failure)
+        put_end(put, st ? st : put->failure);
+    else if (put->called)
+        call_back(put);
+}
+
+/* Returns how many copies of the intent had the time that was set before. */
+static size_t set_due(struct put *put, uint64_t due)
+{
+    const struct copies *garbage = &put->edit.rec.garbage;
+    size_t count = 0;
+    for (size_t i = 0; i < garbage->count; i++)
+        if (garbage->list[i].generation == put->generation && garbage->list[i].due == put->due) {
+            garbage->list[i].due = due;
+            count++;
+        }
+    put->due = due;
+    return count;
+}
+
+static void put_paused(void *arg)
+{
+    struct put *put = arg;
+    if (put->received != put->received_then) {
+        watch_pauses(put);
+    } else if (!put->ended) {
+        (void)set_due(put, loop_wall_ms() + put->edit.worker->master->config->upload_pause_ms +
+                               RETURN_MS);
+        put->lock = LEAVING;
+        put->called = false;
+        edit_commit(&put->edit, true, put_left);
+    }
+}
+
+/* Without memory for that it keeps its key. */
+static void watch_pauses(struct put *put)
+{
+    put->received_then = put->received;
+    if (put->pause || (put->pause = loop_timer_new(put->edit.worker->loop, put_paused, put)))
+        loop_timer_set(put->pause, PAUSE_MS);
+}
+
+static void call_back(struct put *put)
+{
+    put->called = true;
+    if (put->lock == AWAY) {
+        put->lock = RETURNING;
+        edit_again(&put->edit);
+    }
+}
+
+static void put_returned(struct put *put)
+{
+    const struct record *rec = &put->edit.rec;
+    bool intact = loop_wall_ms() < put->due && set_due(put, 0) == put->candidate_count &&
+                  rec->state != KEY_UNLINKED &&
+                  !(rec->has_tombstone && rec->tombstone >= put->generation);
+    put->lock = HOLDING;
+    put->overtaken = record_next_generation(rec, 0) > put->generation + 1;
+    if (put->failure || !intact) {
+        put_end(put, put->failure ? put->failure : ST_CONFLICT);
+    } else if (rec->state == KEY_LIVE && !put->value.overwrite) {
+        put_end(put, ST_EXISTS);
+    } else if (put->ended) {
+        replicate_end(put->rep);
+    } else {
+        watch_pauses(put);
+        put_room(put);
+    }
+}
+
+/* The first files stay garbage. Plain servers cannot do it: ST_UNAVAILABLE. */
+static void put_anew(struct put *put)
+{
+    buf_addf(&put->part, "%s ", replicate_md5(put->rep));
+    enum status st = name_path(&put->part, &put->edit.key, put->generation, put->naming);
+    for (size_t i = 0; i < put->candidate_count && !st; i++)
+        if (replicate_result(put->rep, i) == REPLICA_STORED)
+            st = record_add_place(&put->part_at, put->candidates[i]);
+    replicate_free(put->rep);
+    free(put->ranked);
+    put->rep = NULL;
+    put->ranked = NULL;
+    put->candidate_count = 0;
+    put->overtaken = false;
+    put->length = (int64_t)put->received;
+    put->value.parts = put->part.data;
+    put->value.parts_at = &put->part_at;
+    put_cleared(put, st ? st : choose_candidates(put));
 }
 
 /* --- after the body --- */
@@ -337,6 +478,10 @@ static void put_replicated(void *arg, enum status st)
     struct put *put = arg;
     const char *failures = replicate_failures(put->rep);
     bool overwrites = put->edit.rec.state == KEY_LIVE; /* a value that readers saw */
+    if (!st && put->overtaken) {
+        put_anew(put);
+        return;
+    }
     if (st && st != ST_DIGEST && st != ST_NOT_WRITER && failures[0])
         buf_addf(&put->why, "too few volumes took the value; %s%s", failures,
                  st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or make room" : "");
@@ -363,7 +508,10 @@ static void put_committed(void *arg, enum status st)
 
 static void put_end(struct put *put, enum status st)
 {
-    edit_end(&put->edit, st, put->why.len ? buf_text(&put->why) : NULL);
+    if (put->lock == LEAVING || put->lock == RETURNING)
+        put->failure = st;
+    else
+        edit_end(&put->edit, st, put->why.len ? buf_text(&put->why) : NULL);
 }
 
 static void put_free(void *arg)
@@ -372,6 +520,9 @@ static void put_free(void *arg)
     replicate_free(put->rep);
     buf_free(&put->fields);
     buf_free(&put->why);
+    buf_free(&put->part);
+    record_free(&put->part_at);
+    loop_timer_free(put->pause);
     free(put->ranked);
 }
 

@@ -290,3 +290,45 @@ class ValueTest(S3Test):
                 connection.head()
         self.has(key, PART)
         self.expect(s3.delete(key), 204)
+
+
+class PauseTest(S3Test):
+    """A writer who pauses is in nobody's way."""
+
+    def test_who_ends_last_wins(self):
+        c = self.store()
+        values = {self.b + "/" + name: PART[:size] for name, size in (
+            ("alone", MIB), ("new", MIB), ("small", 9), ("old", MIB))}
+        self.ok(self.s3.put(self.b + "/old", b"before"))
+        writers = {key: self.held(key, value, FIELDS) for key, value in values.items()}
+        second = self.held(self.b + "/old", b"second")
+        for key in list(values)[1:]:
+            self.ok(self.s3.put(key, b"between"))
+            self.has(key, b"between")
+        self.ok(second.send(b"d").answer())
+        self.has(self.b + "/old", b"second")
+        for key, value in values.items():
+            self.assertEqual(self.ok(writers[key].send(value[-1:]).answer()).headers["etag"],
+                             etag(value))
+        c.wait_idle()
+        for key, value in values.items():
+            self.has(key, value, {**FIELDS, "etag": etag(value)})
+            self.assertEqual(len(files_of(c, key)), 3)
+
+    def test_what_happened_meanwhile_counts(self):
+        self.store(volumes=2)
+        s3, value = self.s3, PART[:MIB]
+        made, changed, deleted, left = keys = [self.b + "/%d" % i for i in range(4)]
+        for key in (changed, deleted):
+            self.ok(s3.put(key, b"before"))
+        writers = [(self.held(made, value, {"If-None-Match": "*"}), 412),
+                   (self.held(changed, value, {"If-Match": etag(b"before")}), 412),
+                   (self.held(deleted, value), 503)]
+        with self.held(left, value):
+            self.expect(s3.delete(deleted), 204)
+            for key in keys:
+                self.ok(s3.put(key, b"between"))
+        for writer, status in writers:
+            self.expect(writer.send(value[-1:]).answer(), status)
+        for key in keys:
+            self.has(key, b"between")
