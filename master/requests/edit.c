@@ -302,7 +302,7 @@ void edit_end(struct edit *edit, enum status st, const char *why)
         keylock_release(master->locks, &edit->key);
     if (st && !why)
         why = verdict_why(master, st, text);
-    if (!edit->req)
+    if (edit->order.done)
         edit->order.done(edit->order.arg, st, why, edit->rec.md5);
     else if (st)
         http_reply_status(edit->req, st, why);
