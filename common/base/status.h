@@ -54,7 +54,6 @@
     X(ST_TOO_LARGE, 413, "the value is larger than this server accepts")                           \
     X(ST_URI_TOO_LONG, 414, "the key or the URI is too long")                                      \
     X(ST_RANGE, 416, "the range is outside of the value")                                          \
-    X(ST_EXPECTATION, 417, "only Expect: 100-continue is known")                                   \
     X(ST_DIGEST, 422, "the value does not match the Content-MD5 that came with it")                \
     X(ST_HEAD_TOO_LARGE, 431, "the request head is too large")                                     \
     X(ST_FIELDS_TOO_LARGE, 431,                                                                    \

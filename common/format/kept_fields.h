@@ -12,7 +12,7 @@
 #include "common/base/status.h"
 
 #define KEPT_USERS  "x-amz-meta-"   /* and whatever follows: S3's metadata */
-#define KEPT_JOINED "Larder-Joined" /* "ETAG UPLOAD", of a value that came in parts */
+#define KEPT_JOINED "Larder-Joined" /* "ETAG UPLOAD SIZES", of a value that came in parts */
 
 enum {
     KEPT_HTTP = 5,         /* fields of HTTP's own, */

@@ -346,7 +346,7 @@ static bool list_has(const char *list, const char *token)
 /* What the fields that decide about the framing have said, taken together. */
 struct framing {
     unsigned hosts, codings, unknown_codings;
-    bool close, keep, bad_host, bad_expect;
+    bool close, keep, bad_host;
 };
 
 /* Names know no case. The first letter tells most fields that mean nothing here. */
@@ -374,8 +374,7 @@ static enum status note_field(struct http_head *head, struct framing *seen,
         seen->close |= list_has(value, "close");
         seen->keep |= list_has(value, "keep-alive");
     } else if (is_named(field, "Expect")) {
-        seen->bad_expect |= strcasecmp(value, "100-continue") != 0;
-        head->expects_continue = head->minor == 1;
+        head->expects_continue |= head->minor == 1 && !strcasecmp(value, "100-continue");
     }
     return ST_OK;
 }
@@ -392,7 +391,7 @@ static enum status check_framing(struct http_head *head)
     if (seen.hosts > 1 || seen.bad_host || (seen.hosts == 0 && head->minor == 1))
         return ST_BAD_REQUEST;
     /* The order decides about the status: what is ambiguous (400) comes before what is only unknown
-     * (501), and both before an Expect (417), which nobody can be misled by. */
+     * (501). */
     if (seen.codings && (head->has_length || head->minor == 0))
         return ST_BAD_REQUEST;
     if (seen.unknown_codings)
@@ -404,8 +403,6 @@ static enum status check_framing(struct http_head *head)
      * request. */
     if ((head->method == HTTP_GET || head->method == HTTP_HEAD) && http_head_has_body(head))
         return ST_BAD_REQUEST;
-    if (seen.bad_expect)
-        return ST_EXPECTATION;
     if (seen.close)
         head->keep_alive = false;
     else if (seen.keep)

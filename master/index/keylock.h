@@ -1,6 +1,6 @@
 /*
  * Locks of keys: whoever writes or deletes a key holds its lock from before it reads the record
- * until after its last commit. Nobody waits: a second writer is told so (409).
+ * until after its last commit. Nobody waits here: a second writer is told so, and may ask again.
  */
 #ifndef LARDER_MASTER_KEYLOCK_H
 #define LARDER_MASTER_KEYLOCK_H

@@ -67,7 +67,6 @@ FRAMING = [
     (head("GET /sv00/bad HTTP/2.0"), 505),
     (head("GET /sv00/bad HTTP/1.2"), 505),
     (head("GET /sv00/bad HTTP/3.0"), 505),
-    (put("Expect: 200-ok", "Content-Length: 3", body=b"abc"), 417),
     (head("GET /" + "u" * 9000 + " HTTP/1.1"), 414),
     (head(GET, "X-Long: " + "h" * 17000), 431),
     (head(GET, *("X-%d: 1" % i for i in range(101))), 431),

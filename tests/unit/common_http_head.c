@@ -170,8 +170,9 @@ START_TEST(expectations)
     ck_assert(head.expects_continue);
     ck_assert_int_eq(parse("PUT / HTTP/1.0\r\nExpect: 100-continue\r\n\r\n"), ST_OK);
     ck_assert(!head.expects_continue);
-    ck_assert_int_eq(parse("PUT /" REST "Expect: 200-ok\r\n\r\n"), ST_EXPECTATION);
-    ck_assert_int_eq(parse("PUT /" REST "Expect:\r\n\r\n"), ST_EXPECTATION);
+    ck_assert_int_eq(parse("PUT /" REST "Expect: 200-ok\r\n\r\n"), ST_OK);
+    ck_assert(!head.expects_continue);
+    ck_assert_int_eq(parse("PUT /" REST "Expect:\r\n\r\n"), ST_OK);
 }
 END_TEST
 
