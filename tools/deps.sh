@@ -5,21 +5,21 @@
 #   test    that, and what tools/test.sh needs (the default)
 #   bench   what `make bench` needs
 # dpkg is asked first: where nothing is missing it is done at once, without root and network. `test` also
-# has the etcds built that Debian has not here (etcds.sh).
+# has the etcds built that Debian has not here (etcds.sh), and fetches S3 clients from PyPI (clients.sh).
 set -eu
 
 BUILD="gcc libc6-dev make pkg-config libevent-dev libleveldb-dev
     libjansson-dev libssl-dev libexpat1-dev zlib1g-dev curl"
 TEST="$BUILD git check python3 nginx-light clang clang-format clang-tidy libclang-rt-dev procps
     strace xfsprogs e2fsprogs iproute2 nftables mount util-linux etcd-server nbdkit libnbd-bin fuse3
-    shellcheck python3-venv lowdown openssl"
+    shellcheck python3-venv lowdown openssl rclone restic s3cmd"
 MASTERS="$BUILD etcd-server"
 BENCH="$BUILD check python3 nginx-light gnuplot-nox etcd-server"
 
 here=$(dirname "$0")
 finish()
 {
-    [ "$1" != test ] || "$here/etcds.sh"
+    [ "$1" != test ] || { "$here/etcds.sh" && "$here/clients.sh"; }
     exit
 }
 

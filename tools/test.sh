@@ -1,14 +1,14 @@
 #!/bin/bash
 # Everything that this project tests, from a bare Debian on: installs what is missing, builds without
-# warnings, checks the style, runs the unit, flow and cluster tests and the short form of the fault
+# warnings, checks the style, runs the unit, flow, cluster and S3 client tests and the short form of the fault
 # suite, and fuzzes each parser for some seconds. The last line is "N passed, N failed"; a check of the
 # style or a run under ThreadSanitizer counts as one test. The logs stay in build/logs.
 # Usage: test.sh [STEP]...
 #
 # Each test runs once, and what it runs has AddressSanitizer and UBSan in it. Exceptions: the fault
-# suite, and tests that measure or do not bear it, take the programs as they are installed; what threads do to each other
-# is looked at once more by ThreadSanitizer. Steps that compute run beside those that wait; those that
-# measure have the machine to themselves at the end.
+# suite, the S3 clients, and tests that measure or do not bear it, take the programs as they are installed;
+# what threads do to each other is looked at once more by ThreadSanitizer. Steps that compute run beside
+# those that wait; those that measure have the machine to themselves at the end.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 logs=build/logs
@@ -128,6 +128,7 @@ waiting()
     trap stop INT TERM HUP
     with release step counted faults python3 -B tests/faults/run.py together
     with release step counted cluster-installed tools/run-cluster.sh "${unsanitized[@]}"
+    with release step counted clients python3 -B tests/clients/run.py
     until [ -e "$logs/built" ]; do sleep 1; done
     with san-address,undefined step counted cluster "${plain_addresses[@]}" tools/run-cluster.sh together
     # Those in which most goes on at the same time; `make tsan` runs all of them.

@@ -12,7 +12,6 @@ import unittest
 
 import children
 
-HERE = os.path.dirname(os.path.abspath(__file__))
 ALONE = {"test_05_latency", "test_09_memory", "test_12_standstill"}
 ON_DISK = ALONE | {"test_12_reads"}  # what is in memory never leaves the page cache
 # Those that take longest begin first, so that none of them goes on when all the others are over.
@@ -34,26 +33,27 @@ def run_here(name, result_path):
                    "processor": children.processor_seconds()}, f)
 
 
-def main(names):
-    found = sorted(os.path.basename(p)[:-3] for p in glob.glob(HERE + "/test_*.py"))
+def main(script, on_disk):
+    """Runs the tests that lie beside `script`; the files named in `on_disk` keep their data on a disk."""
+    names, folder = sys.argv[1:], os.path.dirname(os.path.abspath(script))
+    if len(names) == 3 and names[0] == "--here":
+        return run_here(*names[1:])
+    found = sorted(os.path.basename(p)[:-3] for p in glob.glob(folder + "/test_*.py"))
     together, alone = children.choose(names, found, ALONE)
     jobs = int(os.environ.get("CLUSTER_JOBS") or children.JOBS)
     total = {"passed": 0, "failed": 0, "skipped": 0}
 
     def play(name):
-        how = children.run if name.split(".")[0] in ON_DISK else children.run_apart
-        return how(__file__, name, LIMIT)
+        how = children.run if name.split(".")[0] in on_disk else children.run_apart
+        return how(script, name, LIMIT)
 
     def report(name, result):
         children.tell(name, result, total, os.environ.get("CLUSTER_VERBOSE"))
     children.in_turns(together, jobs, LONG, play, report)
     children.in_turns(alone, 1, (), play, report)
-    print("cluster: %d passed, %d failed" % (total["passed"], total["failed"]))
+    print("%s: %d passed, %d failed" % (os.path.basename(folder), total["passed"], total["failed"]))
     return 1 if total["failed"] or not total["passed"] else 0
 
 
 if __name__ == "__main__":
-    if len(sys.argv) == 4 and sys.argv[1] == "--here":
-        run_here(sys.argv[2], sys.argv[3])
-    else:
-        sys.exit(main(sys.argv[1:]))
+    sys.exit(main(__file__, ON_DISK))

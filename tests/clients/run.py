@@ -1,0 +1,11 @@
+"""Runs the tests with real S3 clients, by the cluster tests' runner: "clients: N passed, N failed".
+
+Usage: run.py [test_NAME[.CLASS[.METHOD]]]...
+"""
+import os
+import sys
+
+if __name__ == "__main__":
+    sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
+    import run as cluster_runner
+    sys.exit(cluster_runner.main(__file__, on_disk={"test_large"}))

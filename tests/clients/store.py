@@ -1,0 +1,134 @@
+"""A store with an S3 door and credentials, and what the tests of all clients share.
+
+Clients see nothing of the user's environment: they have a home of their own, no proxy, and are told the
+endpoint and the keys, so none of them asks another host.
+"""
+import itertools
+import os
+import pathlib
+import random
+import subprocess
+import sys
+import sysconfig
+import tempfile
+from unittest import mock
+
+from certificates import Authority
+from harness import SLOW, Cluster, ClusterTest, curl, free_port, patience, scheme, start_together
+
+# Made by tools/clients.sh.
+VENV = (os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) + "/larder-tests/clients"
+if not os.path.exists(VENV + "/installed"):
+    raise RuntimeError("the S3 clients are not in %s: run tools/deps.sh test" % VENV)
+sys.path.insert(0, sysconfig.get_path("platlib", "venv", {"platbase": VENV}))
+
+KEY, SECRET, REGION = "tester", "only/for+these-tests", "us-east-1"
+MIB = 1 << 20
+CA = Authority()
+# All can be names of files, too.
+ODD_NAMES = ["a blank", "a+plus", "100%", "%2F%20", "what?x=1&y", "#hash", "<a>&amp;'\"", "a;b,c:d=e@f$",
+             "~(*)![]{}^`|", "back\\slash", "grüße/日本語/🥫", "e\u0301", ".hidden", "dots...",
+             "-dash", "CASE", "case", "/".join(["long" * 50] * 4)]
+
+
+def value(size):
+    return random.Random(size).randbytes(size)
+
+
+def sample(largest):
+    """Names and values of files: odd ones, an empty one, and one of the given size."""
+    return {**{name: name.encode() for name in ODD_NAMES},
+            **{"sizes/%d" % size: value(size) for size in (0, 1, 65536, MIB + 1, largest)}}
+
+
+class Store(Cluster):
+    def __init__(self, tls, volumes):
+        options = CA.options() if tls else []
+        super().__init__(volumes, subvolumes=1, master_options=options, volume_options=options, start=False)
+        self.s3_address = "127.0.0.1:%d" % free_port()
+        self.s3_url = scheme(options) + self.s3_address
+        credentials = pathlib.Path(self.path("credentials"))
+        credentials.touch(0o600)
+        credentials.write_text("%s %s admin\n" % (KEY, SECRET))
+        self.master.argv += ["--s3", self.s3_address, "--credentials", str(credentials),
+                             "--voltimeout", "30s"]
+        self.start()
+
+    def start(self):
+        start_together(self.volumes)
+        self.start_master()
+
+    def curl(self, key, *args, **how):
+        return super().curl(key, "-L", "--cacert", CA.cert, "-u", KEY + ":" + SECRET, *args, **how)
+
+    def boto3(self, secret=SECRET, **config):
+        """A client that does not try again, which would hide errors."""
+        import boto3
+        import botocore.config
+        return boto3.client("s3", REGION, endpoint_url=self.s3_url, verify=CA.cert,
+                            aws_access_key_id=KEY, aws_secret_access_key=secret,
+                            config=botocore.config.Config(retries={"total_max_attempts": 1}, **config))
+
+
+class ClientTest(ClusterTest):
+    """A store for each class; for each test the name of a bucket, and a working directory."""
+
+    TLS = False
+    VOLUMES = 2
+    _buckets = itertools.count()
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Store(cls.TLS, cls.VOLUMES)
+
+    def setUp(self):
+        self.bucket = "bucket-%d" % next(self._buckets)
+        self.uri = "s3://" + self.bucket
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir=self.cluster.dir)))
+        self.enterContext(mock.patch.dict(
+            os.environ, clear=True, PATH=VENV + "/bin:" + os.environ["PATH"], LC_ALL="C.UTF-8",
+            HOME=str(self.home), TMPDIR=tempfile.gettempdir(), AWS_EC2_METADATA_DISABLED="true",
+            AWS_ENDPOINT_URL=self.cluster.s3_url, AWS_DEFAULT_REGION=REGION, AWS_MAX_ATTEMPTS="1",
+            AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET))
+
+    def program(self, *argv, data=b"", fails=False):
+        """What it printed; its errors where it is meant to fail."""
+        done = subprocess.run(argv, cwd=self.home, input=data, capture_output=True,
+                              timeout=180 * SLOW * patience())
+        out, errors = (text.decode(errors="replace") for text in (done.stdout, done.stderr))
+        self.assertEqual(done.returncode != 0, fails, "%s\n%s%s" % (argv, out[-2000:], errors[-4000:]))
+        return errors if fails else out
+
+    def begin(self, *argv, data):
+        """A program that has read `data` and waits for more."""
+        process = self.enterContext(subprocess.Popen(argv, cwd=self.home, stdin=subprocess.PIPE))
+        self.addCleanup(process.kill)
+        process.stdin.write(data)
+        process.stdin.flush()
+        return process
+
+    def write(self, folder, files):
+        for name, data in files.items():
+            path = self.home / folder / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(data)
+
+    def expect_files(self, folder, files):
+        top = self.home / folder
+        self.assertEqual({str(p.relative_to(top)) for p in top.rglob("*") if p.is_file()}, set(files))
+        for name, data in files.items():
+            self.assertTrue((top / name).read_bytes() == data, name + " differs")
+
+    def plain(self, name, *args, **how):
+        """curl with a key of the bucket, at the plain port."""
+        return self.cluster.curl("/%s/%s" % (self.bucket, name), *args, **how)
+
+    def expect_stored(self, files):
+        """The plain API has these values: no client's framing was stored."""
+        for name, data in files.items():
+            self.assertTrue(self.expect(self.plain(name), 200).body == data, name + " differs")
+
+    def visit(self, url, *args, **how):
+        """curl without credentials."""
+        self.assertTrue(url.startswith(self.cluster.s3_url + "/"), url)
+        return curl("--cacert", CA.cert, *args, url.strip(), **how)

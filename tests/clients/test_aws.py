@@ -1,0 +1,51 @@
+"""The aws command: bodies with their SHA-256 over HTTP, in chunks with a trailing CRC over TLS."""
+import json
+
+from harness import poll
+from store import CA, MIB, ClientTest, sample, value
+
+
+class Plain(ClientTest):
+    def setUp(self):
+        super().setUp()
+        self.command = ["aws", "--endpoint-url", self.cluster.s3_url, "--ca-bundle", CA.cert]
+        self.aws("mb", self.uri)
+
+    def aws(self, *args, **how):
+        return self.program(*self.command, "s3", *args, **how)
+
+    def test_sync_move_and_remove(self):
+        files = sample(17 * MIB)
+        self.write("up", files)
+        self.aws("sync", "up", self.uri + "/a")
+        self.expect_stored({"a/" + name: data for name, data in files.items()})
+        self.assertEqual(self.aws("sync", "up", self.uri + "/a"), "")
+        self.aws("mv", "--recursive", self.uri + "/a", self.uri + "/b")
+        self.assertEqual(self.aws("ls", self.uri).split(), ["PRE", "b/"])
+        self.aws("sync", self.uri + "/b", "down")
+        self.expect_files("down", files)
+        self.assertIn("BucketNotEmpty", self.aws("rb", self.uri, fails=True))
+        self.aws("rb", "--force", self.uri)
+        self.assertNotIn(self.bucket, self.aws("ls"))
+
+    def test_presigned_url_of_what_curl_has_put(self):
+        self.expect(self.plain("a b+ü", "-T", "-", data=b"by curl"), 201)
+        self.assertEqual(self.visit(self.aws("presign", self.uri + "/a b+ü")).body, b"by curl")
+
+    def test_killed_upload_leaves_the_old_value(self):
+        self.expect(self.plain("key", "-T", "-", data=b"old"), 201)
+        upload = self.begin(*self.command, "s3", "cp", "-", self.uri + "/key", data=value(17 * MIB))
+
+        def api(operation, *args):
+            out = self.program(*self.command, "s3api", operation, "--bucket", self.bucket, *args)
+            return json.loads(out or "{}")
+        [begun] = poll("it has begun", 30, lambda: api("list-multipart-uploads").get("Uploads"))
+        which = ["--key", "key", "--upload-id", begun["UploadId"]]
+        poll("a part is there", 30, lambda: api("list-parts", *which).get("Parts"))
+        upload.kill()
+        api("abort-multipart-upload", *which)
+        self.expect_stored({"key": b"old"})
+
+
+class Tls(Plain):
+    TLS = True

@@ -1,0 +1,19 @@
+#!/bin/sh
+# Installs the S3 clients that tests/clients takes from PyPI, in their current versions, into
+# ${XDG_CACHE_HOME:-~/.cache}/larder-tests/clients. What is there stays: remove it to get newer ones.
+# Where they cannot be had, this says so and is no error: only the step `clients` fails then.
+set -u
+PACKAGES="awscli boto3 pyarrow"
+
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
+venv=$cache/clients
+wanted="$PACKAGES for $(python3 --version)"
+mkdir -p "$cache" && exec 9>"$venv.lock" && flock 9 || exit 1
+[ "$(cat "$venv/installed" 2>/dev/null)" != "$wanted" ] || exit 0
+
+echo "clients.sh: installing $wanted"
+if python3 -m venv --clear "$venv" && timeout 900 "$venv/bin/pip" --quiet install --prefer-binary $PACKAGES; then
+    echo "$wanted" >"$venv/installed"
+else
+    echo "clients.sh: $PACKAGES cannot be had from PyPI, so tests/clients will fail"
+fi
