@@ -28,6 +28,14 @@ class Plain(ClientTest):
         self.aws("rb", "--force", self.uri)
         self.assertNotIn(self.bucket, self.aws("ls"))
 
+    def test_file_after_an_empty_file(self):
+        """Where the empty one gets no `100 Continue`, aws misreads the connection's next answer and hangs."""
+        self.write(".aws", {"config": b"[default]\ns3 =\n  max_concurrent_requests = 1\n"})
+        files = {"%d" % n: b"x" * (n % 2) for n in range(6)}
+        self.write("up", files)
+        self.aws("sync", "up", self.uri, "--cli-read-timeout=20")
+        self.expect_stored(files)
+
     def test_presigned_url_of_what_curl_has_put(self):
         self.expect(self.plain("a b+ü", "-T", "-", data=b"by curl"), 201)
         self.assertEqual(self.visit(self.aws("presign", self.uri + "/a b+ü")).body, b"by curl")

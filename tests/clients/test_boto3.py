@@ -46,14 +46,6 @@ class Plain(ClientTest):
         with self.refused("InvalidRange"):
             self.get("key", Range="bytes=%d-" % size)
 
-    def test_put_after_an_empty_put(self):
-        """Where the empty one gets no `100 Continue`, botocore misreads the connection's next answer."""
-        self.put("key", b"")
-        self.assertIn("ETag", self.put("key", b"next"))
-        with self.refused("PreconditionFailed"):
-            self.put("key", b"", IfNoneMatch="*")
-        self.assertIn("ETag", self.put("key", b"next"))
-
     def test_odd_names(self):
         names = sorted([*ODD_NAMES, "a", "a/", "a/b", "a//b", "/b", "a/../c", "./d", " ", "new\nline\r",
                         "\ttab", "\u00e9", "x" * 1024, "ü" * 512], key=str.encode)
