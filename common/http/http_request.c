@@ -110,6 +110,9 @@ void http_body_begin(struct http_request *req)
     /* One that sends the body at once does not wait, whatever it says. */
     req->awaits_continue =
         req->body == HTTP_BODY_HELD && req->head.expects_continue && !req->conn->len;
+    /* botocore waits for it before an empty body too, and without it misreads its next answer. */
+    if (req->body == HTTP_BODY_OVER && req->head.expects_continue)
+        buf_adds(&req->conn->out.text, "HTTP/1.1 100 Continue\r\n\r\n");
 }
 
 /* Without a body the sink still hears that it is over, on the connection's turn. */

@@ -22,6 +22,7 @@ class Authority:
         atexit.register(shutil.rmtree, self.dir, ignore_errors=True)
         self.cert, self.key, self.serial = self.dir + "/ca.pem", self.dir + "/ca.key", 0
         openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=" + os.path.basename(self.dir),
+                "-addext", "keyUsage=critical,keyCertSign",  # Python 3.13 demands it
                 "-keyout", self.key, "-out", self.cert)
         http11.TLS.load_verify_locations(self.cert)
 
