@@ -51,7 +51,7 @@ help:
 	@echo "make unit            unit and flow tests only"
 	@echo "make model           who may change a disk: all orders of events, by a model"
 	@echo "make cluster         tests with real processes only"
-	@echo "make faults          kills, power losses, bad disks and networks (HOURS=2: a soak)"
+	@echo "make faults          kills, power losses, bad disks and networks (HOURS=2: a soak; SECURE=1: with TLS and signatures)"
 	@echo "make asan|ubsan|tsan the tests under a sanitizer"
 	@echo "make fuzz            fuzzes all parsers, FUZZ_SECONDS=$(FUZZ_SECONDS) each (0: until Ctrl-C)"
 	@echo "make lint            clang-format, clang-tidy, shellcheck, ruff, the rules about includes and pages"
@@ -132,11 +132,13 @@ cluster: all $(MKVDB)
 	@LARDER_BIN=$(abspath $(BIN)) CLUSTER_MKVDB=$(abspath $(MKVDB)) tools/run-cluster.sh $(TESTS)
 
 # The short form takes a few minutes; HOURS=2 makes it a soak of that length.
+# SECURE=1: all stores have credentials, a secret and TLS.
 HOURS ?=
+SECURE ?=
 faults: all $(LOADER)
 	@$(MAKE) -s PLANTED=1 all
 	@LARDER_BIN=$(abspath $(BIN)) FAULTS_LOADER=$(abspath $(LOADER)) LARDER_PLANTED_BIN=$(abspath build/planted/bin) HOURS=$(HOURS) \
-		python3 -B tests/faults/run.py $(FAULTS)
+		FAULTS_SECURE=$(SECURE) python3 -B tests/faults/run.py $(FAULTS)
 
 check: unit model cluster
 

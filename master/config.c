@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/access/secret.h"
 #include "common/format/placement.h"
 
 /* The table needs the addresses of the config's members; there is one in a process. */
@@ -97,6 +98,8 @@ static const struct option_spec specs[] = {
      "web pages that may use the store; '*': all (none)"},
     {"credentials", 0, OPTION_TEXT, &the.credentials, 0, 0, NULL, "FILE",
      "access keys and their rights (none: all is open)"},
+    {"secret", 0, OPTION_TEXT, &the.secret, 0, 0, NULL, "FILE",
+     "shared with the volumes, which then obey only their masters (none)"},
 };
 static const struct option_program program = {
     .name = "larder-master",
@@ -173,6 +176,9 @@ static bool complete(struct config *config)
         if (strcmp(config->cors.items[i], "*") != 0 && !strstr(config->cors.items[i], "://"))
             return complain(
                 "--cors takes origins with their scheme, as https://app.example, or '*'");
+    char fault[SECRET_WHY];
+    if (!secret_setup(config->secret, fault))
+        return complain(fault);
     char why[HTTP_TLS_WHY];
     return http_tls_setup(&config->tls, why) || complain(why);
 }

@@ -52,6 +52,7 @@ struct config {
     bool relay;
     struct option_list cors;
     char *credentials;  /* a file, or NULL */
+    char *secret;       /* a file, or NULL */
     unsigned log_level; /* enum log_level */
 };
 

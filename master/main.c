@@ -149,7 +149,7 @@ static void read_ambiguous(int argc, char **argv)
 
 /* Waits for a signal to stop, or for `child` (where there is one) to end; the exit status. SIGHUP
  * (logrotate; a terminal that closes) is no reason to. */
-static int wait_for_end(const struct config *config, const sigset_t *wanted, pid_t child)
+static int wait_for_end(struct server *server, const sigset_t *wanted, pid_t child)
 {
     for (;;) {
         int number = 0;
@@ -157,7 +157,7 @@ static int wait_for_end(const struct config *config, const sigset_t *wanted, pid
             continue;
         if (number == SIGHUP) {
             log_reopen();
-            http_tls_reload(&config->tls);
+            server_reload(server);
             continue;
         }
         if (number != SIGCHLD) {
@@ -188,7 +188,7 @@ static int serve(const struct config *config, const char *self, bool rebalance)
     if (rebalance)
         child = fork_rebalance(config, self, server_port(server));
     if (!rebalance || child > 0)
-        result = wait_for_end(config, &wanted, child);
+        result = wait_for_end(server, &wanted, child);
     if (!server_stop(server)) {
         log_finish();
         _exit(result); /* threads still work on what was cut off */
@@ -211,6 +211,8 @@ int main(int argc, char **argv)
         log_set_level((enum log_level)config.log_level);
         if (config.tls.ca) /* for the tool, where that is run */
             (void)setenv("LARDER_TLS_CA", config.tls.ca, 1);
+        if (config.secret)
+            (void)setenv("LARDER_SECRET_FILE", config.secret, 1);
         if (strcmp(command, "server") == 0)
             result = serve(&config, argv[0], false);
         else if (strcmp(command, "rebalance") == 0)

@@ -277,6 +277,42 @@ static enum status open_credentials(struct master *master)
     return st ? ST_BAD_REQUEST : ST_OK;
 }
 
+void server_reload(struct server *server)
+{
+    http_tls_reload(&server->config->tls);
+    if (!server->master.credentials)
+        return;
+    struct buf why = BUF_INIT;
+    if (credentials_reload(server->master.credentials, &why))
+        log_event(LOG_ERROR, "master",
+                  "event=bad-credentials error=\"%s\" advice=\"the old ones stay in use; mend the "
+                  "file, and send SIGHUP again\"",
+                  buf_text(&why));
+    else
+        log_event(LOG_INFO, "master", "event=credentials-read");
+    buf_free(&why);
+}
+
+static bool is_loopback(const char *address)
+{
+    return !strncmp(address, "127.", 4) || !strcmp(address, "::1") ||
+           !strcasecmp(address, "localhost");
+}
+
+static void warn_if_open(const struct config *config)
+{
+    if (!config->credentials &&
+        (!is_loopback(config->listen) || (config->s3 && !is_loopback(config->s3_listen))))
+        log_event(LOG_WARN, "master",
+                  "event=open-store advice=\"whoever reaches this master may read and delete "
+                  "everything; give it --credentials FILE, see larder-security(7)\"");
+    if (config->credentials && !config->secret)
+        log_event(LOG_WARN, "master",
+                  "event=open-volumes advice=\"whoever reaches a volume needs no credentials, "
+                  "volumes cannot register, and masters cannot fetch each other's index; give all "
+                  "of them the same --secret FILE\"");
+}
+
 /* Nothing is written or removed on the word of an index that may be out of date. */
 static bool is_restored(const void *arg)
 {
@@ -389,6 +425,7 @@ enum status server_start(struct server **to, const struct config *config)
         free_parts(server);
         return st;
     }
+    warn_if_open(config);
     *to = server;
     return ST_OK;
 }

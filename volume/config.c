@@ -11,12 +11,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/access/secret.h"
 #include "common/base/log.h"
 #include "common/format/placement.h"
 #include "common/format/scheme.h"
 
 /* MAX_THREADS is for machines with very many cores, as for a slip of the finger. */
-enum { OPTIONS = 18, MAX_THREADS = 64 };
+enum { OPTIONS = 19, MAX_THREADS = 64 };
 
 static const char name[] = "larder-volume";
 
@@ -35,6 +36,8 @@ static void make_table(struct config *c, struct option_spec table[OPTIONS])
          "the key of that, unless it is in the same file"},
         {"tls-ca", 0, OPTION_TEXT, &c->tls.ca, 0, 0, NULL, "FILE",
          "the authorities that it trusts, instead of the system's"},
+        {"secret", 0, OPTION_TEXT, &c->secret, 0, 0, NULL, "FILE",
+         "shared with the masters: it takes only what they have signed (default: all)"},
         {"dir", 'd', OPTION_TEXT, &c->dir, 0, 0, NULL, "DIR",
          "where values live; made where it is missing"},
         {"master", 'm', OPTION_LIST, &c->masters, 0, 0, NULL, "HOST:PORT,...",
@@ -135,6 +138,11 @@ static bool check(struct config *c)
     if (!c->dir || !c->dir[0]) {
         (void)fprintf(stderr, "%s: --dir DIR is required: where are the values to be kept?\n",
                       name);
+        return false;
+    }
+    char fault[SECRET_WHY];
+    if (!secret_setup(c->secret, fault)) {
+        (void)fprintf(stderr, "%s: %s\n", name, fault);
         return false;
     }
     char why[HTTP_TLS_WHY];

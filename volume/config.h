@@ -30,6 +30,7 @@ struct config {
     unsigned pool_threads;      /* threads for what blocks */
     unsigned log_level;         /* enum log_level */
     struct http_tls_files tls;
+    char *secret; /* a file, or NULL */
     unsigned max_connections;
     unsigned upload_pause_ms;     /* an upload may stand still for so long */
     unsigned download_pause_ms;   /* a reader may take nothing for so long */

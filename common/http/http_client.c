@@ -34,6 +34,7 @@
 #include "common/base/buf.h"
 #include "common/http/http_answer.h"
 #include "common/http/http_names.h"
+#include "common/http/http_signing.h"
 #include "common/http/http_tls.h"
 
 enum {
@@ -88,7 +89,7 @@ struct http_call {
     char host[HTTP_NAMES_HOST];
     uint16_t port;
     bool https;
-    char *tls_fault; /* why there is no connection, where TLS is the reason; else NULL */
+    char *fault; /* why there is no connection, where TLS or a refusal is the reason; else NULL */
     char addresses[INET6_ADDRSTRLEN + HTTP_NAMES_ADDRESSES]; /* with commas between */
     const char *next_address;                                /* of those, to be tried */
     int error;      /* errno of the last one that could not be reached; 0: not known, */
@@ -398,8 +399,8 @@ static void call_free(struct http_call *call)
 static void call_put_by(struct http_call *call)
 {
     struct http_client *client = call->client;
-    if (call->tls_fault)
-        free(call->tls_fault);
+    if (call->fault)
+        free(call->fault);
     if (client->spare_count == SPARE_CALLS || call->out.cap + call->answer.body.cap > SPARE_BYTES) {
         call_free(call);
         return;
@@ -513,9 +514,9 @@ static void connect_next(struct http_call *call)
     call_fail(call, ST_UNAVAILABLE);
 }
 
-static void fail_tls(struct http_call *call, const char *why)
+static void fail_for(struct http_call *call, const char *why)
 {
-    call->tls_fault = strdup(why);
+    call->fault = strdup(why);
     call_fail(call, ST_UNAVAILABLE);
 }
 
@@ -525,13 +526,13 @@ static void call_shake(struct http_call *call, bool last)
     struct connection *connection = call->connection;
     enum http_handshake state = http_tls_handshake(connection->tls);
     if (state == HTTP_HANDSHAKE_FAILED)
-        fail_tls(call, http_tls_why(connection->tls));
+        fail_for(call, http_tls_why(connection->tls));
     else if (!watch_sending(connection, state == HTTP_HANDSHAKE_WRITES))
         call_fail(call, ST_NO_MEMORY);
     else if (state == HTTP_HANDSHAKE_DONE)
         call_talk(call);
     else if (last)
-        fail_tls(call, HTTP_TLS_FAULT "it does not answer the handshake in time");
+        fail_for(call, HTTP_TLS_FAULT "it does not answer the handshake in time");
 }
 
 static void begin_tls(struct http_call *call)
@@ -578,10 +579,23 @@ static bool lacks_tls(const struct http_call *call)
     return call->answer.status == 400 && http_answer_field(&call->answer, HTTP_TLS_FIELD);
 }
 
+/* Nor has a volume that does not take our signature. Its reason, or NULL. */
+static const char *refusal(const struct http_call *call)
+{
+    return call->answer.status == 403 ? http_answer_field(&call->answer, HTTP_REFUSED_FIELD) : NULL;
+}
+
+static void fail_refused(struct http_call *call)
+{
+    char why[200];
+    (void)snprintf(why, sizeof why, HTTP_REFUSED_FAULT "%s", refusal(call));
+    fail_for(call, why);
+}
+
 static void write_answer(void *arg, uint64_t offset UNUSED, const char *data, size_t len)
 {
     struct http_call *call = arg;
-    if (call->verdict || lacks_tls(call))
+    if (call->verdict || lacks_tls(call) || refusal(call))
         return;
     call->held = call->spec.pause_after_write;
     if (!call->spec.write(call->spec.arg, data, len))
@@ -610,8 +624,10 @@ static void call_receive(struct http_call *call)
         call_over(call, call->verdict);
     } else if (answer->state == HTTP_ANSWER_DONE) {
         if (lacks_tls(call))
-            fail_tls(call,
+            fail_for(call,
                      HTTP_TLS_FAULT "it speaks TLS only; use https://, in a server --tls-cert");
+        else if (refusal(call))
+            fail_refused(call);
         else
             call_over(call, ST_OK);
     } else if (answer->state == HTTP_ANSWER_BAD) {
@@ -756,6 +772,8 @@ static void write_head(struct http_call *call, const char *target)
     else if (spec->has_body)
         buf_addf(head, "\r\nContent-Length: %" PRId64, spec->body_length);
     buf_adds(head, "\r\n\r\n");
+    if (!spec->foreign)
+        http_signing_apply(head);
 }
 
 /* `fresh`: on a new connection, since a kept one was closed. The addresses of a name may begin with
@@ -924,7 +942,7 @@ void http_call_swap_answer(struct http_call *call, struct http_answer *answer)
 
 const char *http_call_why(const struct http_call *call)
 {
-    return call->tls_fault    ? call->tls_fault
+    return call->fault        ? call->fault
            : call->name_error ? gai_strerror(call->name_error)
            : call->error      ? strerror(call->error)
                               : "";

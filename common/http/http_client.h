@@ -26,6 +26,7 @@ struct http_call_spec {
     const char *method;
     const char *url;
     const char *const *fields; /* "Name: value" lines, ended by NULL; may be NULL */
+    bool foreign; /* the server may be none of this store: nothing is signed (http_signing.h) */
     /* The body, where there is one: its length (-1: not known, sent chunked) and who gives it.
      * `read` fills up to max bytes and returns how many; 0 ends a chunked body; HTTP_READ_PAUSE:
      * none yet, ask again after http_call_resume(); HTTP_READ_ABORT breaks off. Or `body`: all of
@@ -80,7 +81,7 @@ const char *http_call_body(const struct http_call *call, size_t *len);
 /* Exchanges the answer for another struct of this kind: for who keeps it longer than `done`. */
 void http_call_swap_answer(struct http_call *call, struct http_answer *answer);
 /* With ST_UNAVAILABLE: why there was no connection, in the system's words, or beginning with
- * HTTP_TLS_FAULT; "" where nothing came back. */
+ * HTTP_TLS_FAULT or HTTP_REFUSED_FAULT; "" where nothing came back. */
 const char *http_call_why(const struct http_call *call);
 
 #endif

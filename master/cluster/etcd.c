@@ -196,6 +196,7 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
         .method = "POST",
         .url = buf_text(&url),
         .fields = fields,
+        .foreign = true,
         .has_body = true,
         .body_length = (int64_t)etcd->request.len,
         .body = etcd->request.data,

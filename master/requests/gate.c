@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
+#include "common/base/buf.h"
 #include "common/format/scheme.h"
 #include "common/http/http_server.h"
 #include "master/cluster/cluster.h"
@@ -53,9 +55,18 @@ static bool redirect(struct worker *worker, struct http_request *req)
     const char *query = http_request_query(req, &query_len);
     if (!cluster_writer(worker->master->cluster, writer))
         return false;
-    http_reply_fieldf(req, "Location", "%s%s%.*s%s%.*s", url_scheme(), writer, (int)path_len, path,
-                      query_len ? "?" : "", (int)query_len, query);
-    http_reply(req, 307, NULL, 0);
+    struct buf url = BUF_INIT;
+    buf_addf(&url, "%s%s%.*s%s%.*s", url_scheme(), writer, (int)path_len, path,
+             query_len ? "?" : "", (int)query_len, query);
+    if (worker->master->credentials) /* which clients do not take along to another host */
+        secret_add_ticket(&url, TICKET_FOR_MASTER, http_request_head(req));
+    if (buf_ok(&url)) {
+        http_reply_field(req, "Location", buf_text(&url));
+        http_reply(req, 307, NULL, 0);
+    } else {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+    }
+    buf_free(&url);
     return true;
 }
 

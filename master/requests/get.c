@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/format/name.h"
@@ -121,6 +122,10 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
     /* The view is not looked at any more, so the text beneath it may go. */
     struct buf *url = &worker->texts[0];
     enum status st = write_location(url, found, copy, key);
+    if (!st && worker->master->config->secret) {
+        secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req));
+        st = buf_ok(url) ? ST_OK : ST_NO_MEMORY;
+    }
     if (st) {
         http_reply_status(req, st, NULL);
         return;

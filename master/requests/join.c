@@ -242,9 +242,8 @@ static void join_met(struct join *join, const struct volume_report *report, enum
                     "another server than you answers at %s: is --base right? (%s)", join->address,
                     join->id[0] ? join->id : "it has no identity");
     } else if (misplaced) {
-        join_finish(join, ST_UNAVAILABLE,
-                    "the master has no answer from %s: is --base right, and can it be reached?",
-                    join->address);
+        join_finish(join, ST_UNAVAILABLE, "the master has no answer from %s: %s", join->address,
+                    report->why[0] ? report->why : "is --base right, and can it be reached?");
     } else if (join->is_master) {
         join_finish(join, ST_CONFLICT, "a master answers at %s, not a volume: is the port right?",
                     join->address);

@@ -19,6 +19,7 @@
 #include "master/requests/flows.h"
 #include "master/requests/gate.h"
 #include "master/requests/input.h"
+#include "master/requests/permit.h"
 
 /* --- what larder does not do ---
  *
@@ -168,6 +169,8 @@ void routes_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
     if (cors_answer(worker->master->config, req))
+        return;
+    if (worker->master->credentials && !permit_request(worker->master->credentials, req))
         return;
     if (worker->master->cluster)
         gate_start(worker, req, route);

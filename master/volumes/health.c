@@ -11,9 +11,11 @@
  */
 #include "master/volumes/health.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -47,6 +49,7 @@ struct check {
     bool noting;               /* `note` is the registry's now */
     struct http_call *telling; /* the volume its name; NULL: not now */
     uint64_t told_ms;          /* of loop_now_ms(); 0: never */
+    bool open;                 /* it takes what is not signed, and the log has that */
     bool unnoted;              /* its identity is not in the index yet */
     struct plain_owner *plain; /* of a volume that is none of larder's */
     struct claims *claims;     /* of its disks */
@@ -173,6 +176,22 @@ static void count_as_restored(struct health *health)
 
 /* --- asking --- */
 
+/* A volume without the store's secret is used all the same. A plain server cannot have one, so that
+ * is no problem for the status. */
+static void note_if_open(struct check *check, const char *name, struct volume_report *report)
+{
+    if (!secret_is_set() || !report->answered || report->foreign)
+        return;
+    const char *why = report->kind == VOLUME_LARDER
+                          ? "it is open to all who reach it; give it the master's --secret FILE"
+                          : "a plain server checks no signatures, and is open to all who reach it";
+    if (!report->has_secret && !check->open)
+        log_event(LOG_WARN, "health", "volume=%s event=open-volume advice=\"%s\"", name, why);
+    check->open = !report->has_secret;
+    if (check->open && report->kind == VOLUME_LARDER && !report->why[0])
+        (void)snprintf(report->why, sizeof report->why, "%s", why);
+}
+
 /* The identity is copied first: volumes_checked() takes the report over. */
 static void volume_answered(void *arg, struct http_call *call, enum status st)
 {
@@ -193,6 +212,7 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
     if (claims_found_newer(check->claims))
         count_as_restored(check->health);
     free(report.owners);
+    note_if_open(check, name, &report);
     if (volumes_checked(volumes, check->volume, &report))
         check->unnoted = true;
     struct volume_facts facts;

@@ -14,6 +14,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
+#include "common/http/http_signing.h"
 #include "common/http/http_tls.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -86,6 +87,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     report->kind = VOLUME_PLAIN;
     if (server && strcmp(server, "larder-volume") == 0) {
         report->kind = VOLUME_LARDER;
+        report->has_secret = json_bool(json_member(json, "secret"), false);
         if (id && strlen(id) == IDENTITY_SIZE)
             memcpy(report->id, id, IDENTITY_SIZE + 1);
         if (name && placement_volume_name(name, strlen(name), report->name))
@@ -116,7 +118,8 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
                        "a master answers there, not a volume: is the port right?");
         return;
     }
-    if (st == ST_UNAVAILABLE && strstr(http_call_why(call), HTTP_TLS_FAULT))
+    if (st == ST_UNAVAILABLE && (strstr(http_call_why(call), HTTP_TLS_FAULT) ||
+                                 strstr(http_call_why(call), HTTP_REFUSED_FAULT)))
         (void)snprintf(report->why, sizeof report->why, "%s", http_call_why(call));
     /* One that is overloaded or broken says nothing of its kind and identity. */
     if (st || http_call_status(call) >= 500)

@@ -86,6 +86,7 @@ struct volume_report {
     bool waits;            /* nor may it be written to yet */
     unsigned claims;       /* so many of its disks are about to become this store's */
     bool recent;           /* it is a plain one, and was claimed just now: garbage stays */
+    bool has_secret;       /* it takes only what is signed */
     char why[VOLUMES_WHY]; /* for people; "": nothing is wrong */
 };
 

@@ -21,6 +21,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/http/http_signing.h"
 #include "common/http/http_tls.h"
 
 enum { SETTLED_MS = 3000, CLAIMS_MS = 10 * 1000 };
@@ -510,12 +511,13 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
     return first;
 }
 
-/* Of the reasons for silence only those of TLS are told, for as long as they hold. */
-static void note_tls_fault(struct volume *volume, const char *why)
+/* Of the reasons for silence only those of TLS and the secret are told, for as long as they hold.
+ */
+static void note_fault(struct volume *volume, const char *why)
 {
     if (*why && strcmp(why, volume->why) != 0)
         log_event(LOG_WARN, "volumes", "volume=%s error=\"%s\"", volume->name, why);
-    if (*why || strstr(volume->why, HTTP_TLS_FAULT))
+    if (*why || strstr(volume->why, HTTP_TLS_FAULT) || strstr(volume->why, HTTP_REFUSED_FAULT))
         (void)snprintf(volume->why, sizeof volume->why, "%s", why);
 }
 
@@ -532,7 +534,7 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
     if (report->answered) {
         first = answered(volumes, volume, report);
     } else {
-        note_tls_fault(volume, report->why);
+        note_fault(volume, report->why);
         silent(volume);
     }
     volume->checked = true;

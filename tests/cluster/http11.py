@@ -7,6 +7,7 @@ import tempfile
 import time
 
 TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # trusts the authorities of certificates.py
+SIGNERS = {}  # by port: what gives the headers that let a request in; see access.py
 UNRESERVED = set(b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/")
 
 
@@ -188,6 +189,9 @@ class Client:
 
     def _once(self, method, host, path, body, headers, tls):
         head = "%s %s HTTP/1.1\r\nHost: %s\r\n" % (method, path, host)
+        signer = SIGNERS.get(int(host.rpartition(":")[2]))
+        if signer and "larder-ticket=" not in path:
+            headers = {**headers, **signer(method, host, path, headers)}
         for name, value in headers.items():
             head += "%s: %s\r\n" % (name, value)
         if body is not None:

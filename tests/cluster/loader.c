@@ -3,6 +3,7 @@
  * Usage: loader put URL COUNT SIZE THREADS     puts /load/0 … /load/COUNT-1, each of SIZE bytes
  *        loader get URL COUNT SECONDS THREADS  gets them at random, the value from its volume too
  * Prints "DONE FAILED": how many requests of either kind there were.
+ * LARDER_TLS_CA and LARDER_SECRET_FILE are as for the tool.
  */
 #include <pthread.h>
 #include <stdatomic.h>
@@ -10,8 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/base/loop.h"
 #include "common/http/http_fetch.h"
+#include "common/http/http_tls.h"
 
 enum { THREADS_MAX = 64, REDIRECTS_MAX = 4, TIMEOUT_MS = 60000 };
 
@@ -127,6 +130,12 @@ int main(int argc, char **argv)
         number[i - 3] = strtoul(argv[i], NULL, 10);
     if (argc != 6 || !number[0] || !number[2] || number[2] > THREADS_MAX) {
         (void)fprintf(stderr, "Usage: loader put|get URL COUNT SIZE|SECONDS THREADS\n");
+        return 2;
+    }
+    char why[HTTP_TLS_WHY + SECRET_WHY];
+    const struct http_tls_files tls = {.ca = getenv("LARDER_TLS_CA")};
+    if (!http_tls_setup(&tls, why) || !secret_setup(getenv("LARDER_SECRET_FILE"), why)) {
+        (void)fprintf(stderr, "loader: %s\n", why);
         return 2;
     }
     bool puts = strcmp(argv[1], "put") == 0;

@@ -6,6 +6,8 @@ import threading
 import means
 from means import run
 
+NET = "10.%d.%d." % (200 + os.getpid() % 50, os.getpid() // 50 % 250)  # of this process's Hosts
+
 
 class FlippingProxy:
     """Passes connections on to a port; while `flips` is set, one byte of each request's body that
@@ -74,7 +76,7 @@ class Hosts:
 
     def __init__(self):
         self.tag = "lf%d" % (os.getpid() % 100000)
-        self.net = "10.%d.%d." % (200 + os.getpid() % 50, os.getpid() // 50 % 250)
+        self.net = NET
         self.addresses, self.names = {}, {}
         self.undo = means.undo_later(self._remove)
         self.bridge = self.tag + "br"

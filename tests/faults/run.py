@@ -6,7 +6,7 @@ those that measure times (ALONE) one after the other, at the end.
 Without HOURS this is the short form. With HOURS=2 (or 0.5) every test does its full number of rounds,
 at least once, and all is repeated with other seeds until the time is over.
 Usage: run.py [test_NAME[.CLASS[.METHOD]] | alone | together]...   FAULTS_SEED repeats a run (its
-second pass has the next seed); LARDER_BIN: the programs
+second pass has the next seed); LARDER_BIN: the programs; FAULTS_SECURE: see secure.py
 """
 import glob
 import json

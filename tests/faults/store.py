@@ -13,6 +13,7 @@ from harness import Cluster, Server, fetch, free_port, poll, start_together
 
 import checker
 import copies
+import secure
 import table
 from history import History
 from workload import Client, Workload
@@ -35,12 +36,14 @@ class Store(Cluster):
         super().__init__(
             volumes=volumes, replicas=replicas, subvolumes=subvolumes, start=start,
             master_options=few + [o for o in MASTER_OPTIONS if overwrite or o != "--overwrite"]
-            + list(master_options), volume_options=few + list(volume_options))
+            + secure.MASTER + list(master_options),
+            volume_options=few + secure.VOLUME + list(volume_options))
         self.history = History()
         self.began = time.monotonic()
 
     def _command(self, name, argv):
         """What is really run: with an environment, in a namespace."""
+        secure.let_in(argv)
         argv = ["env"] + ["%s=%s" % pair for pair in self.environment.items()] + argv
         return self.hosts.command(name, argv) if self.hosts else argv
 
@@ -48,7 +51,7 @@ class Store(Cluster):
         """Where a server is, if it has a namespace."""
         if self.hosts:
             server.address = "%s:%d" % (self.hosts.addresses[server.name], server.port)
-            server.url = "http://" + server.address
+            server.url = harness.scheme(server.argv) + server.address
 
     def _address(self, name):
         if not self.hosts:

@@ -8,6 +8,7 @@ import time
 
 from harness import quote
 
+import secure
 from history import (ABSENT, DELETE, EXISTS, FOUND, GET, LIST, MISSING, OK, PUT, UNKNOWN)
 from values import LEAST, judge, make_value
 
@@ -48,7 +49,7 @@ class Client:
 
     def _connection(self, host):
         if host not in self.kept:
-            connection = http.client.HTTPConnection(host, timeout=self.timeout)
+            connection = secure.connection(host, self.timeout)
             try:
                 connection.connect()
                 connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -62,7 +63,7 @@ class Client:
         connection = self._connection(host)
         try:
             headers = {"Content-Length": str(body.length)} if isinstance(body, InHalves) else {}
-            connection.request(method, path, body, headers)
+            connection.request(method, path, body, {**headers, **secure.headers(path)})
             answer = connection.getresponse()
             return answer.status, answer.headers, answer.read()
         except BROKEN:

@@ -62,6 +62,8 @@ static int help(void)
     say("\nThe master is given by -m URL, or in the environment as LARDER_MASTER, else it is\n"
         "http://127.0.0.1:3000; several, with commas between, are tried one after the other.\n"
         "For https:// the system's authorities are trusted, or --tls-ca FILE (LARDER_TLS_CA).\n"
+        "Requests are signed with LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or --credentials FILE;\n"
+        "volumes that have a secret need --secret FILE (LARDER_SECRET_FILE).\n"
         "KEY is written as in a URL: %%XX is the byte XX, every other byte stands for itself; its\n"
         "leading '/' may be left off.\n"
         "Exit status: 0 all went well, 1 it failed, 2 wrong usage.\n");
@@ -101,8 +103,15 @@ static int take_option(int argc, char **argv)
     static const struct {
         const char *name, *variable;
     } options[] = {
-        {"-m", "LARDER_MASTER"},      {"-master", "LARDER_MASTER"},  {"--master", "LARDER_MASTER"},
-        {"-tls-ca", "LARDER_TLS_CA"}, {"--tls-ca", "LARDER_TLS_CA"},
+        {"-m", "LARDER_MASTER"},
+        {"-master", "LARDER_MASTER"},
+        {"--master", "LARDER_MASTER"},
+        {"-tls-ca", "LARDER_TLS_CA"},
+        {"--tls-ca", "LARDER_TLS_CA"},
+        {"-secret", "LARDER_SECRET_FILE"},
+        {"--secret", "LARDER_SECRET_FILE"},
+        {"-credentials", "LARDER_CREDENTIALS"},
+        {"--credentials", "LARDER_CREDENTIALS"},
     };
     for (size_t i = 0; i < sizeof options / sizeof options[0] && argc > 1; i++) {
         const char *name = options[i].name;

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
@@ -179,6 +180,8 @@ void admin_health_start(struct service *service, struct http_request *req)
     json_add_string(text, name, strlen(name));
     buf_adds(text, ",\"master\":");
     json_add_string(text, master, strlen(master));
+    if (secret_is_set())
+        buf_adds(text, ",\"secret\":true");
     buf_addf(text, ",\"version\":\"%s\",\"subvolumes\":{", LARDER_VERSION);
     subvolumes_each(service->all, add_health, &health);
     buf_addf(text, "},\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"scrub\":",

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/format/kept_fields.h"
 #include "common/format/key.h"
@@ -124,6 +125,7 @@ bool answer_elsewhere(struct flow *flow)
     buf_adds(&location, "?avoid=");
     bool sent = add_avoided(&location, avoid, buf_text(&here));
     key_encode(&location, buf_text(&here), here.len);
+    secret_add_ticket(&location, TICKET_FOR_MASTER, http_request_head(flow->req));
     sent = sent && buf_ok(&here) && buf_ok(&location);
     if (sent) {
         atomic_fetch_add(&flow->service->counters.holes, 1);

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/base/log.h"
 #include "common/base/md5.h"
 #include "common/format/kept_fields.h"
@@ -262,8 +263,9 @@ static enum status pull_check_head(struct pull *pull)
     struct http_request *req = pull->flow.req;
     const struct path *path = pull->flow.path;
     struct access_list *masters = pull->flow.service->masters;
-    /* Else anybody could have us open connections to whomever he likes. */
-    pull->known = access_list_know(masters, http_request_peer(req));
+    /* Else anybody could have us open connections to whomever he likes. With a secret, only what is
+     * signed comes here. */
+    pull->known = secret_is_set() || access_list_know(masters, http_request_peer(req));
     if (!pull->known && !access_list_may_look(masters))
         return ST_FORBIDDEN;
     if (http_request_has_body(req) || path->directory || path->file[0] == '\0')

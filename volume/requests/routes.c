@@ -2,6 +2,8 @@
  * From a request to its flow. /admin/ is found before paths are: it would be one. Requests may come
  * with the path of --base before it, which is left off.
  *
+ * With --secret, only what is signed or has a ticket gets any further.
+ *
  * What a master sends has to pass three questions first, each a field of the request:
  *   Larder-Identity  is this the volume that is meant?
  *   Larder-Term      of several masters, is the sender still the one that writes? (fence.h)
@@ -14,8 +16,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/base/loop.h"
 #include "common/http/http_server.h"
+#include "common/http/http_signing.h"
+#include "common/http/http_text.h"
 #include "volume/config.h"
 #include "volume/disk/owner.h"
 #include "volume/disk/path.h"
@@ -101,6 +106,24 @@ static void start_flow(struct service *service, struct http_request *req, struct
     }
 }
 
+/* False: it is answered. Monitors cannot sign: they get the metrics, and a sign of life. */
+static bool is_permitted(struct http_request *req, const struct page *page, bool reads)
+{
+    static const char alive[] = "{\"server\":\"larder-volume\",\"secret\":true}\n";
+    const struct http_head *head = http_request_head(req);
+    const char *why = secret_refusal(head, TICKET_FOR_VOLUME);
+    if (!why || (reads && page && page->start == admin_metrics_start))
+        return true;
+    if (reads && page == pages && !http_request_field(req, "Larder-Internal")) {
+        http_reply_field(req, "Content-Type", HTTP_TEXT_JSON);
+        http_reply(req, 200, alive, sizeof alive - 1);
+    } else {
+        http_reply_field(req, HTTP_REFUSED_FIELD, why);
+        http_reply_status(req, ST_FORBIDDEN, why);
+    }
+    return false;
+}
+
 void routes_handle(struct http_request *req, void *arg)
 {
     struct service *service = arg;
@@ -118,6 +141,8 @@ void routes_handle(struct http_request *req, void *arg)
      * how far its index has come, and that it lives. Other reads are no word of a writer's. */
     bool is_look = page == pages && names_us;
 
+    if (service->config->secret && !is_permitted(req, page, reads))
+        return;
     /* The master means another volume, at whose address this one has come to be since it looked
      * last: a value would be where nobody looks for it, or be believed to be gone. Pages are
      * answered: that is how masters notice. First, since the term is not for us either: the other

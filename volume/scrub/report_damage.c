@@ -69,7 +69,7 @@ bool report_damage(struct report_damage *to, unsigned subvolume, const char *pat
             !done || answer >= 300 ? LOG_WARN : LOG_INFO, "scrub",
             "subvolume=%u path=\"%s\" master=%s status=%d doing=\"tell of a damaged value\"%s",
             subvolume, path, master, answer,
-            done ? "" : " advice=\"trying again; is the master up?\"");
+            done ? "" : " advice=\"trying again; is the master up, with the same --secret?\"");
     }
     buf_free(&body);
     return done;

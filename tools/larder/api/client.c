@@ -319,6 +319,9 @@ bool client_is_writer(const struct json *status)
 static enum status ask_for_writer(struct client *client, struct buf *url)
 {
     enum status st = client_request(client, "GET", "/admin/status");
+    /* Without the right admin: the others redirect any POST, and this one does nothing. */
+    if (!st && (client_status(client) == 401 || client_status(client) == 403))
+        st = client_request(client, "POST", "/admin/health");
     struct json *json = st ? NULL : client_json(client);
     const char *writer = json_text(json_member(json_member(json, "cluster"), "writer"));
     buf_clear(url);

@@ -22,6 +22,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
+#include "common/http/http_signing.h"
 #include "tools/larder/terminal/interrupt.h"
 
 enum {
@@ -69,7 +70,8 @@ static enum status fetch(struct http_fetcher *fetcher, const struct http_call_sp
             anew(spec->arg);
         st = http_fetch(fetcher, spec);
         *http = st ? 0 : http_fetch_status(fetcher);
-        if (!is_passing(st, *http) || interrupt_seen())
+        if (!is_passing(st, *http) || interrupt_seen() ||
+            (st && strstr(http_fetch_why(fetcher), HTTP_REFUSED_FAULT)))
             break;
     }
     if (st)

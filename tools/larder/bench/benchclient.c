@@ -37,6 +37,7 @@
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/http/http_answer.h"
+#include "common/http/http_signing.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/bench/benchreport.h"
 
@@ -359,6 +360,8 @@ static void request_begin(struct benchclient *client, int server, const char *pa
     if (client->op == BENCH_PUT)
         buf_addf(head, "\r\nContent-Length: %" PRIu64, client->value.size);
     buf_adds(head, "\r\n\r\n");
+    if (server == 0) /* a redirect has its ticket, or leads to another store */
+        http_signing_apply(head);
     client->sent = 0;
     client->whole = head->len + (client->op == BENCH_PUT ? client->value.size : 0);
     http_answer_begin(&client->answer, client->op == BENCH_HEAD);
@@ -597,7 +600,11 @@ static void answered(struct benchclient *client)
         redirected(client);
     else if (!good_status(client->op, answer->status))
         fail(client, BENCH_STATUS, "answered %d%s", answer->status,
-             http_answer_field(answer, HTTP_TLS_FIELD) ? ": it speaks TLS only; use https://" : "");
+             http_answer_field(answer, HTTP_TLS_FIELD) ? ": it speaks TLS only; use https://"
+             : answer->status == 401 ? ": set LARDER_ACCESS_KEY and LARDER_SECRET_KEY"
+             : answer->status == 403
+                 ? ": the key exists, or the access key is wrong or lacks the right"
+                 : "");
     else if (client->op == BENCH_MISSING)
         step_ended(client); /* there is no value to compare with */
     else if (is_value(client) && !any_length && length != client->value.size)

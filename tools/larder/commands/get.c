@@ -305,6 +305,7 @@ static enum get_outcome get_fetch(struct get *get)
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&get->location),
                                         .fields = fields,
+                                        .foreign = true, /* a fallback; or the URL has a ticket */
                                         .write = take_piece,
                                         .arg = get,
                                         .connect_timeout_ms = CONNECT_MS,

@@ -9,11 +9,13 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/http/http_tls.h"
+#include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/say.h"
 
@@ -121,13 +123,33 @@ static bool set_up_tls(const struct option_program *program, char *option)
     return false;
 }
 
+static const char *file_of(const char *option, const char *variable)
+{
+    const char *path = option ? option : getenv(variable);
+    return path && *path ? path : NULL;
+}
+
+/* False: said. */
+static bool set_up_signing(const char *credentials, const char *secret)
+{
+    char why[SECRET_WHY];
+    if (secret_setup(file_of(secret, "LARDER_SECRET_FILE"), why))
+        return access_key_setup(file_of(credentials, "LARDER_CREDENTIALS"));
+    say_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);
+    return false;
+}
+
 enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
                                     int *rest)
 {
-    char *ca = NULL;
+    char *ca = NULL, *credentials = NULL, *secret = NULL;
     const struct option_spec shared[] = {
         {"tls-ca", 0, OPTION_TEXT, &ca, 0, 0, NULL, "FILE",
          "the authorities to trust (default: LARDER_TLS_CA, else the system's)"},
+        {"credentials", 0, OPTION_TEXT, &credentials, 0, 0, NULL, "FILE",
+         "a line ACCESS-KEY SECRET (default: LARDER_ACCESS_KEY, LARDER_SECRET_KEY)"},
+        {"secret", 0, OPTION_TEXT, &secret, 0, 0, NULL, "FILE",
+         "the secret of masters and volumes (default: LARDER_SECRET_FILE)"},
     };
     struct option_program whole = *program;
     whole.count += sizeof shared / sizeof *shared;
@@ -140,10 +162,12 @@ enum options_result arguments_parse(const struct option_program *program, int ar
     memcpy(options + program->count, shared, sizeof shared);
     whole.options = options;
     enum options_result parsed = options_parse(&whole, argc, argv, rest);
-    if (parsed == OPTIONS_OK && !set_up_tls(program, ca))
+    if (parsed == OPTIONS_OK && !(set_up_tls(program, ca) && set_up_signing(credentials, secret)))
         parsed = OPTIONS_BAD;
     free(options);
     free(ca);
+    free(credentials);
+    free(secret);
     return parsed;
 }
 

@@ -1,0 +1,219 @@
+/* Signatures and tickets are both a proof, UNTIL.HMAC, of a text that describes the request. */
+#include "common/access/secret.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/crypto.h"
+#include "common/base/durable.h"
+#include "common/base/loop.h"
+#include "common/base/text.h"
+#include "common/format/kept_fields.h"
+#include "common/format/key.h"
+#include "common/http/http_head.h"
+#include "common/http/http_signing.h"
+
+#define SIGNATURE "Larder-Signature"
+#define TICKET    "larder-ticket="
+
+enum { LIFE_S = 15 * 60, SECRET_MIN = 16, PROOF_SIZE = 20 + 1 + SHA256_HEX + 1 };
+
+static bool is_set;
+static unsigned char key[SHA256_SIZE];
+
+static const char *const ticket_kinds[] = {
+    [TICKET_FOR_VOLUME] = "volume", [TICKET_FOR_MASTER] = "master"};
+
+/* --- What is signed --- */
+
+struct subject {
+    const char *kind, *method, *path, *query;
+    size_t path_len, query_len;
+    const struct http_head *fields; /* NULL: a ticket, which covers none */
+    uint64_t until;                 /* seconds since 1970 */
+};
+
+static struct subject subject_of(const struct http_head *head)
+{
+    return (struct subject){.kind = "request",
+                            .method = head->method == HTTP_HEAD ? "GET" : head->method_name,
+                            .path = head->path,
+                            .path_len = head->path_len,
+                            .query = head->query,
+                            .query_len = head->query_len,
+                            .fields = head,
+                            .until = loop_wall_ms() / 1000 + LIFE_S};
+}
+
+static bool is_covered(const char *name)
+{
+    if (strncasecmp(name, "Larder-", 7) == 0)
+        return strcasecmp(name, SIGNATURE) != 0;
+    return !strcasecmp(name, "Host") || !strcasecmp(name, "Content-MD5") ||
+           !strcasecmp(name, "Content-Type") || kept_fields_has(name);
+}
+
+/* The path is decoded, since clients escape a Location in ways of their own; so it comes last. */
+static bool prove(const struct subject *s, char proof[PROOF_SIZE])
+{
+    char path[HTTP_URI_MAX], hex[SHA256_HEX + 1];
+    unsigned char mac[SHA256_SIZE];
+    long path_len = key_decode(path, sizeof path, s->path, s->path_len);
+    if (path_len < 0)
+        return false;
+    struct buf text = BUF_INIT;
+    buf_addf(&text, "%s\n%" PRIu64 "\n%s\n%.*s\n", s->kind, s->until, s->method, (int)s->query_len,
+             s->query);
+    for (size_t i = 0; s->fields && i < s->fields->field_count; i++) {
+        const struct http_field *field = &s->fields->fields[i];
+        if (is_covered(field->name))
+            buf_addf(&text, "%s:%s\n", field->name, field->value);
+    }
+    buf_addc(&text, '\n');
+    buf_add(&text, path, (size_t)path_len);
+    bool ok =
+        buf_ok(&text) && crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, mac);
+    buf_free(&text);
+    if (ok) {
+        crypto_hex(mac, hex);
+        (void)snprintf(proof, PROOF_SIZE, "%" PRIu64 ".%s", s->until, hex);
+    }
+    return ok;
+}
+
+/* Where the query ends with a ticket: copies its proof, and shortens *len to what is before it. */
+static bool take_ticket(const char *query, size_t *len, char proof[PROOF_SIZE])
+{
+    const char *separator = memrchr(query, '&', *len);
+    const char *last = separator ? separator + 1 : query;
+    size_t last_len = (size_t)(query + *len - last), name = strlen(TICKET);
+    if (last_len < name || memcmp(last, TICKET, name) != 0)
+        return false;
+    (void)snprintf(proof, PROOF_SIZE, "%.*s", (int)(last_len - name), last + name);
+    *len = separator ? (size_t)(separator - query) : 0;
+    return true;
+}
+
+/* --- Signing --- */
+
+static void sign_request(struct buf *lines, const struct http_head *head)
+{
+    char proof[PROOF_SIZE];
+    const struct subject subject = subject_of(head);
+    if (prove(&subject, proof))
+        buf_addf(lines, SIGNATURE ": %s\r\n", proof);
+    else
+        lines->failed = true;
+}
+
+void secret_add_ticket(struct buf *url, enum ticket_for where, const struct http_head *asked)
+{
+    if (!is_set || !buf_ok(url))
+        return;
+    char proof[PROOF_SIZE];
+    struct subject s = subject_of(asked);
+    /* Else a reader could renew his for ever, between a volume and a master. */
+    if (take_ticket(s.query, &s.query_len, proof) && strtoull(proof, NULL, 10) < s.until)
+        s.until = strtoull(proof, NULL, 10);
+    s.kind = ticket_kinds[where];
+    s.fields = NULL;
+    s.path = strchrnul(url->data + strlen("https://"), '/');
+    s.path_len = strcspn(s.path, "?");
+    s.query = s.path + s.path_len + (s.path[s.path_len] == '?');
+    s.query_len = strlen(s.query);
+    (void)take_ticket(s.query, &s.query_len, proof);
+    if (!prove(&s, proof)) {
+        url->failed = true;
+        return;
+    }
+    const char *end = s.query_len ? s.query + s.query_len : s.path + s.path_len;
+    buf_truncate(url, (size_t)(end - url->data));
+    buf_addf(url, "%c" TICKET "%s", s.query_len ? '&' : '?', proof);
+}
+
+/* --- Checking --- */
+
+bool secret_is_claimed(const struct http_head *head)
+{
+    char proof[PROOF_SIZE];
+    size_t len = head->query_len;
+    return http_head_field(head, SIGNATURE) || take_ticket(head->query, &len, proof);
+}
+
+const char *secret_refusal(const struct http_head *head, enum ticket_for here)
+{
+    char given[PROOF_SIZE] = "", right[PROOF_SIZE] = "";
+    const char *signature = http_head_field(head, SIGNATURE);
+    struct subject s = subject_of(head);
+    uint64_t now = s.until - LIFE_S, latest = s.until + LIFE_S;
+    if (signature) {
+        (void)snprintf(given, sizeof given, "%s", signature);
+    } else if (take_ticket(s.query, &s.query_len, given)) {
+        s.kind = ticket_kinds[here];
+        s.fields = NULL;
+    } else {
+        return "it takes signed requests only; give masters and the tool the same --secret FILE, "
+               "and read through a master";
+    }
+    s.until = strtoull(given, NULL, 10);
+    if (!prove(&s, right) || !crypto_equal(given, right, PROOF_SIZE))
+        return signature ? "it has another secret, or a proxy changes requests; give all programs "
+                           "the same --secret FILE"
+                         : "the ticket in the URL is not for this request; ask the master again";
+    if (s.until < now || s.until > latest)
+        return signature ? "its clock is more than 15 minutes from the sender's; set both"
+                         : "the ticket in the URL has expired; ask the master again";
+    return NULL;
+}
+
+/* --- The file --- */
+
+/* Text is the same secret in whichever way an editor has saved it; other bytes count as they are.
+ */
+static const char *take_secret(const struct buf *raw)
+{
+    struct buf text = BUF_INIT;
+    const char *bytes = buf_text(raw);
+    size_t len = raw->len;
+    bool decoded = text_decode(&text, bytes, len);
+    if (decoded && text.len && strlen(text.data) == text.len) {
+        bytes = text_trim(text.data);
+        len = strlen(bytes);
+    }
+    is_set = decoded && len >= SECRET_MIN && crypto_digest(CRYPTO_SHA256, bytes, len, key);
+    buf_free(&text);
+    if (len < SECRET_MIN)
+        return "it has fewer than 16 characters";
+    return is_set ? NULL : status_text(ST_NO_MEMORY);
+}
+
+bool secret_setup(const char *path, char why[SECRET_WHY])
+{
+    static struct http_signer signer = {.sign = sign_request};
+    if (!path)
+        return true;
+    struct buf raw = BUF_INIT;
+    enum status st = durable_read(AT_FDCWD, path, &raw);
+    const char *fault = st == ST_CORRUPT ? "it is larger than 1 MiB"
+                        : st             ? strerror(errno)
+                                         : take_secret(&raw);
+    buf_free(&raw);
+    if (fault)
+        (void)snprintf(why, SECRET_WHY,
+                       "--secret: cannot use the file %s: %s; 'openssl rand -hex 32 > FILE' makes "
+                       "one, for all programs of the store",
+                       path, fault);
+    else
+        http_signing_add(&signer);
+    return !fault;
+}
+
+bool secret_is_set(void)
+{
+    return is_set;
+}

@@ -1,0 +1,35 @@
+/* Signers see a head as the server will: through the same parser. */
+#include "common/http/http_signing.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/http/http_head.h"
+
+static struct http_signer *signers;
+
+void http_signing_add(struct http_signer *signer)
+{
+    struct http_signer **at = &signers;
+    while (*at && *at != signer)
+        at = &(*at)->next;
+    *at = signer;
+}
+
+/* A head that no server of ours would take stays as it is. */
+void http_signing_apply(struct buf *head)
+{
+    if (!signers || !buf_ok(head) || head->len > HTTP_HEAD_MAX)
+        return;
+    char copy[HTTP_HEAD_MAX];
+    struct http_head parsed;
+    enum status refusal = ST_OK;
+    memcpy(copy, head->data, head->len);
+    if (http_head_find(copy, head->len, NULL, &refusal) != head->len ||
+        http_head_parse(&parsed, copy, head->len))
+        return;
+    buf_truncate(head, head->len - 2);
+    for (const struct http_signer *signer = signers; signer; signer = signer->next)
+        signer->sign(head, &parsed);
+    buf_adds(head, "\r\n");
+}

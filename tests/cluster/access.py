@@ -1,0 +1,46 @@
+"""Credentials and secrets for tests; signatures and tickets as larder-security(7) describes them."""
+import atexit
+import base64
+import hashlib
+import hmac
+import os
+import tempfile
+import time
+import urllib.parse
+
+import http11
+
+
+def file_with(content):
+    """The path of a new file, which goes when the process ends."""
+    fd, path = tempfile.mkstemp(prefix="larder-access.", dir=http11.temp_root())
+    atexit.register(os.unlink, path)
+    with open(fd, "wb") as f:
+        f.write(content if isinstance(content, bytes) else content.encode())
+    return path
+
+
+def basic(user):
+    """The headers of `curl -u`."""
+    return {"Authorization": "Basic " + base64.b64encode(user.encode()).decode()}
+
+
+class Secret:
+    def __init__(self):
+        self.text = os.urandom(16).hex()
+        self.path = file_with(self.text + "\n")
+        self.options = ["--secret", self.path]
+
+    def proof(self, kind, method, target, fields=(), life=900):
+        path, _, query = target.partition("?")
+        until = str(int(time.time()) + life)
+        lines = [kind, until, "GET" if method == "HEAD" else method, query, *fields, "", ""]
+        text = "\n".join(lines).encode() + urllib.parse.unquote_to_bytes(path)
+        key = hashlib.sha256(self.text.encode()).digest()
+        return until + "." + hmac.new(key, text, "sha256").hexdigest()
+
+    def sign(self, method, host, target, headers, life=900):
+        """The header to add to a request that has no kept fields."""
+        fields = ["%s:%s" % field for field in {"Host": host, **headers}.items()
+                  if field[0].lower().startswith(("host", "larder-", "content-md5", "content-type"))]
+        return {"Larder-Signature": self.proof("request", method, target, fields, life)}

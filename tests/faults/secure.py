@@ -1,0 +1,38 @@
+"""With FAULTS_SECURE=1 every store has credentials, a secret and TLS. Its clients have an access key,
+and follow redirects by their tickets alone; what inspects a store signs with the secret."""
+import http.client
+import os
+
+import means  # noqa: F401  first: it says where the harness is
+import access
+import http11
+from certificates import Authority
+
+from network import NET
+
+ON = os.environ.get("FAULTS_SECURE", "") not in ("", "0")
+MASTER, VOLUME = [], []  # their options
+
+if ON:
+    _ca, _secret, _password = Authority(), access.Secret(), os.urandom(16).hex()
+    _names = ",".join(["IP:127.0.0.1"] + ["IP:%s%d" % (NET, n) for n in range(2, 32)])
+    VOLUME = _ca.options(names=_names, days=30) + _secret.options
+    MASTER = VOLUME + ["--credentials", access.file_with("client %s read,write\n" % _password)]
+    os.environ.update(LARDER_TLS_CA=_ca.cert, LARDER_SECRET_FILE=_secret.path)
+
+
+def let_in(argv):
+    """The harness signs what it asks of the server with this command line."""
+    if ON and "--secret" in argv:
+        http11.SIGNERS[int(argv[argv.index("--port") + 1])] = _secret.sign
+
+
+def connection(host, timeout):
+    if ON:
+        return http.client.HTTPSConnection(host, timeout=timeout, context=http11.TLS)
+    return http.client.HTTPConnection(host, timeout=timeout)
+
+
+def headers(path):
+    """Of a client's request."""
+    return access.basic("client:" + _password) if ON and "larder-ticket=" not in path else {}

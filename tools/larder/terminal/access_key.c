@@ -1,0 +1,82 @@
+#include "tools/larder/terminal/access_key.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/signature.h"
+#include "common/base/buf.h"
+#include "common/base/durable.h"
+#include "common/base/loop.h"
+#include "common/base/text.h"
+#include "common/http/http_signing.h"
+#include "tools/larder/terminal/say.h"
+
+enum { WORD_SIZE = 1024 };
+
+static char name[WORD_SIZE], secret[WORD_SIZE];
+
+static void sign(struct buf *lines, const struct http_head *head)
+{
+    char target[HTTP_HEAD_MAX];
+    (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
+                   (int)head->query_len, head->query);
+    signature_sign(lines, name, secret, head->method_name, http_head_field(head, "Host"), target,
+                   loop_wall_ms());
+}
+
+/* Copies the next word, which `stop` ends as well, and returns what follows it. NULL is fine. */
+static const char *take_word(char word[WORD_SIZE], const char *at, char stop)
+{
+    size_t len = 0;
+    at = at ? at : "";
+    while (text_space(at))
+        at += text_space(at);
+    while (at[len] && at[len] != stop && !text_space(at + len))
+        len++;
+    (void)snprintf(word, WORD_SIZE, "%.*s", (int)len, at);
+    return at + len + (at[len] != 0);
+}
+
+/* The first line with a key counts, so a line of the master's file will do. */
+static bool read_file(const char *path)
+{
+    struct buf raw = BUF_INIT, text = BUF_INIT;
+    enum status st = durable_read(AT_FDCWD, path, &raw);
+    const char *fault =
+        st && st != ST_CORRUPT ? strerror(errno) : "expected a line ACCESS-KEY SECRET";
+    char *rest = !st && text_decode(&text, buf_text(&raw), raw.len) ? text.data : NULL;
+    bool found = false;
+    while (rest && !found) {
+        (void)take_word(secret, take_word(name, strsep(&rest, "\r\n"), ':'), 0);
+        found = *name && *name != '#' && strcmp(secret, "-") != 0;
+    }
+    found = found && *secret;
+    if (!found)
+        say_error("--credentials or LARDER_CREDENTIALS: cannot use %s: %s", path, fault);
+    buf_free(&raw);
+    buf_free(&text);
+    return found;
+}
+
+static bool read_environment(void)
+{
+    (void)take_word(name, getenv("LARDER_ACCESS_KEY"), 0);
+    (void)take_word(secret, getenv("LARDER_SECRET_KEY"), 0);
+    if (!*name == !*secret)
+        return true;
+    say_error("LARDER_ACCESS_KEY and LARDER_SECRET_KEY go together, and %s is not set",
+              *name ? "LARDER_SECRET_KEY" : "LARDER_ACCESS_KEY");
+    return false;
+}
+
+bool access_key_setup(const char *path)
+{
+    static struct http_signer signer = {.sign = sign};
+    bool good = path ? read_file(path) : read_environment();
+    if (good && *name)
+        http_signing_add(&signer);
+    return good;
+}
