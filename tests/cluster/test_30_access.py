@@ -12,7 +12,8 @@ import unittest
 from unittest import mock
 
 from access import Secret, basic, file_with
-from harness import BIN, SLOW, ClusterTest, curl, fetch, file_path, free_port, md5, poll
+from harness import (BIN, SLOW, ClusterTest, curl, fetch, file_path, free_port, md5, poll,
+                     start_together)
 from http11 import SIGNERS
 from masters import MastersTest
 
@@ -298,7 +299,21 @@ class SeveralMastersTest(MastersTest):
         tool(c, "app", "put", "/app/c", "-", "-m", follower.url, data=b"other")
         self.assertEqual(tool(c, "app", "get", "/app/c", "-m", follower.url), "other")
         wait_log(c.new_volume(options=["--master", follower.url]), "result=registered")
-        tool(c, None, "backup", c.path("backup"), *SECRET.options)  # as a master that joins
+
+    def test_a_master_fetches_the_index(self):
+        c = self.new_masters(masters=2, start=False, **STORE)
+        first, second = c.masters
+        several, first.argv = first.argv, first.argv[:first.argv.index("--cluster")]
+        start_together([*c.volumes, first])
+        c.wait_master_ready()
+        self.expect(ask(first, "root", "PUT", "/a", b"value"), 201)
+        first.stop()
+        first.argv = several
+        for master in c.masters:
+            master.start()
+            c.wait_master_ready()
+        wait_log(second, "checkpoint-loaded")
+        self.assertEqual(ask(second, "reader", "GET", "/a").body, b"value")
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
  * server-sent events (GET /prefix?watch); where the connection breaks off, or the master is away,
  * it connects again and goes on behind the last event: nothing is left out, nothing comes twice.
  */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -187,6 +188,14 @@ static bool may_go_on(struct watching *watching, enum status st)
     }
     if (watching->behind || http == 410) {
         explain_gone(watching);
+        return false;
+    }
+    if (http == 401 || http == 403) {
+        const char *why = buf_text(&watching->refusal);
+        int len = 0;
+        while (isprint((unsigned char)why[len]))
+            len++;
+        say_error("could not watch: the master answered %d: %.*s", http, len, why);
         return false;
     }
     if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || (st && !watching->begun)) {
