@@ -78,21 +78,25 @@ enum status key_from_path(struct key *key, const char *path, size_t len)
     return n < 0 ? ST_BAD_REQUEST : key_from_bytes(key, bytes, (size_t)n);
 }
 
+/* '-', '.' and '/' stand right before the digits. */
+static bool is_plain(unsigned char c)
+{
+    return (c >= '-' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_' ||
+           c == '~';
+}
+
 /* The hex digits are upper case, as RFC 3986 (6.2.2.1) wants them. */
 void key_encode(struct buf *out, const void *bytes, size_t len)
 {
     static const char hex[] = "0123456789ABCDEF";
-    static const char plain[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/";
-    const char *from = bytes;
-    for (size_t i = 0; i < len; i++) {
-        unsigned char c = (unsigned char)from[i];
-        if (c && strchr(plain, c)) {
-            buf_addc(out, (char)c);
-        } else {
-            char escape[3] = {'%', hex[c >> 4], hex[c & 15]};
-            buf_add(out, escape, sizeof escape);
-        }
+    const unsigned char *from = bytes;
+    for (size_t i = 0; i < len;) {
+        size_t first = i;
+        while (i < len && is_plain(from[i]))
+            i++;
+        buf_add(out, from + first, i - first);
+        for (; i < len && !is_plain(from[i]); i++)
+            buf_add(out, (char[]){'%', hex[from[i] >> 4], hex[from[i] & 15]}, 3);
     }
 }
 

@@ -108,7 +108,9 @@ enum status record_look(struct record_view *view, char *value, size_t len)
     char *text = is_v1 ? value + 3 : value;
     enum status st = is_v1 ? decode_v1(view, &text) : decode_mkv(view, &text);
     while (!st && text && *text) {
-        const char *place = strsep(&text, ",");
+        const char *place = text;
+        if ((text = strchr(text, ',')))
+            *text++ = 0;
         if (view->place_count == RECORD_COPIES_MAX || !good_place(place))
             return ST_CORRUPT;
         view->places[view->place_count++] = place;

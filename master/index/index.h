@@ -197,11 +197,11 @@ uint64_t index_owning_ms(const struct index *index);
 enum status index_scan(struct index *index, const struct buf *prefix, const struct buf *start,
                        bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec),
                        void *arg) MUST_CHECK;
-/* The same where only their states are wanted, at a third of the cost. */
-enum status
-index_scan_states(struct index *index, const struct buf *prefix, const struct buf *start,
-                  bool (*fn)(void *arg, const char *key, size_t len, enum key_state state),
-                  void *arg) MUST_CHECK;
+/* The same where only their states are wanted, at a third of the cost; of `expected` keys, or 0: of
+ * many. */
+enum status index_scan_states(
+    struct index *index, const struct buf *prefix, const struct buf *start, uint64_t expected,
+    bool (*fn)(void *arg, const char *key, size_t len, enum key_state state), void *arg) MUST_CHECK;
 /* index_scan() of all keys, but for those whose records hold `text` nowhere: they are passed over
  * without being taken apart, at a third of the cost. */
 enum status index_scan_naming(struct index *index, const char *text,

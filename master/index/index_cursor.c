@@ -10,7 +10,12 @@
 #include "common/base/log.h"
 #include "master/index/index_state.h"
 
-enum { ENTRIES_SOUGHT = 4, ENTRIES_FIRST = 64, ENTRIES_MAX = 1024, PAGE_BYTES = 256 * 1024 };
+enum {
+    ENTRIES_SOUGHT = 4,
+    ENTRIES_FIRST = 64,
+    ENTRIES_MAX = 1024,
+    PAGE_BYTES = 60 * 1024 /* a larger buffer would be a mapping of its own */
+};
 
 struct lengths {
     size_t key, value;
@@ -36,35 +41,37 @@ void index_cursor_begin(struct index_cursor *cursor, struct index *index, const 
         buf_add(&cursor->next, prefix, prefix_len);
 }
 
-static bool is_inside(const struct index_cursor *cursor, const struct ldb_iter *iter)
+void index_cursor_expect(struct index_cursor *cursor, uint64_t entries)
 {
-    size_t len;
-    const char *key = ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : NULL;
-    return key && len >= cursor->prefix.len &&
-           memcmp(key, buf_text(&cursor->prefix), cursor->prefix.len) == 0;
+    cursor->expected = entries + 1;
 }
 
 static void fill_page(struct index_cursor *cursor, struct ldb_iter *iter)
 {
-    struct buf *page = &cursor->page;
+    const struct buf *prefix = &cursor->prefix;
     ldb_iter_seek(iter, buf_text(&cursor->next), cursor->next.len);
-    for (unsigned n = 0; n < cursor->entries && page->len < PAGE_BYTES; n++) {
-        if (!is_inside(cursor, iter))
-            return;
+    for (unsigned n = 1; ldb_iter_valid(iter); n++, ldb_iter_next(iter)) {
         struct lengths lengths;
         const char *key = ldb_iter_key(iter, &lengths.key);
         const char *value = ldb_iter_value(iter, &lengths.value);
-        buf_add(page, &lengths, sizeof lengths);
-        buf_add(page, key, lengths.key);
-        buf_add(page, value, lengths.value);
-        buf_addc(page, 0);
-        /* The next page begins at the first key that can be behind this one. */
-        buf_clear(&cursor->next);
-        buf_add(&cursor->next, key, lengths.key);
-        buf_addc(&cursor->next, 0);
-        ldb_iter_next(iter);
+        if (lengths.key < prefix->len || memcmp(key, prefix->data, prefix->len) != 0)
+            return;
+        char *to = buf_extend(&cursor->page, sizeof lengths + lengths.key + lengths.value + 1);
+        if (!to)
+            return;
+        to = mempcpy(mempcpy(to, &lengths, sizeof lengths), key, lengths.key);
+        *(char *)mempcpy(to, value, lengths.value) = 0;
+        if (n == (cursor->expected ? cursor->expected : cursor->entries) ||
+            cursor->page.len >= PAGE_BYTES) {
+            /* The next page begins at the first key that can be behind this one. */
+            buf_clear(&cursor->next);
+            buf_add(&cursor->next, key, lengths.key);
+            buf_addc(&cursor->next, 0);
+            cursor->is_last_page = false;
+            cursor->expected -= cursor->expected ? n : 0;
+            return;
+        }
     }
-    cursor->is_last_page = false;
 }
 
 /* LevelDB's iterator goes on behind a block that it cannot read, and tells of it afterwards. */

@@ -43,6 +43,7 @@ struct index_cursor {
     struct buf page;
     size_t at;         /* in the page */
     unsigned entries;  /* that the next page has at most */
+    uint64_t expected; /* … or so many, until they were read */
     bool is_last_page; /* it is the page here */
     enum status st;
 };
@@ -52,6 +53,8 @@ struct index_cursor {
  * seen or not. */
 void index_cursor_begin(struct index_cursor *cursor, struct index *index, const char *prefix,
                         size_t prefix_len, const struct buf *start);
+/* So many entries will be wanted, and a look at one more: no more are read ahead. */
+void index_cursor_expect(struct index_cursor *cursor, uint64_t entries);
 /* False behind the last entry, and where nothing more can be read. */
 bool index_cursor_next(struct index_cursor *cursor) MUST_CHECK;
 /* The same, to the first entry that is not before `key`; the one where it is counts. */

@@ -195,14 +195,15 @@ enum status index_scan_naming(struct index *index, const char *text,
     return scan(&at, text, fn, arg);
 }
 
-enum status
-index_scan_states(struct index *index, const struct buf *prefix, const struct buf *start,
-                  bool (*fn)(void *arg, const char *key, size_t len, enum key_state state),
-                  void *arg)
+enum status index_scan_states(
+    struct index *index, const struct buf *prefix, const struct buf *start, uint64_t expected,
+    bool (*fn)(void *arg, const char *key, size_t len, enum key_state state), void *arg)
 {
     struct index_cursor at;
     enum status st = ST_OK;
     begin_keys(&at, index, prefix, start);
+    if (expected)
+        index_cursor_expect(&at, expected);
     for (bool more = true; more && index_cursor_next(&at);) {
         struct record_view view;
         st = judge(index, record_look(&view, at.value, at.value_len), at.key, at.key_len);

@@ -107,6 +107,10 @@ static void read_page(void *arg)
     buf_addf(&scan.sought, INDEX_META "%s", buf_text(&page->prefix));
     index_cursor_begin(&scan.keys, index, buf_text(&page->prefix), page->prefix.len, &page->start);
     index_cursor_begin(&scan.metas, index, buf_text(&scan.sought), scan.sought.len, NULL);
+    if (!page->delimiter.len) {
+        index_cursor_expect(&scan.keys, page->limit);
+        index_cursor_expect(&scan.metas, page->limit);
+    }
     for (bool more = index_cursor_next(&scan.keys); more;)
         more = take(&scan);
     enum status keys = index_cursor_end(&scan.keys), metas = index_cursor_end(&scan.metas);

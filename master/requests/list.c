@@ -99,8 +99,8 @@ static bool take_key(void *arg, const char *key, size_t len, enum key_state stat
 static void list_read(void *arg)
 {
     struct list *list = arg;
-    list->st =
-        index_scan_states(list->worker->master->index, &list->prefix, &list->start, take_key, list);
+    list->st = index_scan_states(list->worker->master->index, &list->prefix, &list->start,
+                                 list->limit, take_key, list);
     if (!list->st && (!buf_ok(&list->keys) || !buf_ok(&list->next)))
         list->st = ST_NO_MEMORY;
 }

@@ -19,13 +19,13 @@ static const struct dress {
     const char *marker, *most;
     const char *root, *bucket, *said_marker, *said_most, *entry;
 } dresses[] = {
-    [V1] = {"marker", "max-keys", "ListBucketResult", "Name", "Marker", "MaxKeys", "Contents"},
+    [V1] = {"marker", "max-keys", "ListBucketResult", "Name", "Marker", "MaxKeys", "<Contents>"},
     [V2] = {"start-after", "max-keys", "ListBucketResult", "Name", "StartAfter", "MaxKeys",
-            "Contents"},
+            "<Contents>"},
     [VERSIONS] = {"key-marker", "max-keys", "ListVersionsResult", "Name", "KeyMarker", "MaxKeys",
-                  "Version"},
+                  "<Version>"},
     [UPLOADS] = {"key-marker", "max-uploads", "ListMultipartUploadsResult", "Bucket", "KeyMarker",
-                 "MaxUploads", "Upload"},
+                 "MaxUploads", "<Upload>"},
 };
 
 struct list {
@@ -57,7 +57,7 @@ static void add_name(const struct list *list, const char *element, const struct 
 static void add_entry(const struct list *list, const struct catalog_entry *at)
 {
     struct s3 *s3 = list->s3;
-    buf_addf(&s3->xml, "<%s>", dresses[list->kind].entry);
+    buf_adds(&s3->xml, dresses[list->kind].entry);
     add_name(list, "Key", at);
     if (list->kind == UPLOADS) {
         s3_xml(s3, "UploadId", at->key + at->len - UPLOAD_ID);
@@ -72,7 +72,8 @@ static void add_entry(const struct list *list, const struct catalog_entry *at)
         buf_adds(&s3->xml, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
     if (list->owners)
         s3_xml_account(s3, "Owner");
-    buf_addf(&s3->xml, "<StorageClass>STANDARD</StorageClass></%s>", dresses[list->kind].entry);
+    buf_adds(&s3->xml, "<StorageClass>STANDARD</StorageClass></");
+    buf_adds(&s3->xml, dresses[list->kind].entry + 1);
 }
 
 /* V1's clients do not decode the prefix at the top; but they could not read these bytes at all. */

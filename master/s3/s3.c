@@ -147,9 +147,20 @@ void s3_xml(struct s3 *s3, const char *name, const char *text)
     s3_xml_bytes(s3, name, text, strlen(text), false);
 }
 
+/* Writes it before `end`; where it begins. A list has thousands, and formats would be most of its
+ * time. */
+static char *digits(char *end, uint64_t number)
+{
+    do
+        *--end = (char)('0' + number % 10);
+    while (number /= 10);
+    return end;
+}
+
 void s3_xml_number(struct s3 *s3, const char *name, uint64_t number)
 {
-    buf_addf(&s3->xml, "<%s>%" PRIu64 "</%s>", name, number, name);
+    char text[24] = "";
+    s3_xml(s3, name, digits(text + sizeof text - 1, number));
 }
 
 /* Whole seconds, as in Last-Modified: clients compare the two. */
@@ -157,9 +168,13 @@ void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms)
 {
     time_t when = (time_t)(ms / 1000);
     struct tm tm = {0};
-    char text[40];
+    char text[] = "0000-00-00T00:00:00.000Z";
     (void)gmtime_r(&when, &tm);
-    s3_xml_bytes(s3, name, text, strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S.000Z", &tm), false);
+    const int parts[] = {
+        (tm.tm_year + 1900) % 10000, tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+        (void)digits(text + 4 + 3 * i, (uint64_t)parts[i]);
+    s3_xml(s3, name, text);
 }
 
 void s3_xml_bucket(struct s3 *s3, const char *name)
@@ -207,28 +222,35 @@ void s3_may_take_long(struct s3 *s3)
         loop_timer_set(s3->timer, SILENCE_MS);
 }
 
+static void text_sent(void *text, int err UNUSED)
+{
+    free(text);
+}
+
 /* An error after a 200 cuts the connection: minio-py would take an <Error> for a success. */
 void s3_answer(struct s3 *s3, int status)
 {
-    struct buf text = BUF_INIT;
+    enum { BEFORE = sizeof S3_DECLARATION - 1 };
+    struct buf *xml = &s3->xml;
     s3->answered = true;
     if (s3->sending && status == 200)
         return;
-    if (s3->xml.len && !s3->started) {
-        http_reply_field(s3->req, "Content-Type", "application/xml");
-        buf_adds(&text, S3_DECLARATION);
-    }
-    buf_add(&text, buf_text(&s3->xml), s3->xml.len);
     if (s3->root)
-        add_tag(&text, "</", s3->root);
-    bool whole = buf_ok(&text) && buf_ok(&s3->xml);
-    if (s3->started && whole && status == 200)
-        http_reply_piece(s3->req, text.data, text.len, NULL, NULL);
-    if (s3->started)
-        http_reply_end(s3->req, whole && status == 200);
-    else
-        http_reply(s3->req, whole ? status : 500, text.data, whole ? text.len : 0);
-    buf_free(&text);
+        add_tag(xml, "</", s3->root);
+    if (s3->started) {
+        bool whole = buf_ok(xml) && status == 200;
+        if (whole)
+            http_reply_piece(s3->req, xml->data, xml->len, NULL, NULL);
+        http_reply_end(s3->req, whole);
+    } else if (xml->len && buf_extend(xml, BEFORE)) {
+        memmove(xml->data + BEFORE, xml->data, xml->len - BEFORE);
+        memcpy(xml->data, S3_DECLARATION, BEFORE);
+        http_reply_field(s3->req, "Content-Type", "application/xml");
+        http_reply_block(s3->req, status, xml->data, xml->len, text_sent, xml->data);
+        *xml = (struct buf)BUF_INIT;
+    } else {
+        http_reply(s3->req, buf_ok(xml) ? status : 500, NULL, 0);
+    }
     s3_free(s3);
 }
 

@@ -73,10 +73,11 @@ static inline bool scan_state(void *arg UNUSED, const char *key, size_t len,
     return state_scan.fn(state_scan.arg, key, len, rec->state);
 }
 
-enum status
-index_scan_states(struct index *index, const struct buf *prefix, const struct buf *start,
-                  bool (*fn)(void *arg, const char *key, size_t len, enum key_state state),
-                  void *arg)
+enum status index_scan_states(struct index *index, const struct buf *prefix,
+                              const struct buf *start, uint64_t expected UNUSED,
+                              bool (*fn)(void *arg, const char *key, size_t len,
+                                         enum key_state state),
+                              void *arg)
 {
     state_scan.fn = fn;
     state_scan.arg = arg;

@@ -251,7 +251,7 @@ static const char *scan(const char *prefix, const char *start, int most)
     memcpy(first, seen, sizeof seen);
     seen[0] = 0;
     stop_after = most;
-    ck_assert_int_eq(index_scan_states(tested, &as, &from, see_state, NULL), ST_OK);
+    ck_assert_int_eq(index_scan_states(tested, &as, &from, 1, see_state, NULL), ST_OK);
     ck_assert_str_eq(seen, first);
     buf_free(&as);
     buf_free(&from);
