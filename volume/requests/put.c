@@ -20,6 +20,7 @@
  * Small values go by way of a job as well, also where nothing is synced: done on the loop a disk
  * that hangs would take the clients of all other disks with it.
  */
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -85,8 +86,12 @@ static void put_finish(void *arg);
 
 static const struct http_body_sink put_sink = {put_received, put_body_ended};
 
+/* Chunks, and whatever is as large, are mappings of their own. Left to itself malloc takes them out
+ * of the arenas of many threads, each of which keeps the most that it ever had. */
 struct buffer_pool *put_chunks_new(void)
 {
+    (void)mallopt(M_MMAP_THRESHOLD, DIRECT_CHUNK_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, 4 * DIRECT_CHUNK_BYTES);
     return buffer_pool_new(DIRECT_CHUNK_BYTES, WRITING_BLOCK, SPARE_CHUNKS, MEMORY_BUDGET_BYTES);
 }
 
