@@ -535,18 +535,23 @@ static void call_shake(struct http_call *call, bool last)
         fail_for(call, HTTP_TLS_FAULT "it does not answer the handshake in time");
 }
 
+/* The first of a process may have to read the system's authorities: that is not the peer's time. */
 static void begin_tls(struct http_call *call)
 {
+    uint64_t began = loop_now_ms();
     call->connection->tls = http_tls_connect(call->connection->fd, call->host);
     if (!call->connection->tls) {
         call_fail(call, ST_NO_MEMORY);
         return;
     }
     uint64_t now = loop_now_ms();
+    if (call->deadline)
+        call->deadline += now - began;
     unsigned stall = call->spec.stall_ms;
     uint64_t due = now + (stall && stall < HANDSHAKE_MS ? stall : HANDSHAKE_MS);
     if (call->deadline && call->deadline < due)
         due = call->deadline;
+    call->connect_until = due;
     loop_timer_set(call->clock, due > now ? due - now : 0);
     call->stage = SHAKING;
     call_shake(call, false);
@@ -679,6 +684,8 @@ static void clock_due(void *arg)
         call->error = 0;
         close_connection(call);
         connect_next(call);
+    } else if (call->stage == SHAKING && now < call->connect_until) {
+        loop_timer_set(call->clock, call->connect_until - now); /* it ran from its turn's start */
     } else if (call->stage == SHAKING) {
         call_shake(call, true);
     } else if ((call->deadline && now >= call->deadline) ||

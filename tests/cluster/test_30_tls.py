@@ -6,6 +6,7 @@ import signal
 import ssl
 import subprocess
 import threading
+import time
 import unittest
 from unittest import mock
 
@@ -15,8 +16,9 @@ from masters import Masters, MastersTest
 
 CA = Authority()
 TLS = CA.options()
+PATIENT = ["--voltimeout", "10s"]
 STORE = {"volumes": 2, "subvolumes": 1, "volume_options": TLS,
-         "master_options": [*TLS, "--voltimeout", "10s"]}
+         "master_options": TLS + PATIENT}
 
 
 def said(done):
@@ -104,6 +106,19 @@ class StoreTest(ClusterTest):
             with mock.patch.dict(os.environ, {variable: CA.cert}):
                 self.assertEqual(c.larder("ls").returncode, 0)
 
+    def test_reading_the_authorities_is_not_the_servers_time(self):
+        c = self.cluster
+        os.mkfifo(c.path("authorities"))
+
+        def give_slowly():
+            with open(c.path("authorities"), "w") as pipe, open(CA.cert) as cert:
+                time.sleep(2.1)  # a master has 2 s to say that it lives
+                pipe.write(cert.read())
+        threading.Thread(target=give_slowly, daemon=True).start()
+        with mock.patch.dict(os.environ, SSL_CERT_FILE=c.path("authorities")):
+            done = c.larder("ls")
+        self.assertEqual(done.returncode, 0, said(done))
+
     def test_clients_are_told_why(self):
         c = self.cluster
         plain = "http://" + c.master.address
@@ -159,7 +174,7 @@ class SetupTest(ClusterTest):
                 (TLS, {misnamed.address: "not for this address",
                        "localhost:%d" % misnamed.port: "not for this name"}),
                 ([], {stranger.address: "speaks TLS only"})):
-            c.master = c.new_master(options, list(causes)).start()
+            c.master = c.new_master(options + PATIENT, list(causes)).start()
             for cause in causes.values():
                 poll(cause, 30 * SLOW, lambda cause=cause: cause in said(
                     c.larder("status", "-m", c.master.url, "--tls-ca", CA.cert)))
@@ -168,7 +183,7 @@ class SetupTest(ClusterTest):
             shutil.rmtree(c.path("index"))
 
     def test_turned_on_by_a_restart(self):
-        c = self.new_cluster(volumes=1, subvolumes=1)
+        c = self.new_cluster(volumes=1, subvolumes=1, master_options=PATIENT)
         self.expect(c.put("/old", "value"), 201)
         for server in c.servers():
             server.stop()
@@ -187,7 +202,7 @@ class SetupTest(ClusterTest):
 
     def test_sighup(self):
         options, renewed = Authority().options(), CA.options()
-        c = self.new_cluster(volumes=1, master_options=options, volume_options=options)
+        c = self.new_cluster(volumes=1, master_options=options + PATIENT, volume_options=options)
 
         def replace(i):  # as an editor on Windows saves it
             with open(renewed[i]) as new, \
