@@ -103,9 +103,10 @@ static const char *add_prefix(struct account *a, const char *word)
 {
     if (rights_named(word) || *word == ',')
         return "rights are joined by commas, as in read,write; a prefix of that name needs its '/'";
-    if (strchr("*,\"'", word[strlen(word) - 1]))
-        return "prefixes are plain beginnings of keys, with blanks between them: no '*', commas or "
-               "quotes (escape what belongs to one: %2A, %2C, %20)";
+    if (strpbrk(word, "*,;\"\\") || word[strlen(word) - 1] == '\'' || strstr(word, "://"))
+        return "prefixes are plain beginnings of keys, as /bucket/folder/, with blanks between "
+               "them: no s3://, quotes, '*', ',', ';' or '\\' (escape what belongs to one: %2A, "
+               "%2C, %20)";
     char prefix[KEY_MAX + 1] = "/";
     word += *word == '/';
     long len = key_decode(prefix + 1, KEY_MAX - 1, word, strlen(word));
@@ -113,6 +114,20 @@ static const char *add_prefix(struct account *a, const char *word)
         return "a prefix is longer than a key, or has a bad escape (a '%' is written %25)";
     buf_add(&a->prefixes, prefix, (size_t)len + 2);
     return buf_ok(&a->prefixes) ? NULL : status_text(ST_NO_MEMORY);
+}
+
+/* "/my files/" must not grant "/my" and "/files/". */
+static const char *add_prefixes(struct account *a, char *at)
+{
+    const char *fault = NULL;
+    bool unfinished = false;
+    for (char *word = next_word(&at); !fault && *word && *word != '#'; word = next_word(&at)) {
+        if (unfinished && *word != '/')
+            return "a blank within a prefix is written %20; a further prefix begins with '/'";
+        fault = add_prefix(a, word);
+        unfinished = word[strlen(word) - 1] != '/';
+    }
+    return fault;
 }
 
 static const char *parse_account(struct account *a)
@@ -125,6 +140,8 @@ static const char *parse_account(struct account *a)
         return "expected ACCESS-KEY SECRET RIGHTS [PREFIX...]";
     if (strpbrk(a->name, "/:,\""))
         return "an access key cannot have '/', ':', ',' or quotes in it";
+    if (strchr("\"'", *a->secret) && a->secret[strlen(a->secret) - 1] == *a->secret)
+        return "a secret is written without quotes";
     if (strcasecmp(a->name, ANONYMOUS) == 0)
         a->name = ANONYMOUS;
     if (account_is_anonymous(a) != (strcmp(a->secret, "-") == 0))
@@ -137,10 +154,7 @@ static const char *parse_account(struct account *a)
         if (rights && !*rights) /* a blank behind the comma */
             rights = next_word(&at);
     }
-    const char *fault = NULL;
-    for (char *word = next_word(&at); !fault && *word && *word != '#'; word = next_word(&at))
-        fault = add_prefix(a, word);
-    return fault;
+    return add_prefixes(a, at);
 }
 
 static int by_name(const void *a, const void *b)

@@ -173,6 +173,18 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for here)
 
 /* --- The file --- */
 
+/* Returns the new length. */
+static size_t drop_white_space(char *text)
+{
+    size_t len = 0;
+    for (const char *at = text; *at;)
+        if (text_space(at))
+            at += text_space(at);
+        else
+            text[len++] = *at++;
+    return len;
+}
+
 /* Text is the same secret in whichever way an editor has saved it; other bytes count as they are.
  */
 static const char *take_secret(const struct buf *raw)
@@ -182,8 +194,8 @@ static const char *take_secret(const struct buf *raw)
     size_t len = raw->len;
     bool decoded = text_decode(&text, bytes, len);
     if (decoded && text.len && strlen(text.data) == text.len) {
-        bytes = text_trim(text.data);
-        len = strlen(bytes);
+        bytes = text.data;
+        len = drop_white_space(text.data);
     }
     is_set = decoded && len >= SECRET_MIN && crypto_digest(CRYPTO_SHA256, bytes, len, key);
     buf_free(&text);

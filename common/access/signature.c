@@ -214,6 +214,7 @@ static enum status check_v4_field(struct check *c, char *rest)
 static enum status check_v4_query(struct check *c)
 {
     struct claim claim = {.body_hash = http_head_field(c->head, HASH_FIELD)};
+    c->signer->in_url = true;
     claim.credential = parameter(c, "X-Amz-Credential");
     claim.names = parameter(c, "X-Amz-SignedHeaders");
     claim.signature = parameter(c, "X-Amz-Signature");
@@ -310,6 +311,7 @@ static enum status check_v2_query(struct check *c)
     const char *signature = parameter(c, "Signature");
     const char *expires = parameter(c, "Expires");
     long long until;
+    c->signer->in_url = true;
     if (!access_key || !signature || !parse_seconds(expires, &until))
         return ST_AUTHORIZATION;
     return c->now > until ? ST_EXPIRED : check_v2(c, access_key, signature, expires);

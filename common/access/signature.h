@@ -15,6 +15,7 @@
 struct signer {
     struct account *account; /* the caller releases it */
     bool version2; /* which covers only S3's subresources of the query: not for other APIs */
+    bool in_url;   /* nor is this: its bearer was allowed only what the URL means to S3 */
     bool has_key;  /* version 4: the rest is set */
     unsigned char key[SHA256_SIZE];
     unsigned char last[SHA256_SIZE]; /* signature: of the head, then of each chunk */

@@ -60,7 +60,10 @@ static enum status check_account(struct credentials *credentials, const struct h
         return st;
     char path[KEY_ROOM];
     long len = key_decode(path, sizeof path, head->path, head->path_len);
-    if (signer.version2) {
+    if (signer.in_url) {
+        st = ST_DENIED;
+        *why = "presigned URLs are taken only on the port of --s3; make one for that";
+    } else if (signer.version2) {
         st = ST_DENIED;
         *why = "signatures of version 2 are taken only on the port of --s3; use version 4";
     } else if (len < 0) {

@@ -1,5 +1,6 @@
 """Credentials at the plain API, and volumes that obey only their masters."""
 import base64
+import hashlib
 import hmac
 import http.server
 import os
@@ -48,6 +49,20 @@ def tool(c, who, *args, status=0, password="pw", **how):
     said = (done.stdout + done.stderr).decode(errors="replace")
     assert status in (None, done.returncode), (args, done.returncode, said)
     return said
+
+
+def presigned(host, path):
+    """The target of a GET, signed by root."""
+    date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    scope = [date[:8], "us-east-1", "s3", "aws4_request"]
+    query = ("X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=%s&X-Amz-Date=%s&X-Amz-Expires=900"
+             "&X-Amz-SignedHeaders=host" % ("%2F".join(["root", *scope]), date))
+    request = "GET\n%s\n%s\nhost:%s\n\nhost\nUNSIGNED-PAYLOAD" % (path, query, host)
+    lines = ["AWS4-HMAC-SHA256", date, "/".join(scope), hashlib.sha256(request.encode()).hexdigest()]
+    mac = b"AWS4pw"
+    for text in (*scope, "\n".join(lines)):
+        mac = hmac.digest(mac, text.encode(), "sha256")
+    return "%s?%s&X-Amz-Signature=%s" % (path, query, mac.hex())
 
 
 def wait_log(server, text):
@@ -101,6 +116,12 @@ class StoreTest(ClusterTest):
         answer = self.cluster.get("/a/b", Date=date,
                                   Authorization="AWS root:" + base64.b64encode(mac).decode())
         self.assertIn(b"version 2", self.expect(answer, 403).body)
+
+    def test_a_presigned_url_is_refused(self):
+        host = "bucket.s3.test"  # to S3 these paths are keys in that bucket
+        for path in ("/admin/keys", self.stored()):
+            answer = curl("-H", "Host: " + host, self.cluster.url + presigned(host, path))
+            self.assertIn(b"presigned", self.expect(answer, 403).body)
 
     def test_volumes_refuse_the_unsigned(self):
         url, path = self.cluster.volumes[0].url, file_path(self.stored())
@@ -194,10 +215,11 @@ class ToolTest(ClusterTest):
 
     def test_files(self):
         c = self.cluster
+        wrapped = "%s\r\n%s\r\n" % (SECRET.text[:20], SECRET.text[20:])
         for encoding in ("ascii", "utf-8-sig", "utf-16"):
             for text in ("root:pw", "# mine\r\n\r\nanonymous - read\r\nroot  pw admin\r\n"):
                 tool(c, None, "ls", "--credentials", file_with(text.encode(encoding)))
-            tool(c, None, "ls", "--secret", file_with((SECRET.text + "\r\n").encode(encoding)))
+            tool(c, None, "ls", "--secret", file_with(wrapped.encode(encoding)))
         self.assertIn("ACCESS-KEY SECRET", tool(c, None, "ls", "--credentials", SECRET.path, status=2))
         for path, why in ((file_with(""), b"fewer than 16"), (c.path("none"), b"No such file")):
             for program in ("/larder-master", "/larder-volume"):
@@ -224,6 +246,15 @@ class SetUpTest(ClusterTest):
             self.expect(ask(c, good, "GET", "/a"), 200)
             self.expect(ask(c, bad, "GET", "/a"), 403)
         self.assertEqual(c.master.log_text().count("event=open-volumes"), 1)
+
+    def test_lines_that_would_mean_something_else(self):
+        c = self.new_cluster(volumes=1, start=False)
+        for line, why in (("me pw read /my files/", b"%20"), ("me pw read /a/,/b/", b"blanks between"),
+                          ("me pw read s3://a/", b"no s3://"), ("me pw read /a/*.jpg", b"'*'"),
+                          ('me "pw" read', b"without quotes")):
+            done = subprocess.run([*c.master.argv, "--credentials", file_with(line)],
+                                  capture_output=True, timeout=120 * SLOW)
+            self.assertIn(why, done.stderr)
 
     def test_other_and_missing_secrets_are_named(self):
         for master, volume, text in (([], SECRET.options, "signed requests only"),
