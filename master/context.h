@@ -21,6 +21,7 @@ struct config;
 struct credentials;
 struct expiry;
 struct http_client;
+struct http_latency;
 struct http_request;
 struct http_server;
 struct index;
@@ -56,12 +57,14 @@ struct master {
     atomic_uint_fast64_t doubt_until_ms;
 };
 
-/* One event loop and what lives on it. Only its own thread touches it, but for `requests`. */
+/* One event loop and what lives on it. Only its own thread touches it, but others read `requests`
+ * and the latencies. */
 struct worker {
     struct master *master;
     struct loop *loop;
     struct http_server *server;
-    struct http_server *s3;        /* NULL without --s3 */
+    struct http_server *s3; /* NULL without --s3 */
+    struct http_latency *latency, *s3_latency;
     struct http_client *client;    /* for requests to volumes */
     uint64_t random;               /* state of worker_random() */
     struct buf texts[2];           /* of the GET that is being answered; kept for the next */

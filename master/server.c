@@ -28,6 +28,7 @@
 #include "common/checkpoint/checkpoint_load.h"
 #include "common/format/placement.h"
 #include "common/http/http_client.h"
+#include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
@@ -37,7 +38,6 @@
 #include "master/index/keylock.h"
 #include "master/repair/census.h"
 #include "master/repair/janitor.h"
-#include "master/requests/gate.h"
 #include "master/requests/input.h"
 #include "master/requests/routes.h"
 #include "master/requests/snapshots.h"
@@ -168,7 +168,9 @@ static enum status start_worker(struct server *server, size_t i, uint16_t port)
     worker->random = loop_wall_ms() * 2654435761U + i + 1;
     worker->loop = loop_new();
     worker->client = worker->loop ? http_client_new(worker->loop, IDLE_CONNECTIONS) : NULL;
-    if (!worker->client)
+    worker->latency = http_latency_new();
+    worker->s3_latency = http_latency_new();
+    if (!worker->client || !worker->latency || !worker->s3_latency)
         return ST_NO_MEMORY;
     struct http_server_options options = {
         .loop = worker->loop,
@@ -176,7 +178,7 @@ static enum status start_worker(struct server *server, size_t i, uint16_t port)
         .port = port,
         .exclusive = i == 0,
         .handler = config->s3 && server->master.cluster ? handle_or_unwrap : routes_handle,
-        .answering = server->master.cluster ? gate_answering : NULL,
+        .answering = routes_answering,
         .arg = worker,
         .name = "larder-master",
         .max_connections = config->max_connections / config->threads + 1,
@@ -190,7 +192,7 @@ static enum status start_worker(struct server *server, size_t i, uint16_t port)
     options.listen = config->s3_listen;
     options.port = i ? http_server_port(server->master.workers[0].s3) : (uint16_t)config->s3_port;
     options.handler = s3_handle;
-    options.answering = NULL;
+    options.answering = s3_answering;
     options.admin_reserve = 0;
     st = http_server_start(&worker->s3, &options);
     if (!st && !i)
@@ -395,6 +397,8 @@ static void free_parts(struct server *server)
         http_server_free(master->workers[i].s3);
         http_client_free(master->workers[i].client);
         loop_free(master->workers[i].loop);
+        free(master->workers[i].latency);
+        free(master->workers[i].s3_latency);
         buf_free(&master->workers[i].texts[0]);
         buf_free(&master->workers[i].texts[1]);
     }

@@ -18,17 +18,18 @@
 #include "common/base/loop.h"
 #include "common/base/pool.h"
 #include "common/base/thread.h"
+#include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "volume/config.h"
 #include "volume/disk/buffer_pool.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/owner.h"
 #include "volume/disk/path.h"
-#include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/access_list.h"
 #include "volume/masters/register.h"
 #include "volume/masters/store_name.h"
+#include "volume/requests/metrics.h"
 #include "volume/requests/requests.h"
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
@@ -127,6 +128,18 @@ static bool wait_for_looks(struct server *server, unsigned timeout_ms)
 
 /* --- Starting --- */
 
+static void lane_handles(struct http_request *req, void *arg)
+{
+    const struct lane *lane = arg;
+    routes_handle(req, &lane->server->service);
+}
+
+static void lane_answers(struct http_request *req, void *arg)
+{
+    const struct lane *lane = arg;
+    metrics_note_answer(&lane->server->service, lane->own.latency, req);
+}
+
 /* The first lane binds the port for itself, so a second process on it is refused; connections are
  * divided evenly, rounded up. */
 static enum status start_lane(struct server *server, unsigned i, uint16_t port)
@@ -139,8 +152,9 @@ static enum status start_lane(struct server *server, unsigned i, uint16_t port)
         .listen = config->listen,
         .port = port,
         .exclusive = i == 0,
-        .handler = routes_handle,
-        .arg = &server->service,
+        .handler = lane_handles,
+        .answering = lane_answers,
+        .arg = lane,
         .name = "larder-volume",
         .max_connections = share,
         .admin_reserve = ADMIN_RESERVE,
@@ -160,7 +174,8 @@ static enum status make_lanes(struct server *server)
         lane->server = server;
         lane->own.next = i + 1 < server->lanes ? &server->lane[i + 1].own : NULL;
         lane->own.loop = loop_new();
-        if (!lane->own.loop)
+        lane->own.latency = http_latency_new();
+        if (!lane->own.loop || !lane->own.latency)
             return ST_NO_MEMORY;
         lane->look = loop_timer_new(lane->own.loop, look_whether_idle, lane);
         if (!lane->look)
@@ -221,8 +236,6 @@ static enum status start_services(struct server *server)
     do
         begin_look(server);
     while (!wait_for_looks(server, LOOK_EVERY_MS) && loop_now_ms() < until);
-    struct subvolume *dir = subvolumes_find(server->service.all, 0);
-    server->service.pool = disk_queue_pool(subvolume_queue(dir));
     if (server->service.config->masters.count == 0)
         return ST_OK;
     const struct registrar_options options = {.config = server->service.config,
@@ -388,6 +401,7 @@ void server_free(struct server *server)
         http_server_free(lane->own.http);
         loop_timer_free(lane->look);
         loop_free(lane->own.loop);
+        free(lane->own.latency);
     }
     scrub_free(server->service.scrub);
     trusted_free(server->service.trusted);

@@ -14,10 +14,10 @@
 struct store_name;
 struct config;
 struct disk_queues;
+struct http_latency;
 struct http_server;
 struct loop;
 struct access_list;
-struct pool;
 struct pulls;
 struct memory_budget;
 struct scrub;
@@ -39,6 +39,7 @@ struct service_counters {
 struct service_lane {
     struct loop *loop;
     struct http_server *http;
+    struct http_latency *latency;
     const struct service_lane *next; /* NULL after the last */
 };
 
@@ -48,7 +49,6 @@ struct service {
     struct subvolumes *all;
     struct store_name *called;   /* the name that the volume has in the store */
     struct disk_queues *queues;  /* the threads that work on disks */
-    struct pool *pool;           /* those of DIR's own disk */
     struct pulls *pulls;         /* copies that are fetched from other volumes */
     struct access_list *masters; /* who may ask for these */
     struct scrub *scrub;

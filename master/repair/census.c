@@ -10,9 +10,11 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
+#include "common/format/meta.h"
 #include "common/format/record.h"
 #include "master/context.h"
 #include "master/index/index.h"
@@ -29,14 +31,29 @@ struct census {
     struct worker *worker;
     struct loop_timer *timer;
     struct key_walk walk;
+    struct index_cursor metas;  /* goes along with the walk, and is open while that runs */
+    struct buf sought;          /* among them */
     uint64_t reach;             /* volumes_reach_stamp() of this count, or the last */
     uint64_t state;             /* of the index when this count began, */
     uint64_t began_ms, next_ms; /* of loop_now_ms(): then; none begins before the other */
     pthread_mutex_t lock;       /* over what follows */
-    struct census_count now;
+    struct census_count now, own_now;
     struct census_report report;  /* but for its age; its count is that of the last whole one */
     uint64_t told_ms, told_state; /* `began_ms` and `state` of what is in it */
 };
+
+static bool find_meta(struct census *census, const struct index_cursor *at,
+                      const struct record_view *view, struct meta *meta)
+{
+    struct index_cursor *metas = &census->metas;
+    struct buf *key = &census->sought;
+    buf_clear(key);
+    buf_adds(key, INDEX_META);
+    buf_add(key, at->key, at->key_len);
+    return buf_ok(key) && index_cursor_seek(metas, key) && metas->key_len == key->len &&
+           memcmp(metas->key, key->data, key->len) == 0 &&
+           meta_look(meta, metas->value, view->generation, view->md5);
+}
 
 /* On the pool. */
 static unsigned count_key(void *arg, const struct index_cursor *at)
@@ -48,12 +65,17 @@ static unsigned count_key(void *arg, const struct index_cursor *at)
         return KEY_WALK_DAMAGED;
     for (size_t i = 0; i < view.place_count && view.state == KEY_LIVE; i++)
         copies += volume_readable(volumes_state(census->worker->master->volumes, view.places[i]));
+    struct meta meta;
+    bool sized = view.state == KEY_LIVE && find_meta(census, at, &view, &meta);
+    struct census_count *count = key_is_own(at->key, at->key_len) ? &census->own_now : &census->now;
     (void)pthread_mutex_lock(&census->lock);
     if (view.state == KEY_LIVE) {
-        census->now.keys++;
-        census->now.copies[copies < CENSUS_COPIES ? copies : CENSUS_COPIES]++;
+        count->keys++;
+        count->sized += sized;
+        count->bytes += sized ? meta.size : 0;
+        count->copies[copies < CENSUS_COPIES ? copies : CENSUS_COPIES]++;
     } else {
-        census->now.unlinked++;
+        count->unlinked++;
     }
     (void)pthread_mutex_unlock(&census->lock);
     return KEY_WALK_PASS;
@@ -76,12 +98,22 @@ static void begin(struct census *census, uint64_t reach)
     census->began_ms = loop_now_ms();
     census->state = state_of(census->worker->master->index);
     (void)pthread_mutex_lock(&census->lock);
-    census->now = (struct census_count){0};
+    census->now = census->own_now = (struct census_count){0};
     census->report.whole = census->report.whole && !moved;
     if (!census->report.whole)
         census->told_ms = census->began_ms;
     (void)pthread_mutex_unlock(&census->lock);
+    index_cursor_begin(&census->metas, census->worker->master->index, INDEX_META,
+                       strlen(INDEX_META), NULL);
     key_walk_start(&census->walk);
+}
+
+static void take_totals(struct census_report *report)
+{
+    report->keys = report->count.keys;
+    report->sized = report->count.sized;
+    report->bytes = report->count.bytes;
+    report->exact = report->whole && report->sized == report->keys;
 }
 
 /* Where not all could be read the last count stays, and this one is begun anew later. */
@@ -90,6 +122,7 @@ static void counted(void *arg, enum status st)
     struct census *census = arg;
     uint64_t now = loop_now_ms();
     uint64_t took = now - census->began_ms;
+    (void)!index_cursor_end(&census->metas); /* a size that cannot be read is not known */
     if (census->walk.stopped)
         return;
     census->next_ms = now + (took > REST_MIN_MS ? took : REST_MIN_MS);
@@ -97,8 +130,9 @@ static void counted(void *arg, enum status st)
         return;
     (void)pthread_mutex_lock(&census->lock);
     census->report.count = census->now;
-    census->report.keys = census->now.keys;
+    census->report.own = census->own_now;
     census->report.whole = true;
+    take_totals(&census->report);
     census->told_ms = census->began_ms;
     census->told_state = census->state;
     (void)pthread_mutex_unlock(&census->lock);
@@ -157,6 +191,9 @@ void census_free(struct census *census)
     if (!census)
         return;
     loop_timer_free(census->timer);
+    if (census->walk.running)
+        (void)!index_cursor_end(&census->metas);
+    buf_free(&census->sought);
     key_walk_free(&census->walk);
     (void)pthread_mutex_destroy(&census->lock);
     free(census);
@@ -170,20 +207,22 @@ void census_look(struct census *census, struct census_report *report)
     uint64_t state = state_of(census->worker->master->index);
     (void)pthread_mutex_lock(&census->lock);
     *report = census->report;
-    if (!report->whole)
+    if (!report->whole) {
         report->count = census->now;
+        report->own = census->own_now;
+    }
     if (report->keys < report->count.keys)
-        report->keys = report->count.keys;
+        take_totals(report);
     bool same = report->whole && state == census->told_state;
     report->age_ms = same || !census->told_ms ? 0 : loop_now_ms() - census->told_ms;
     (void)pthread_mutex_unlock(&census->lock);
 }
 
-uint64_t census_below(const struct census_report *report, unsigned wanted)
+uint64_t census_below(const struct census_count *count, unsigned wanted)
 {
     uint64_t below = 0;
     for (unsigned i = 0; i < wanted && i < CENSUS_COPIES; i++)
-        below += report->count.copies[i];
+        below += count->copies[i];
     return below;
 }
 
@@ -194,25 +233,15 @@ void census_json(const struct census_report *report, unsigned wanted, struct buf
     buf_addf(out,
              "\"census\":{\"keys\":%" PRIu64 ",\"unlinked\":%" PRIu64
              ",\"whole\":%s,\"counted\":%" PRIu64 ",\"age_seconds\":%" PRIu64
-             ",\"wanted\":%u,\"below\":%" PRIu64 ",\"copies\":[",
+             ",\"wanted\":%u,\"below\":%" PRIu64 ",\"own\":%" PRIu64 ",\"own_below\":%" PRIu64
+             ",\"copies\":[",
              report->keys, count->unlinked, report->whole ? "true" : "false", count->keys,
-             report->age_ms / 1000, wanted, census_below(report, wanted));
+             report->age_ms / 1000, wanted, census_below(count, wanted), report->own.keys,
+             census_below(&report->own, wanted));
     unsigned last = CENSUS_COPIES;
     while (last > wanted && !count->copies[last])
         last--;
     for (unsigned i = 0; i <= last; i++)
         buf_addf(out, "%s%" PRIu64, i ? "," : "", count->copies[i]);
     buf_adds(out, "]},\n");
-}
-
-void census_metrics(const struct census_report *report, unsigned wanted, struct buf *out)
-{
-    buf_addf(out,
-             "# HELP larder_keys Keys that readers see, as last counted.\n"
-             "# TYPE larder_keys gauge\nlarder_keys %" PRIu64 "\n"
-             "# HELP larder_keys_below Those with fewer copies within reach than are wanted.\n"
-             "# TYPE larder_keys_below gauge\nlarder_keys_below %" PRIu64 "\n"
-             "# HELP larder_keys_unreadable Those without any.\n"
-             "# TYPE larder_keys_unreadable gauge\nlarder_keys_unreadable %" PRIu64 "\n",
-             report->keys, census_below(report, wanted), report->count.copies[0]);
 }

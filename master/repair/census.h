@@ -1,6 +1,7 @@
 /*
- * How many keys there are, and of how many copies each can be read now. Counted in the background,
- * again and again, at a small share of a core; whoever asks gets the last count at once.
+ * How many keys there are, how large, and of how many copies each can be read now. Counted in the
+ * background, again and again, at a small share of a core; whoever asks gets the last count at
+ * once.
  */
 #ifndef LARDER_MASTER_CENSUS_H
 #define LARDER_MASTER_CENSUS_H
@@ -18,16 +19,19 @@ enum { CENSUS_COPIES = 8 }; /* keys with so many copies and more are counted tog
 
 struct census_count {
     uint64_t keys;                      /* that readers see */
+    uint64_t sized, bytes;              /* those whose size the index has; the sum of these sizes */
     uint64_t unlinked;                  /* hidden, their values kept */
     uint64_t copies[CENSUS_COPIES + 1]; /* keys by copies within reach */
 };
 
 struct census_report {
-    struct census_count count;
-    bool whole;      /* all keys are in it. Else a volume has come or gone, or the master was
-                        started, and this is of those that were looked at since */
-    uint64_t keys;   /* in the index when it was last counted whole */
-    uint64_t age_ms; /* since all was so for sure */
+    struct census_count count; /* of clients' keys */
+    struct census_count own;   /* of the store's own: key_is_own() */
+    bool whole; /* all keys are in these. Else a volume has come or gone, or the master was
+                   started, and they are of those that were looked at since */
+    uint64_t keys, sized, bytes; /* of `count` when it was last whole, or has come further */
+    bool exact;                  /* `bytes` is of all keys */
+    uint64_t age_ms;             /* since all was so for sure */
 };
 
 /* On `worker`'s loop, and the pool. NULL: no memory. */
@@ -42,10 +46,9 @@ void census_free(struct census *census);
 /* Any thread. */
 void census_look(struct census *census, struct census_report *report);
 /* How many of the counted keys have fewer copies within reach than `wanted`. */
-uint64_t census_below(const struct census_report *report, unsigned wanted) MUST_CHECK;
+uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
 
 /* Appends "census":{…} as a member of a JSON object, with a comma behind it. */
 void census_json(const struct census_report *report, unsigned wanted, struct buf *out);
-void census_metrics(const struct census_report *report, unsigned wanted, struct buf *out);
 
 #endif

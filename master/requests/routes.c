@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/format/key.h"
+#include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -20,6 +21,7 @@
 #include "master/requests/gate.h"
 #include "master/requests/input.h"
 #include "master/requests/permit.h"
+#include "master/requests/welcome.h"
 
 /* --- what larder does not do ---
  *
@@ -121,6 +123,11 @@ static void route_change(struct worker *worker, struct http_request *req, const 
     edit_start(worker, req, key, flow);
 }
 
+static bool asks_for_list(const struct http_request *req)
+{
+    return http_request_has(req, "list") || http_request_has(req, "unlinked");
+}
+
 /* HEAD as GET; the server leaves the body off. */
 static void route(struct worker *worker, struct http_request *req)
 {
@@ -136,7 +143,7 @@ static void route(struct worker *worker, struct http_request *req)
         return;
     }
     atomic_fetch_add_explicit(&worker->requests, 1, memory_order_relaxed);
-    if (reads && (http_request_has(req, "list") || http_request_has(req, "unlinked"))) {
+    if (reads && asks_for_list(req)) {
         bool sizes = http_request_has(req, "sizes") && !http_request_has(req, "unlinked");
         (sizes ? list_sizes_start : list_start)(worker, req);
         return;
@@ -168,7 +175,7 @@ static void route(struct worker *worker, struct http_request *req)
 void routes_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
-    if (cors_answer(worker->master->config, req))
+    if (cors_answer(worker->master->config, req) || welcome_answer(req))
         return;
     if (worker->master->credentials && !permit_request(worker->master->credentials, req))
         return;
@@ -176,4 +183,24 @@ void routes_handle(struct http_request *req, void *arg)
         gate_start(worker, req, route);
     else
         route(worker, req);
+}
+
+static enum http_kind kind_of(const struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    enum http_kind kind = http_kind_of_method(req);
+    if (head->path_len >= 7 && memcmp(head->path, "/admin/", 7) == 0)
+        return HTTP_KIND_ADMIN;
+    if (!head->query_len || (kind != HTTP_KIND_GET && kind != HTTP_KIND_HEAD))
+        return kind;
+    if (asks_for_list(req))
+        return HTTP_KIND_LIST;
+    return http_request_has(req, "watch") ? HTTP_KIND_OTHER : kind;
+}
+
+void routes_answering(struct http_request *req, void *arg)
+{
+    struct worker *worker = arg;
+    gate_answering(req, worker);
+    http_latency_note(worker->latency, kind_of(req), req);
 }

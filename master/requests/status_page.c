@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/base/version.h"
+#include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "master/cluster/cluster.h"
@@ -41,7 +42,7 @@ static struct http_server_stats add_requests(const struct master *master)
     return sum;
 }
 
-/* --- how full the store is, and about how much its values take --- */
+/* --- how full the store is, and how much its values take --- */
 
 /* SAMPLE: values whose mean is good enough for any store; of a smaller one it takes one of
  * SAMPLE_PART copies. DEVICES: file systems that are told apart. */
@@ -49,7 +50,7 @@ enum { SAMPLE = 10000, SAMPLE_PART = 10, DEVICES = 4096 };
 
 struct capacity {
     uint64_t total, free; /* bytes, of the volumes that are within reach and tell them */
-    uint64_t values;      /* bytes of all values, one copy of each: an estimate; 0: not known */
+    uint64_t values;      /* bytes of all values, one copy of each; estimated where not known */
     bool at_most;         /* … which may have counted what others keep on these disks */
     uint64_t devices[DEVICES]; /* that were counted */
     size_t device_count;
@@ -83,10 +84,10 @@ static void add_room(struct capacity *capacity, const struct volume *volume)
     }
 }
 
-/* The index has no sizes. The mean of some values is known: of those that were put since the start
- * of this master, and of those that the volumes' scrubs have read in this round or the last, which
- * come in the order of digests. That times the keys is the estimate. Until there were enough of
- * them, the room that is taken on the disks is all there is to go by. */
+/* Values whose size the index lacks are taken to be of the mean size of those that were put since
+ * the start of this master, and those that the volumes' scrubs have read in this round or the last,
+ * which come in the order of digests. Until there were enough of them, the room that is taken on
+ * the disks is all there is to go by. */
 static void look_at_room(struct master *master, const struct census_report *census,
                          struct capacity *capacity)
 {
@@ -94,7 +95,7 @@ static void look_at_room(struct master *master, const struct census_report *cens
     uint64_t values;
     uint64_t bytes;
     uint64_t copies = 0;
-    *capacity = (struct capacity){.total = 0};
+    *capacity = (struct capacity){.values = census->bytes};
     changes_sizes(master->changes, &values, &bytes);
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
@@ -108,12 +109,15 @@ static void look_at_room(struct master *master, const struct census_report *cens
     (void)pthread_rwlock_unlock(&volumes->lock);
     for (unsigned i = 1; i <= CENSUS_COPIES; i++)
         copies += i * census->count.copies[i];
-    if (!copies)
+    if (!copies || census->sized == census->keys)
         return;
     capacity->at_most = !values || (values < SAMPLE && values < copies / SAMPLE_PART);
-    double mean = capacity->at_most ? (double)(capacity->total - capacity->free) / (double)copies
-                                    : (double)bytes / (double)values;
-    capacity->values = (uint64_t)(mean * (double)census->keys);
+    if (capacity->at_most)
+        capacity->values = (uint64_t)((double)(capacity->total - capacity->free) / (double)copies *
+                                      (double)census->keys);
+    else
+        capacity->values +=
+            (uint64_t)((double)bytes / (double)values * (double)(census->keys - census->sized));
 }
 
 /* --- GET /admin/status --- */
@@ -155,8 +159,9 @@ static void write_status(struct master *master, struct buf *out)
     census_json(&census, config->replicas, out);
     buf_addf(out,
              "\"room\":{\"total\":%" PRIu64 ",\"free\":%" PRIu64 ",\"values_estimate\":%" PRIu64
-             ",\"at_most\":%s},\n",
-             capacity.total, capacity.free, capacity.values, capacity.at_most ? "true" : "false");
+             ",\"at_most\":%s,\"exact\":%s},\n",
+             capacity.total, capacity.free, capacity.values, capacity.at_most ? "true" : "false",
+             census.exact ? "true" : "false");
     janitor_json(master->janitor, out);
     cluster_json(master->cluster, out);
     buf_addf(out,
@@ -204,6 +209,41 @@ static void add_recall_metrics(struct index *index, struct buf *out)
                "1 while all of the index is read, at the start.", index_warming(index));
 }
 
+static void add_latency_metrics(const struct master *master, struct buf *out)
+{
+    static const char name[] = "larder_request_duration_seconds";
+    struct http_latency plain = {0};
+    struct http_latency s3 = {0};
+    for (size_t i = 0; i < master->worker_count; i++) {
+        http_latency_add(&plain, master->workers[i].latency);
+        http_latency_add(&s3, master->workers[i].s3_latency);
+    }
+    buf_addf(out, "# HELP %s " HTTP_LATENCY_HELP "\n# TYPE %s histogram\n", name, name);
+    http_latency_metrics(&plain, name, "api=\"plain\",", out);
+    if (master->config->s3)
+        http_latency_metrics(&s3, name, "api=\"s3\",", out);
+}
+
+static void add_census_metrics(const struct census_report *census, unsigned wanted, struct buf *out)
+{
+    add_metric(out, "larder_keys", "gauge", "Keys that readers see, as last counted.",
+               census->keys);
+    add_metric(out, "larder_keys_unsized", "gauge", "Keys whose size the index lacks.",
+               census->keys - census->sized);
+    add_metric(out, "larder_own_keys", "gauge", "The store's own: buckets, uploads, parts.",
+               census->own.keys);
+    add_metric(out, "larder_copies_wanted", "gauge", "Copies that each value should have.", wanted);
+    add_metric(out, "larder_keys_below", "gauge",
+               "Keys with fewer copies within reach than are wanted, the store's own too.",
+               census_below(&census->count, wanted) + census_below(&census->own, wanted));
+    add_metric(out, "larder_keys_unreadable", "gauge", "Those without any.",
+               census->count.copies[0] + census->own.copies[0]);
+    add_metric(out, "larder_census_whole", "gauge", "0 while only some keys were counted.",
+               census->whole);
+    add_metric(out, "larder_census_age_seconds", "gauge", "How old the count may be.",
+               census->age_ms / 1000);
+}
+
 static void add_store_metrics(struct master *master, struct buf *out)
 {
     struct verdict verdict;
@@ -214,12 +254,12 @@ static void add_store_metrics(struct master *master, struct buf *out)
     look_at_room(master, &census, &capacity);
     add_metric(out, "larder_ready", "gauge", "1 where this master takes PUTs.",
                verdict_is_ready(&verdict));
-    census_metrics(&census, master->config->replicas, out);
+    add_census_metrics(&census, master->config->replicas, out);
     add_metric(out, "larder_room_bytes", "gauge", "Room of the volumes within reach.",
                capacity.total);
     add_metric(out, "larder_free_bytes", "gauge", "What of it is free.", capacity.free);
-    add_metric(out, "larder_values_bytes", "gauge", "All values, one copy of each: an estimate.",
-               capacity.values);
+    add_metric(out, "larder_values_bytes", "gauge",
+               "All values, one copy of each; estimated for larder_keys_unsized.", capacity.values);
 }
 
 static void write_metrics(struct master *master, struct buf *out)
@@ -231,8 +271,12 @@ static void write_metrics(struct master *master, struct buf *out)
     uint64_t writes;
     janitor_counters(master->janitor, &waiting, &settled);
     index_counters(master->index, &changes, &writes);
+    buf_adds(out, "# HELP larder_build_info 1, with the version as a label.\n"
+                  "# TYPE larder_build_info gauge\n"
+                  "larder_build_info{version=\"" LARDER_VERSION "\"} 1\n");
     add_store_metrics(master, out);
     add_request_metrics(&sum, out);
+    add_latency_metrics(master, out);
     add_metric(out, "larder_index_changes_total", "counter", "Changes of the index.", changes);
     add_metric(out, "larder_index_writes_total", "counter", "Synced writes that carried them.",
                writes);

@@ -440,24 +440,30 @@ static void look_at_volumes(struct master *master, struct verdict *verdict)
 
 /* --- all of it --- */
 
+static void judge_copies(const struct census_count *count, const char *what, unsigned wanted,
+                         struct verdict *verdict)
+{
+    uint64_t below = census_below(count, wanted);
+    uint64_t none = count->copies[0];
+    if (none)
+        verdict_add(verdict, VERDICT_SOME_READS,
+                    "Bring back the volumes that are away: no other has these values",
+                    "%" PRIu64 " of %" PRIu64 " %s have no copy within reach", none, count->keys,
+                    what);
+    if (below > none)
+        verdict_add(verdict, VERDICT_CARE,
+                    "Copies are made anew once a volume has been away for longer than --down-after",
+                    "%" PRIu64 " of %" PRIu64 " %s have fewer than %u copies within reach",
+                    below - none, count->keys, what, wanted);
+}
+
 /* A part of the keys tells as well how many copies are away as long as not all were counted. */
 static void look_at_copies(struct master *master, struct verdict *verdict)
 {
     struct census_report report;
-    unsigned wanted = master->config->replicas;
     census_look(master->census, &report);
-    uint64_t below = census_below(&report, wanted);
-    uint64_t none = report.count.copies[0];
-    if (none)
-        verdict_add(verdict, VERDICT_SOME_READS,
-                    "Bring back the volumes that are away: no other has these values",
-                    "%" PRIu64 " of %" PRIu64 " keys have no copy within reach", none,
-                    report.count.keys);
-    if (below > none)
-        verdict_add(verdict, VERDICT_CARE,
-                    "Copies are made anew once a volume has been away for longer than --down-after",
-                    "%" PRIu64 " of %" PRIu64 " keys have fewer than %u copies within reach",
-                    below - none, report.count.keys, wanted);
+    judge_copies(&report.count, "keys", master->config->replicas, verdict);
+    judge_copies(&report.own, "buckets and parts of uploads", master->config->replicas, verdict);
 }
 
 void verdict_look(struct master *master, struct verdict *verdict)

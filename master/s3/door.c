@@ -11,6 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/http/http_latency.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/requests/cors.h"
@@ -97,10 +98,11 @@ static bool asks_too_much(const struct s3 *s3)
 }
 
 /* BUCKET of BUCKET.DOMAIN[:PORT]; "" for any other host. */
-static void bucket_of_host(const struct s3 *s3, char bucket[KEY_BUCKET_MAX + 1])
+static void bucket_of_host(const struct worker *worker, const struct http_head *head,
+                           char bucket[KEY_BUCKET_MAX + 1])
 {
-    const char *domain = s3->worker->master->config->s3_domain;
-    const char *host = domain ? s3_field(s3, "Host") : NULL;
+    const char *domain = worker->master->config->s3_domain;
+    const char *host = domain ? http_head_field(head, "Host") : NULL;
     size_t len = host ? strcspn(host, ":") : 0;
     size_t tail = host ? strcspn(domain, ":") + 1 : 0;
     bucket[0] = 0;
@@ -172,7 +174,7 @@ static void door_open(struct s3 *s3)
     struct credentials *credentials = s3->worker->master->credentials;
     char bucket[KEY_BUCKET_MAX + 1];
     char version[8];
-    bucket_of_host(s3, bucket);
+    bucket_of_host(s3->worker, s3->head, bucket);
     const struct signature_context context = {.now_ms = loop_wall_ms(),
                                               .host_bucket = bucket[0] ? bucket : NULL,
                                               .basic = http_request_is_private(s3->req)};
@@ -201,6 +203,26 @@ void s3_handle(struct http_request *req, void *arg)
     struct s3 *s3 = cors_answer(worker->master->config, req) ? NULL : s3_new(worker, req);
     if (s3)
         door_open(s3);
+}
+
+static bool names_object(const struct worker *worker, const struct http_head *head)
+{
+    char bucket[KEY_BUCKET_MAX + 1];
+    if (head->path_len < 2)
+        return false;
+    if (memchr(head->path + 1, '/', head->path_len - 2))
+        return true;
+    bucket_of_host(worker, head, bucket);
+    return bucket[0] != 0;
+}
+
+void s3_answering(struct http_request *req, void *arg)
+{
+    struct worker *worker = arg;
+    enum http_kind kind = http_kind_of_method(req);
+    if (kind == HTTP_KIND_GET && !names_object(worker, http_request_head(req)))
+        kind = HTTP_KIND_LIST;
+    http_latency_note(worker->s3_latency, kind, req);
 }
 
 bool s3_handle_forwarded(struct http_request *req, struct worker *worker)

@@ -13,6 +13,8 @@ struct worker;
 
 /* An http_handler; `arg` is the struct worker. */
 void s3_handle(struct http_request *req, void *arg);
+/* Its http_server_options.answering. */
+void s3_answering(struct http_request *req, void *arg);
 /* False, and nothing was done, for a request that is not below S3_FORWARDED. */
 bool s3_handle_forwarded(struct http_request *req, struct worker *worker) MUST_CHECK;
 

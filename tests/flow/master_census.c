@@ -37,12 +37,23 @@ bool index_warming(struct index *index UNUSED)
     return false;
 }
 
+static char *meta_of_all; /* NULL: the index has no sizes */
+
+bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
+{
+    cursor->key = key->data;
+    cursor->key_len = key->len;
+    cursor->value = meta_of_all;
+    return meta_of_all != NULL;
+}
+
 /* --- the tests --- */
 
 static struct census *census;
 
 static void setup(void)
 {
+    meta_of_all = "I1 0 7 1 \n";
     master_is_new();
     volumes_are(3);
     keys_are(KEYS, "v1:1,v2:1,v3:1");
@@ -85,8 +96,18 @@ START_TEST(counted_in_pages)
     ck_assert_uint_eq(is.keys, KEYS - KEYS / 1000);
     ck_assert_uint_eq(is.count.unlinked, KEYS / 1000);
     ck_assert_uint_eq(is.count.copies[3], is.keys);
-    ck_assert_uint_eq(census_below(&is, 3), 0);
+    ck_assert_uint_eq(census_below(&is.count, 3), 0);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
+}
+END_TEST
+
+START_TEST(sizes_are_missing_or_of_another_version)
+{
+    meta_of_all = _i ? "I1 5 7 1 \n" : NULL;
+    lives_for(5000);
+    ck_assert(report().whole && !report().exact);
+    ck_assert_uint_eq(report().sized, 0);
+    ck_assert_uint_eq(report().bytes, 0);
 }
 END_TEST
 
@@ -113,6 +134,8 @@ START_TEST(a_volume_goes_away)
         lives_for(10);
     struct census_report is = report();
     ck_assert_uint_eq(is.keys, KEYS - KEYS / 1000);
+    ck_assert(is.exact);
+    ck_assert_uint_eq(is.bytes, 7 * is.keys);
     ck_assert_uint_lt(is.count.keys, is.keys);
     ck_assert_uint_eq(is.count.copies[2], is.count.keys);
     /* Another one goes before all were counted. */
@@ -121,7 +144,7 @@ START_TEST(a_volume_goes_away)
     is = report();
     ck_assert(is.whole);
     ck_assert_uint_eq(is.count.copies[1], is.keys);
-    ck_assert_uint_eq(census_below(&is, 3), is.keys);
+    ck_assert_uint_eq(census_below(&is.count, 3), is.keys);
 }
 END_TEST
 
@@ -144,7 +167,7 @@ START_TEST(the_index_cannot_be_read)
     lives_for(LONG_MS);
     ck_assert(report().whole); /* the last one stays, and says how old it is */
     ck_assert_uint_ge(report().age_ms, LONG_MS);
-    ck_assert_uint_le(fake_cursor.begun, LONG_MS / 1000);
+    ck_assert_uint_le(fake_cursor.begun / 2, LONG_MS / 1000); /* two cursors a count */
     fake_cursor.fails = ST_OK;
     lives_for(5000);
     ck_assert_uint_eq(report().age_ms, 0);
@@ -185,6 +208,7 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{counted_in_pages, 1},
+                                   {sizes_are_missing_or_of_another_version, 2},
                                    {not_read_again_without_changes, 1},
                                    {a_volume_goes_away, 1},
                                    {a_record_is_damaged, 1},

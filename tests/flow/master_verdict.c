@@ -54,7 +54,7 @@ void census_look(struct census *census UNUSED, struct census_report *report)
     memset(report, 0, sizeof *report);
 }
 
-uint64_t census_below(const struct census_report *report UNUSED, unsigned wanted UNUSED)
+uint64_t census_below(const struct census_count *count UNUSED, unsigned wanted UNUSED)
 {
     return 0;
 }

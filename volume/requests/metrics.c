@@ -1,16 +1,44 @@
 /* GET /admin/metrics, in Prometheus' text format. What is known, without a look at any disk. */
+#include "volume/requests/metrics.h"
+
 #include <inttypes.h>
 #include <stddef.h>
+#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
+#include "common/base/version.h"
+#include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
+#include "volume/config.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/requests/flow.h"
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
+
+/* Also behind the path of --base. */
+static bool is_admin(const char *base, const char *path, size_t len)
+{
+    size_t skip = strlen(base);
+    if (skip && (len < skip || memcmp(path, base, skip) != 0))
+        skip = 0;
+    return len >= skip + 7 && memcmp(path + skip, "/admin/", 7) == 0;
+}
+
+void metrics_note_answer(const struct service *service, struct http_latency *latency,
+                         const struct http_request *req)
+{
+    size_t len;
+    const char *path = http_request_path(req, &len);
+    enum http_kind kind = http_kind_of_method(req);
+    if (is_admin(service->config->base_path, path, len))
+        kind = HTTP_KIND_ADMIN;
+    else if (kind == HTTP_KIND_GET && len && path[len - 1] == '/')
+        kind = HTTP_KIND_LIST;
+    http_latency_note(latency, kind, req);
+}
 
 static void add_head(struct buf *text, const char *name, const char *type, const char *help)
 {
@@ -79,6 +107,15 @@ static void add_http(struct buf *text, const struct service_lane *lanes)
     add_metrics(text, metrics, sizeof metrics / sizeof *metrics);
 }
 
+static void add_latency(struct buf *text, const struct service_lane *lanes)
+{
+    struct http_latency sum = {0};
+    for (const struct service_lane *lane = lanes; lane; lane = lane->next)
+        http_latency_add(&sum, lane->latency);
+    add_head(text, "request_duration_seconds", "histogram", HTTP_LATENCY_HELP);
+    http_latency_metrics(&sum, "larder_volume_request_duration_seconds", "", text);
+}
+
 /* Prometheus wants all lines of a metric together, behind its heading. So the subvolumes are gone
  * through once a metric, and not once. */
 static const struct {
@@ -144,8 +181,11 @@ void admin_metrics_start(struct service *service, struct http_request *req)
         {"start_time_seconds", "gauge", "When it was started, unix time.",
          service->started_ms / 1000},
     };
+    add_head(&text, "build_info", "gauge", "1, with the version as a label.");
+    buf_adds(&text, "larder_volume_build_info{version=\"" LARDER_VERSION "\"} 1\n");
     add_requests(&text, &service->counters);
     add_http(&text, service->lanes);
+    add_latency(&text, service->lanes);
     for (size_t i = 0; i < sizeof of_subvolumes / sizeof *of_subvolumes; i++) {
         struct pass pass = {&text, i};
         add_head(&text, of_subvolumes[i].name, of_subvolumes[i].type, of_subvolumes[i].help);
