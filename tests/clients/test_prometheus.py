@@ -1,0 +1,85 @@
+"""Prometheus with the files of tools/monitoring; only their addresses and times are changed."""
+import json
+import math
+import pathlib
+import re
+import shutil
+import subprocess
+from urllib.parse import urlencode
+
+from certificates import Authority
+from harness import ROOT, SLOW, ClusterTest, Server, fetch, free_port, poll
+from s3 import with_door
+
+FILES = pathlib.Path(ROOT, "tools/monitoring")
+RULES = (FILES / "larder-alerts.yml").read_text()
+
+
+class Prometheus(ClusterTest):
+    def promtool(self, *args, data=b""):
+        done = subprocess.run(["promtool", *args], input=data, capture_output=True, timeout=120)
+        self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode())
+
+    def scrape(self, c, example):
+        config = (FILES / example).read_text().replace("15s", "500ms")
+        config = config.replace('["localhost:3000"]', json.dumps([c.master.address]))
+        config = config.replace('["localhost:3001"]', json.dumps(c.names()))
+        pathlib.Path(c.path(example)).write_text(config)
+        pathlib.Path(c.path("larder-alerts.yml")).write_text(re.sub(r"for: \w+", "for: 1s", RULES))
+        port = free_port()
+        argv = ["prometheus", "--config.file", c.path(example), "--storage.tsdb.path", c.path("tsdb"),
+                "--web.listen-address", "127.0.0.1:%d" % port]
+        self.prometheus = Server("prometheus", argv, port, "/-/ready", c.path("prometheus.log"))
+        self.addCleanup(self.prometheus.kill)
+        self.prometheus.start()
+        self.wait_for("sum(up) == %d" % len(c.servers()))
+
+    def query(self, query):
+        """The series that have a number."""
+        answer = fetch("GET", self.prometheus.url + "/api/v1/query?" + urlencode({"query": query}))
+        series = json.loads(self.expect(answer, 200).body)["data"]["result"]
+        return [one for one in series if math.isfinite(float(one["value"][1]))]
+
+    def wait_for(self, query, meanwhile=lambda: None):
+        return poll(query, 30 * SLOW, lambda: self.query(query) or meanwhile(), every=0.2)
+
+    def test_dashboard_and_alerts(self):
+        c = self.new_cluster(**with_door())
+
+        def write():
+            self.expect(c.put(self.key(), b"value"), 201)
+
+        write()
+        self.promtool("check", "config", FILES / "prometheus.yml")  # with its rules
+        for server in (c.master, c.volumes[0]):
+            self.promtool("check", "metrics", data=fetch("GET", server.url + "/admin/metrics").body)
+        self.scrape(c, "prometheus.yml")
+        for panel in json.loads((FILES / "larder-dashboard.json").read_text())["panels"]:
+            for target in panel["targets"]:
+                query = target["expr"].replace("$store", "main").replace("$__rate_interval", "1m")
+                self.wait_for(query, write)
+        for selector in re.findall(r"larder_\w+(?:{.*?})?|up{.*?}", RULES):
+            self.wait_for(selector)
+        # The machine may be full, or slow.
+        self.wait_for('absent(ALERTS{alertname!~"LarderRoomLow|LarderReadsSlow"})')
+
+        c.volumes[0].kill()
+        self.wait_for('ALERTS{alertname="LarderVolumeDown",alertstate="firing",volume="%s"}' % c.names()[0])
+        self.wait_for('ALERTS{alertname="LarderCopiesMissing",alertstate="firing"}')
+        self.assertIn("Volume %s is not up" % c.names()[0], str(c.admin("/api/v1/alerts", self.prometheus)))
+
+    def test_credentials_and_tls(self):
+        ca = Authority()
+        c = self.new_cluster(volumes=1, master_options=ca.options(), volume_options=ca.options(), start=False)
+        shutil.copy(ca.cert, c.path("larder-ca.pem"))
+        for name, text in (("credentials", "prometheus only-for-this-test admin"),
+                           ("larder-password", "only-for-this-test"), ("secret", "sixteen-characters")):
+            file = pathlib.Path(c.path(name))
+            file.touch(0o600)
+            file.write_text(text + "\n")
+        c.master.argv += ["--credentials", c.path("credentials")]
+        for server in c.servers():
+            server.argv += ["--secret", c.path("secret")]
+            server.start()
+        self.expect(fetch("GET", c.url + "/admin/metrics"), 401)
+        self.scrape(c, "prometheus-secure.yml")

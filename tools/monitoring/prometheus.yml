@@ -1,0 +1,19 @@
+# Prometheus for a store without credentials; see larder-metrics(7).
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+
+rule_files: [larder-alerts.yml]
+
+scrape_configs:
+  - job_name: larder-master
+    metrics_path: /admin/metrics
+    static_configs:
+      - targets: ["localhost:3000"]
+        labels: {store: main}
+
+  - job_name: larder-volume
+    metrics_path: /admin/metrics
+    static_configs:
+      - targets: ["localhost:3001"] # all that `larder volumes` lists
+        labels: {store: main}
