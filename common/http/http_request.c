@@ -107,12 +107,9 @@ void http_body_begin(struct http_request *req)
     http_chunk_init(&req->chunk);
     req->dropped = 0;
     req->pause_ms = req->conn->server->options.body_timeout_ms;
-    /* One that sends the body at once does not wait, whatever it says. */
-    req->awaits_continue =
-        req->body == HTTP_BODY_HELD && req->head.expects_continue && !req->conn->len;
-    /* botocore waits for it before an empty body too, and without it misreads its next answer. */
-    if (req->body == HTTP_BODY_OVER && req->head.expects_continue)
-        buf_adds(&req->conn->out.text, "HTTP/1.1 100 Continue\r\n\r\n");
+    /* One that sends the body at once does not wait, whatever it says. botocore waits before an
+     * empty one too, and without the 100 it misreads the next answer on that connection. */
+    req->awaits_continue = req->head.expects_continue && !req->conn->len;
 }
 
 /* Without a body the sink still hears that it is over, on the connection's turn. */
@@ -214,9 +211,9 @@ void http_body_end(struct http_request *req, enum status st)
  * send is told to stop sooner by a close than by our patience. */
 void http_body_abandon(struct http_request *req)
 {
+    req->closes |= req->awaits_continue;
     if (req->body == HTTP_BODY_OVER)
         return;
-    req->closes |= req->body == HTTP_BODY_BROKEN || req->awaits_continue ||
-                   (!req->head.chunked && req->left > DROP_MAX);
+    req->closes |= req->body == HTTP_BODY_BROKEN || (!req->head.chunked && req->left > DROP_MAX);
     req->body = req->closes ? HTTP_BODY_BROKEN : HTTP_BODY_WANTED;
 }
