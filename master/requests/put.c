@@ -87,19 +87,26 @@ static const struct http_body_sink put_body = {put_body_data, put_body_ended};
 
 /* --- before the body --- */
 
+/* An empty body is mostly an accident, so a client has to say that it means it. */
+static bool may_be_empty(const struct http_request *req)
+{
+    const char *empty = http_request_field(req, "Larder-Empty");
+    return empty && strcmp(empty, "1") == 0;
+}
+
 /* What a request of the plain API orders. */
 static enum status read_head(struct put *put)
 {
     const struct http_request *req = put->edit.req;
     const char *md5 = http_request_field(req, "Content-MD5");
-    if (!http_request_has_body(req))
+    if (!http_request_has_body(req) && !may_be_empty(req))
         return ST_LENGTH_REQUIRED;
     if (md5 && md5_parse(md5, put->value.md5))
         return ST_BAD_REQUEST;
     enum status st = ST_OK;
     for (size_t i = 0; i < KEPT_HTTP && !st; i++)
         st = kept_fields_add(&put->fields, kept_fields[i], http_request_field(req, kept_fields[i]));
-    put->length = http_request_body_length(req);
+    put->length = http_request_has_body(req) ? http_request_body_length(req) : 0;
     put->value.type = http_request_field(req, "Content-Type");
     put->value.fields = put->fields.data;
     put->value.overwrite = put->edit.worker->master->config->overwrite;
@@ -259,7 +266,7 @@ static void put_intent_saved(void *arg, enum status st)
         st = start_replicas(put);
     if (st) {
         put_end(put, st);
-    } else if (put->edit.req) {
+    } else if (put->edit.req && put->length != 0) {
         http_request_read_body(put->edit.req, &put_body, put);
     } else if (put->value.source && !put->value.parts) {
         watch_pauses(put);
@@ -289,7 +296,7 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
 static void put_body_ended(void *arg, enum status st)
 {
     struct put *put = arg;
-    if (!st && put->received == 0 && put->edit.req)
+    if (!st && put->received == 0 && put->edit.req && !may_be_empty(put->edit.req))
         st = ST_LENGTH_REQUIRED; /* chunked, and empty */
     put->ended = true;
     if (st)
