@@ -20,11 +20,15 @@ struct command {
 };
 
 static const struct command commands[] = {
-    {"put", "larder put", "stores a value", put_run},
-    {"get", "larder get", "reads a value", get_run},
+    {"put", "larder put", "stores a value, files, or a directory", put_run},
+    {"get", "larder get", "reads a value, or a folder of them", get_run},
+    {"sync", "larder sync", "stores what is new or changed in a directory", sync_run},
+    {"cp", "larder cp", "copies values within the store", cp_run},
+    {"mv", "larder mv", "gives values other keys", mv_run},
     {"rm", "larder rm", "deletes keys", rm_run},
     {"unlink", "larder unlink", "hides keys, and keeps their values", unlink_run},
     {"ls", "larder ls", "lists keys", ls_run},
+    {"du", "larder du", "adds up sizes, by folder", du_run},
     {"stat", "larder stat", "shows where a key's copies are, and whether they are there", stat_run},
     {"status", "larder status", "shows the state of the master and its volumes", status_run},
     {"add-volume", "larder add-volume", "gives the master another volume", addvolume_run},

@@ -41,6 +41,8 @@ enum {
     SILENT_MS = 250,         /* and where nobody did, nobody is asked for so long */
     ELECTION_MS = 30 * 1000, /* masters take --session-ttl to replace one that writes (10 s) */
     ELECTION_PAUSE_MS = 250,
+    RETRIES = 9,
+    RETRY_PAUSE_MS = 50, /* before the first; doubled each time */
     WHY = 300
 };
 
@@ -281,7 +283,8 @@ static enum status follow_redirect(struct client *client, bool before, uint64_t 
     return interrupt_seen() ? ST_CLOSED : ST_OK;
 }
 
-/* A spec without limits of its own for the whole call has none; put.c and rebalance.c set theirs.
+/* A spec without limits of its own for the whole call has none; upload.c and rebalance.c set
+ * theirs.
  */
 enum status client_send(struct client *client, const struct http_call_spec *spec, const char *path)
 {
@@ -306,6 +309,31 @@ enum status client_send(struct client *client, const struct http_call_spec *spec
             redirected = true;
         }
     }
+    return st;
+}
+
+bool client_again(const struct client *client, enum status st, unsigned *tries)
+{
+    int http = st ? status_http(st) : client_status(client);
+    bool passes = http == 307 || http == 409 || http == 502 || http == 503;
+    if (!passes || *tries == RETRIES)
+        return false;
+    interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);
+    return !interrupt_seen();
+}
+
+enum status client_insist(struct client *client, const struct http_call_spec *spec,
+                          const struct key *key, const char *query)
+{
+    struct buf path = BUF_INIT;
+    enum status st;
+    unsigned tries = 0;
+    key_encode(&path, key->bytes, key->len);
+    buf_adds(&path, query);
+    do
+        st = buf_ok(&path) ? client_send(client, spec, buf_text(&path)) : ST_NO_MEMORY;
+    while (client_again(client, st, &tries));
+    buf_free(&path);
     return st;
 }
 

@@ -44,6 +44,14 @@ void client_post_with(struct client *client, const char *field);
 enum status client_send(struct client *client, const struct http_call_spec *spec,
                         const char *path) MUST_CHECK;
 
+/* Whether the last request, which ended with `st`, has met something that may pass: 409, 503, a
+ * connection that broke. Then it has paused, each time longer, for 25 s in all. *tries begins at 0.
+ */
+bool client_again(const struct client *client, enum status st, unsigned *tries) MUST_CHECK;
+/* client_send() for /KEY and a query, for as long as client_again() says so. */
+enum status client_insist(struct client *client, const struct http_call_spec *spec,
+                          const struct key *key, const char *query) MUST_CHECK;
+
 /* Whether the master whose /admin/status this is writes: it is alone, and says nothing of a
  * cluster, or of several the one that does. */
 bool client_is_writer(const struct json *status);

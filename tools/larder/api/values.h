@@ -9,11 +9,12 @@
 #include "common/base/md5.h"
 #include "common/format/key.h"
 
-/* The caller sets the first three, and zeroes the rest. */
+/* The caller sets the first four, and zeroes the rest. */
 struct values {
     struct client *client;    /* may be used for other requests meanwhile */
     const struct buf *prefix; /* "/" at least */
     bool quiet;               /* failures are not said */
+    bool patient;             /* a master that is busy is asked again */
     struct json *page;
     size_t at;
 };
@@ -27,5 +28,11 @@ struct listed {
 /* In the order of keys; ST_NOT_FOUND after the last. For all else but ST_OK it has said why. */
 enum status values_next(struct values *list, struct listed *value) MUST_CHECK;
 void values_free(struct values *list);
+
+enum values_found { VALUES_FOUND, VALUES_ABSENT, VALUES_UNKNOWN };
+
+/* One key, by one request, of which *st is the result. Says nothing. */
+enum values_found values_find(struct client *client, const struct key *key, struct listed *value,
+                              enum status *st) MUST_CHECK;
 
 #endif

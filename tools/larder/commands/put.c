@@ -1,166 +1,199 @@
-/*
- * larder put: a file, or standard input, becomes the value of a key.
- *
- * A file is read twice, for its MD5 and for the request, so that the master can refuse what was
- * changed between or on the way; standard input can be read once only, and is sent without a
- * length. put_open() decides which, put_read() then runs within client_send() whenever the
- * connection takes more.
- *
- * Another master may be tried only before anything was read (client_send() sees to it), since a
- * pipe cannot be read again.
- */
+/* larder put and larder sync: a file, standard input, several files or a directory become values.
+ * sync is put -r that first asks, of each file, whether the store has it so. */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
-#include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/buf.h"
-#include "common/base/md5.h"
-#include "common/base/options.h"
-#include "common/format/key.h"
-#include "common/http/http_client.h"
+#include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/upload.h"
+#include "tools/larder/files/media_type.h"
+#include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/say.h"
-
-/* No bound on the whole: a value may be large. The answer comes after all copies are synced, during
- * which nothing moves on this connection: hence minutes. */
-enum { STALL_MS = 300 * 1000, PIECE = 256 * 1024 };
 
 struct put {
-    char *master, *type; /* options, as the next two */
-    bool raw, with_md5;
-    const char *file;      /* for messages */
-    int fd;                /* -1: not open; standard input is not closed */
-    int64_t length;        /* -1: not known, sent in chunks */
-    int64_t sent;          /* bytes read so far, all of which were given to the client */
-    char md5[MD5_HEX + 1]; /* "": none is sent */
-    bool failed;           /* reading did; said already */
+    struct batch_options options;
+    char *type;
+    bool with_md5, recursive, syncs, dry_run;
+    char *const *paths; /* the files, or the one directory */
+    size_t count;
+    struct buf prefix;
+    struct batch *batch;
 };
 
-/* Always false, so that a caller can return it. What it says is not said again when the request
- * fails for it. */
-static bool put_complain(struct put *put, const char *doing, const char *why)
+static const char *type_of(const struct put *put, const struct key *key, const char *file)
 {
-    say_error("could not %s %s: %s", doing, put->file, why);
-    put->failed = true;
-    return false;
+    const char *type = put->type ? put->type : media_type(key->bytes);
+    return type ? type : media_type(file);
 }
 
-static ssize_t read_some(int fd, char *to, size_t max)
-{
-    ssize_t n;
-    do
-        n = read(fd, to, max);
-    while (n < 0 && errno == EINTR);
-    return n;
-}
+/* --- one value --- */
 
-/* The MD5 of a regular file, so that the master can tell whether all of it arrived as it is here.
- * It costs a second read, mostly from memory. */
-static bool put_digest(struct put *put)
+static bool send_one(const struct put *put, struct upload *upload, struct client *client,
+                     const struct key *key)
 {
-    struct md5 *md5 = md5_new();
-    char *piece = malloc(PIECE);
-    ssize_t n = -1;
-    bool good = false;
-    unsigned char digest[MD5_SIZE];
-    errno = ENOMEM;
-    while (md5 && piece && (n = read_some(put->fd, piece, PIECE)) > 0)
-        md5_update(md5, piece, (size_t)n);
-    if (n < 0 || lseek(put->fd, 0, SEEK_SET) < 0)
-        (void)put_complain(put, "read", strerror(errno));
-    else if (md5_finish(md5, digest))
-        (void)put_complain(put, "compute the MD5 of", status_text(ST_INTERNAL));
-    else
-        good = true;
-    if (good)
-        md5_hex(digest, put->md5);
-    md5_free(md5);
-    free(piece);
+    if (upload->length == 0) { /* mostly what a failed program has left */
+        say_of_file("could not store", upload->file,
+                    "it is empty; 'larder put FILE PREFIX/' takes empty files, too");
+        return false;
+    }
+    uint64_t total = upload->length > 0 ? (uint64_t)upload->length : 0;
+    struct progress_share share = {.progress = progress_of_bytes("computing the MD5", total)};
+    bool good = !put->with_md5 || upload_digest(upload, &share);
+    progress_free(share.progress);
+    if (!good)
+        return false;
+    client_find_writer(client); /* standard input cannot be sent twice */
+    bool typed = isatty(upload->fd);
+    if (typed)
+        say_error("reading the value from the keyboard; Ctrl-D ends it, Ctrl-C stores nothing.\n"
+                  "A file is stored by 'larder put KEY FILE' or 'larder put FILE PREFIX/'.");
+    share = (struct progress_share){.progress = typed ? NULL : progress_of_bytes("storing", total)};
+    enum status st = upload_send(upload, client, key, type_of(put, key, upload->file), &share);
+    progress_free(share.progress);
+    good = !st && client_status(client) == 201;
+    if (!good && !upload->failed)
+        client_explain(client, st, "put", key);
     return good;
 }
 
-/* Says why it fails. An empty file is refused here, since the message is clearer than the master's.
- */
-static bool put_open(struct put *put)
+/* The client before the file: a URL that is none is found before a long read. */
+static int put_one(const struct put *put, const char *text, const char *file)
 {
-    struct stat is;
-    put->length = -1;
-    if (strcmp(put->file, "-") == 0) {
-        put->file = "standard input";
-        put->fd = STDIN_FILENO;
-    } else {
-        put->fd = open(put->file, O_RDONLY | O_CLOEXEC);
-    }
-    if (put->fd < 0 || fstat(put->fd, &is) != 0)
-        return put_complain(put, "open", strerror(errno));
-    if (S_ISDIR(is.st_mode))
-        return put_complain(put, "read", "it is a directory");
-    /* Of standard input a part may be read already. */
-    if (!S_ISREG(is.st_mode) || put->fd == STDIN_FILENO)
-        return true;
-    if (is.st_size == 0)
-        return put_complain(put, "store", "it is empty, and a value has at least one byte");
-    put->length = is.st_size;
-    return !put->with_md5 || put_digest(put);
+    struct key key;
+    struct upload upload;
+    if (!arguments_key(text, put->options.raw, &key))
+        return EXIT_TROUBLE;
+    struct client *client = client_new(put->options.master);
+    if (!client)
+        return EXIT_TROUBLE;
+    bool good = upload_open(&upload, AT_FDCWD, strcmp(file, "-") == 0 ? NULL : file, 0) &&
+                send_one(put, &upload, client, &key);
+    upload_close(&upload);
+    client_free(client);
+    return good ? EXIT_WELL : EXIT_FAILED;
 }
 
-/* Never gives more than was announced: a file that grows meanwhile is stored as long as it was. */
-static size_t put_read(void *arg, char *to, size_t max)
+/* --- many --- */
+
+static bool add_file(void *arg, const struct tree_entry *entry)
+{
+    const struct put *put = arg;
+    mode_t mode = entry->is.st_mode;
+    if (entry->error)
+        return batch_leave_out(put->batch, BATCH_FAILED, entry->path, strerror(entry->error));
+    if (!S_ISREG(mode))
+        return batch_leave_out(
+            put->batch, put->recursive ? BATCH_SKIPPED : BATCH_FAILED, entry->path,
+            S_ISDIR(mode)   ? "it is a directory; 'larder put -r DIR PREFIX/' stores one"
+            : S_ISLNK(mode) ? "it is a symbolic link"
+                            : "it is a socket, a pipe or a device");
+    struct listed value = {.size = (uint64_t)entry->is.st_size};
+    const char *why = arguments_join(&put->prefix, entry->below, &value.key);
+    return why ? batch_leave_out(put->batch, BATCH_FAILED, entry->path, why)
+               : batch_add(put->batch, &value, entry->path);
+}
+
+static void list_files(void *arg, struct batch *batch)
 {
     struct put *put = arg;
-    if (put->length >= 0 && (uint64_t)(put->length - put->sent) < max)
-        max = (size_t)(put->length - put->sent);
-    ssize_t n = max ? read_some(put->fd, to, max) : 0;
-    if (n < 0) {
-        (void)put_complain(put, "read", strerror(errno));
-        return HTTP_READ_ABORT;
+    put->batch = batch;
+    if (put->recursive) {
+        tree_walk(put->paths[0], add_file, put);
+        return;
     }
-    if (n == 0 && put->sent < put->length) {
-        (void)put_complain(put, "read", "it became shorter meanwhile; nothing was stored");
-        return HTTP_READ_ABORT;
+    for (size_t i = 0; i < put->count; i++) {
+        struct tree_entry entry = {.path = put->paths[i], .below = tree_name(put->paths[i])};
+        entry.error = stat(entry.path, &entry.is) == 0 ? 0 : errno;
+        if (!add_file(put, &entry))
+            break;
     }
-    put->sent += n;
-    return (size_t)n;
 }
 
-/* The fields and the path live until the answer is there, and the fetcher copies them besides. */
-static enum status put_send(struct put *put, struct client *client, const struct key *key)
+/* BATCH_DONE: it differs. Where the store knows no MD5 the time decides. */
+static enum batch_result compare(struct batch_job *job, struct upload *upload)
 {
-    char md5[64];
-    char *type_field = NULL;
-    const char *fields[3] = {NULL, NULL, NULL};
-    size_t count = 0;
-    struct buf path = BUF_INIT;
-    key_encode(&path, key->bytes, key->len);
-    (void)snprintf(md5, sizeof md5, "Content-MD5: %s", put->md5);
-    if (put->md5[0])
-        fields[count++] = md5;
-    if (put->type && asprintf(&type_field, "Content-Type: %s", put->type) < 0)
-        type_field = NULL;
-    if (type_field)
-        fields[count++] = type_field;
-    const struct http_call_spec spec = {.method = "PUT",
-                                        .fields = fields,
-                                        .has_body = true,
-                                        .body_length = put->length,
-                                        .read = put_read,
-                                        .arg = put,
-                                        .stall_ms = STALL_MS};
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&path) && (!put->type || type_field))
-        st = client_send(client, &spec, buf_text(&path));
-    free(type_field);
-    buf_free(&path);
-    return st;
+    struct listed there;
+    enum values_found found;
+    enum status st;
+    unsigned tries = 0;
+    do
+        found = values_find(job->client, &job->value->key, &there, &st);
+    while (client_again(job->client, st, &tries));
+    if (found == VALUES_UNKNOWN)
+        return batch_explain(job, st, "look up", &job->value->key);
+    if (found == VALUES_ABSENT || there.size != (uint64_t)upload->length)
+        return BATCH_DONE;
+    if (!there.md5[0])
+        return upload->modified_ms < there.time_ms ? BATCH_SAME : BATCH_DONE;
+    if (!upload_digest(upload, NULL))
+        return BATCH_FAILED;
+    return strcmp(upload->md5, there.md5) == 0 ? BATCH_SAME : BATCH_DONE;
 }
+
+static enum batch_result store(const struct put *put, struct batch_job *job, struct upload *upload)
+{
+    const struct key *key = &job->value->key;
+    enum status st;
+    unsigned tries = 0;
+    if (put->with_md5 && !upload_digest(upload, NULL))
+        return BATCH_FAILED;
+    do {
+        if (tries)
+            client_find_writer(job->client);
+        st = upload_send(upload, job->client, key, type_of(put, key, ""), &job->share);
+    } while (client_again(job->client, st, &tries));
+    if (!st && client_status(job->client) == 201)
+        return BATCH_DONE;
+    if (upload->failed || !upload_digest(upload, NULL))
+        return BATCH_FAILED;
+    return batch_not_stored(job, st, key, upload->md5);
+}
+
+/* The flags are for what has taken the place of a file since it was listed. */
+static enum batch_result put_item(void *arg, struct batch_job *job)
+{
+    const struct put *put = arg;
+    struct upload upload;
+    enum batch_result result = BATCH_DONE;
+    if (!upload_open(&upload, AT_FDCWD, job->path, O_NONBLOCK | (put->recursive ? O_NOFOLLOW : 0)))
+        result = BATCH_FAILED;
+    else if (upload.length < 0)
+        result = batch_fail(job, "store", "it is no file any more");
+    else if (put->syncs)
+        result = compare(job, &upload);
+    if (result == BATCH_DONE && !put->dry_run)
+        result = store(put, job, &upload);
+    if (result == BATCH_DONE && put->syncs)
+        batch_print(job);
+    upload_close(&upload);
+    return result;
+}
+
+static int put_many(void *arg, char *const *texts, int count)
+{
+    struct put *put = arg;
+    const struct batch_plan plan = {.options = &put->options,
+                                    .doing = put->syncs ? "syncing" : "storing",
+                                    .done = put->dry_run ? "would be stored" : "stored",
+                                    .unit = "files",
+                                    .moves_bytes = true,
+                                    .list = list_files,
+                                    .work = put_item,
+                                    .arg = put};
+    put->paths = texts;
+    put->count = (size_t)count - 1;
+    bool good = arguments_folder(texts[count - 1], put->options.raw, &put->prefix) &&
+                arguments_names_differ(texts, put->count, true);
+    int result = good ? batch_run(&plan) : EXIT_TROUBLE;
+    buf_free(&put->prefix);
+    return result;
+}
+
+/* --- the commands --- */
 
 /* A line end in it would make another header. */
 static bool good_type(const char *type)
@@ -173,44 +206,54 @@ static bool good_type(const char *type)
     return true;
 }
 
-/* The client before the file: a URL that is none is found before a long read. */
-static int put_value(void *arg, char *const *texts, int count)
+/* No FILE ends in '/', so that tells `FILE PREFIX/` from `KEY FILE`. */
+static int put_values(void *arg, char *const *texts, int count)
 {
     struct put *put = arg;
-    struct key key;
-    if (!arguments_key(texts[0], put->raw, &key) || !good_type(put->type))
+    if (!good_type(put->type) || (put->recursive && !arguments_fit("larder put", count, 2, 2)))
         return EXIT_TROUBLE;
-    struct client *client = client_new(put->master);
-    int result = client ? EXIT_FAILED : EXIT_TROUBLE;
-    put->file = count == 2 ? texts[1] : "-";
-    if (client && put_open(put)) {
-        client_find_writer(client); /* standard input cannot be sent twice */
-        enum status st = put_send(put, client, &key);
-        if (!st && client_status(client) == 201)
-            result = EXIT_WELL;
-        else if (!put->failed)
-            client_explain(client, st, "put", &key);
-    }
-    if (put->fd > STDIN_FILENO)
-        (void)close(put->fd);
-    client_free(client);
-    return result;
+    if (put->recursive || (count > 1 && arguments_is_folder(texts[count - 1])))
+        return put_many(put, texts, count);
+    if (count <= 2)
+        return put_one(put, texts[0], count == 2 ? texts[1] : "-");
+    say_error(
+        "put: there are too many arguments; behind several files stands a PREFIX/, with its '/'");
+    return EXIT_TROUBLE;
 }
 
 int put_run(int argc, char **argv)
 {
-    struct put put = {.fd = -1, .with_md5 = true};
+    struct put put = {.with_md5 = true};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &put.master, 0, 0, NULL, "URL", "the master"},
-        {"type", 't', OPTION_TEXT, &put.type, 0, 0, NULL, "TYPE", "the Content-Type of the value"},
+        BATCH_OPTIONS(put.options),
+        {"recursive", 'r', OPTION_FLAG, &put.recursive, 0, 0, NULL, NULL,
+         "all files below DIR become values below PREFIX/"},
+        {"type", 't', OPTION_TEXT, &put.type, 0, 0, NULL, "TYPE",
+         "the Content-Type (default: by the name)"},
         {"md5", 0, OPTION_FLAG, &put.with_md5, 0, 0, NULL, NULL,
          "send the MD5 of a file along (default; --no-md5: read it only once)"},
-        {"raw", 0, OPTION_FLAG, &put.raw, 0, 0, NULL, NULL, "KEY is not percent-encoded"},
     };
     const struct option_program program = {
-        "larder put", "KEY [FILE|-]",
-        "Stores FILE, or standard input, as the value of KEY. Prints nothing where it went well.\n"
-        "Exit status: 0 stored, 1 not stored, 2 wrong usage.",
+        "larder put",
+        "KEY [FILE|-]\n   or: larder put FILE... PREFIX/\n   or: larder put -r DIR PREFIX/",
+        "Stores FILE, or standard input, as the value of KEY; or files by their names below\n"
+        "PREFIX/. Exit status: 0 stored, 1 not (all) stored, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 1, 2, put_value, &put);
+    return arguments_run(&program, argc, argv, 1, argc, put_values, &put);
+}
+
+int sync_run(int argc, char **argv)
+{
+    struct put put = {.with_md5 = true, .recursive = true, .syncs = true};
+    const struct option_spec options[] = {
+        BATCH_OPTIONS(put.options),
+        {"dry-run", 'n', OPTION_FLAG, &put.dry_run, 0, 0, NULL, NULL, "only print the keys"},
+    };
+    const struct option_program program = {
+        "larder sync", "DIR PREFIX/",
+        "Stores the files below DIR that PREFIX/ lacks, or has with another size or MD5, and\n"
+        "prints their keys. It deletes nothing; changed files need a master with --overwrite.\n"
+        "Exit status: 0 all files are there, 1 not all, 2 wrong usage.",
+        options, sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 2, 2, put_many, &put);
 }

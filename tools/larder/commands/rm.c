@@ -1,40 +1,48 @@
 /*
- * larder rm and larder unlink: DELETE or UNLINK of each key. Only the method, and what it is
- * called, differ.
+ * larder rm and larder unlink: DELETE or UNLINK of each key, or of all below a prefix. Only the
+ * method, and what it is called, differ.
  */
 #include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/options.h"
 #include "common/format/key.h"
+#include "common/http/http_client.h"
+#include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+
+enum { ANSWER_MS = 300 * 1000 };
+
+struct verb {
+    const char *command, *method, *plain, *doing, *done, *undone;
+};
 
 struct deleting {
-    const char *method, *doing;
-    char *master;
-    bool raw;
+    const struct verb *verb;
+    struct batch_options options;
+    bool recursive, dry_run, all;
 };
 
 /* All of them are tried, also after one has failed: a list of keys from a script should be done as
  * far as it can be. A wrong KEY outweighs a failure in the exit status, since it is the caller's
  * fault. */
-static int delete_keys(void *arg, char *const *texts, int count)
+static int delete_keys(const struct deleting *deleting, char *const *texts, int count)
 {
-    const struct deleting *deleting = arg;
-    struct client *client = client_new(deleting->master);
+    struct client *client = client_new(deleting->options.master);
     int result = client ? EXIT_WELL : EXIT_TROUBLE;
     for (int i = 0; client && i < count; i++) {
         struct key key;
-        if (!arguments_key(texts[i], deleting->raw, &key)) {
+        if (!arguments_key(texts[i], deleting->options.raw, &key)) {
             result = EXIT_TROUBLE;
             continue;
         }
-        enum status st = client_key_request(client, deleting->method, &key, "");
+        enum status st = client_key_request(client, deleting->verb->method, &key, "");
         if (!st && client_status(client) == 204) /* a 202 or a 200 would be another server's */
             continue;
-        client_explain(client, st, deleting->doing, &key);
+        client_explain(client, st, deleting->verb->plain, &key);
         if (result == EXIT_WELL)
             result = EXIT_FAILED;
     }
@@ -42,25 +50,94 @@ static int delete_keys(void *arg, char *const *texts, int count)
     return result;
 }
 
-/* `name` is "larder rm", `method` the request's, `doing` the verb of its messages. */
-static int run(const char *name, const char *method, const char *doing, const char *summary,
-               int argc, char **argv)
+/* 404: another was faster, or a try whose answer was lost. */
+static enum batch_result delete_item(void *arg, struct batch_job *job)
 {
-    struct deleting deleting = {.method = method, .doing = doing};
+    const struct deleting *deleting = arg;
+    if (deleting->dry_run) {
+        batch_print(job);
+        return BATCH_DONE;
+    }
+    const struct http_call_spec spec = {.method = deleting->verb->method, .timeout_ms = ANSWER_MS};
+    enum status st = client_insist(job->client, &spec, &job->value->key, "");
+    if (!st && (client_status(job->client) == 204 || client_status(job->client) == 404))
+        return BATCH_DONE;
+    return batch_explain(job, st, deleting->verb->plain, &job->value->key);
+}
+
+/* All of the store is what a shell's variable that is not set comes to. False: said. */
+static bool read_folder(const struct deleting *deleting, const char *text, struct buf *prefix)
+{
+    buf_clear(prefix);
+    if (!arguments_folder(text, deleting->options.raw, prefix))
+        return false;
+    if (prefix->len > 1 || deleting->all || deleting->dry_run)
+        return true;
+    say_error("'%s' is every key of the store; add --all if you mean that", text);
+    return false;
+}
+
+/* Nothing is deleted where any of the prefixes is wrong. */
+static int delete_folders(struct deleting *deleting, char *const *texts, int count)
+{
+    const struct verb *verb = deleting->verb;
+    struct buf prefix = BUF_INIT;
+    const struct batch_plan plan = {.options = &deleting->options,
+                                    .doing = deleting->dry_run ? "listing" : verb->doing,
+                                    .done = deleting->dry_run ? verb->undone : verb->done,
+                                    .unit = "keys",
+                                    .prefix = &prefix,
+                                    .work = delete_item,
+                                    .arg = deleting};
+    int result = EXIT_WELL;
+    if (deleting->dry_run)
+        deleting->options.jobs = 1; /* keeps the order */
+    for (int i = 0; i < count; i++)
+        if (!read_folder(deleting, texts[i], &prefix))
+            result = EXIT_TROUBLE;
+    for (int i = 0; i < count && result != EXIT_TROUBLE && !interrupt_seen(); i++) {
+        int one = read_folder(deleting, texts[i], &prefix) ? batch_run(&plan) : EXIT_TROUBLE;
+        result = one > result ? one : result;
+    }
+    buf_free(&prefix);
+    return interrupt_seen() ? EXIT_FAILED : result;
+}
+
+static int delete_all(void *arg, char *const *texts, int count)
+{
+    struct deleting *deleting = arg;
+    if (deleting->recursive)
+        return delete_folders(deleting, texts, count);
+    if (!deleting->dry_run && !deleting->all)
+        return delete_keys(deleting, texts, count);
+    say_error("--dry-run and --all go with -r");
+    return EXIT_TROUBLE;
+}
+
+static int run(const struct verb *verb, const char *summary, int argc, char **argv)
+{
+    struct deleting deleting = {.verb = verb};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &deleting.master, 0, 0, NULL, "URL", "the master"},
-        {"raw", 0, OPTION_FLAG, &deleting.raw, 0, 0, NULL, NULL, "KEY is not percent-encoded"},
+        BATCH_OPTIONS(deleting.options),
+        {"recursive", 'r', OPTION_FLAG, &deleting.recursive, 0, 0, NULL, NULL,
+         "all keys below PREFIX/"},
+        {"dry-run", 'n', OPTION_FLAG, &deleting.dry_run, 0, 0, NULL, NULL,
+         "with -r: only print the keys"},
+        {"all", 0, OPTION_FLAG, &deleting.all, 0, 0, NULL, NULL,
+         "with -r: PREFIX/ may be /, the whole store"},
     };
-    const struct option_program program = {name, "KEY...", summary, options,
-                                           sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 1, argc, delete_keys, &deleting);
+    const struct option_program program = {verb->command, "KEY... | -r PREFIX/...", summary,
+                                           options, sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 1, argc, delete_all, &deleting);
 }
 
 int rm_run(int argc, char **argv)
 {
-    return run("larder rm", "DELETE", "delete",
+    static const struct verb verb = {"larder rm", "DELETE",  "delete",
+                                     "deleting",  "deleted", "would be deleted"};
+    return run(&verb,
                "Deletes keys and their values. Under a master's --protect a key must be\n"
-               "unlinked first. Prints nothing where it went well.\n"
+               "unlinked first.\n"
                "Exit status: 0 all are deleted, 1 some could not be (or were not there),\n"
                "2 wrong usage.",
                argc, argv);
@@ -68,10 +145,12 @@ int rm_run(int argc, char **argv)
 
 int unlink_run(int argc, char **argv)
 {
+    static const struct verb verb = {"larder unlink", "UNLINK", "unlink",
+                                     "hiding",        "hidden", "would be hidden"};
     return run(
-        "larder unlink", "UNLINK", "unlink",
+        &verb,
         "Hides keys: readers do not find them any more, their values are kept until 'larder rm'.\n"
-        "'larder ls --unlinked' lists them. Prints nothing where it went well.\n"
+        "'larder ls --unlinked' lists them.\n"
         "Exit status: 0 all are hidden, 1 some could not be (or were not there), 2 wrong usage.",
         argc, argv);
 }

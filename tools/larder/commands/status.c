@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
@@ -22,19 +23,6 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/say.h"
-
-/* --- bytes --- */
-
-/* Three digits at most, as `ls -h` does it. */
-static void add_bytes(struct buf *out, int64_t bytes)
-{
-    static const char units[] = "BKMGTPE";
-    double amount = (double)bytes;
-    size_t unit = 0;
-    for (; amount >= 1000 && unit + 2 < sizeof units; unit++)
-        amount /= 1024;
-    buf_addf(out, unit && amount < 10 ? "%.1f%c" : "%.0f%c", amount, units[unit]);
-}
 
 /* --- the verdict --- */
 
@@ -130,16 +118,16 @@ static void add_room(struct buf *out, const struct json *room)
     int64_t total = json_int(json_member(room, "total"), 0);
     int64_t values = json_int(json_member(room, "values_estimate"), 0);
     if (total > 0) {
-        add_bytes(out, json_int(json_member(room, "free"), 0));
+        progress_bytes(out, watch_number(room, "free"));
         buf_adds(out, " of ");
-        add_bytes(out, total);
+        progress_bytes(out, (uint64_t)total);
         buf_adds(out, " are free");
     }
     if (values > 0) {
         bool at_most = json_bool(json_member(room, "at_most"), false);
         buf_addf(out, "%sone copy of all values takes %s ", total > 0 ? "; " : "",
                  at_most ? "at most" : "about");
-        add_bytes(out, values);
+        progress_bytes(out, (uint64_t)values);
     }
     if (total <= 0 && values <= 0)
         buf_addc(out, '-');
@@ -181,14 +169,31 @@ static void add_audit(struct buf *out, const struct json *audit)
                                      watch_number(audit, "files"), watch_number(audit, "orphans")});
 }
 
+/* Unix milliseconds; 0: there is none. */
+static void add_date(struct buf *out, const struct json *ms)
+{
+    time_t when = (time_t)(json_int(ms, 0) / 1000);
+    struct tm parts;
+    char date[64];
+    bool known =
+        when > 0 && localtime_r(&when, &parts) && strftime(date, sizeof date, "%F %T %Z", &parts);
+    buf_adds(out, known ? date : "-");
+}
+
 static const struct {
     const char *name; /* the master's */
     const char *label;
     void (*add)(struct buf *out, const struct json *value);
 } sentences[] = {
-    {"census", "keys", add_census}, {"room", "room", add_room},    {"repair", "repair", add_repair},
-    {"sweep", "sweep", add_sweep},  {"audit", "audit", add_audit}, {"ready", NULL, NULL},
-    {"verdict", NULL, NULL},        {"problems", NULL, NULL}, /* said before */
+    {"census", "keys", add_census},
+    {"room", "room", add_room},
+    {"repair", "repair", add_repair},
+    {"sweep", "sweep", add_sweep},
+    {"audit", "audit", add_audit},
+    {"restored_made", "restored_made", add_date},
+    {"ready", NULL, NULL},
+    {"verdict", NULL, NULL},
+    {"problems", NULL, NULL}, /* said before */
 };
 
 /* Whatever the master tells, in its order: some in a sentence of their own, other groups below
@@ -223,9 +228,9 @@ static void print_room(const struct json *of)
     struct buf text = BUF_INIT;
     int64_t total = json_int(json_member(of, "total"), 0);
     if (total > 0) {
-        add_bytes(&text, json_int(json_member(of, "free"), 0));
+        progress_bytes(&text, watch_number(of, "free"));
         buf_adds(&text, " of ");
-        add_bytes(&text, total);
+        progress_bytes(&text, (uint64_t)total);
     } else {
         buf_addc(&text, '-');
     }
@@ -272,10 +277,10 @@ static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
         return;
     if (scrub && add_when(&text, scrub)) {
         int64_t total = json_int(json_member(scrub, "total_bytes_estimate"), 0);
-        add_bytes(&text, json_int(json_member(scrub, "bytes"), 0));
+        progress_bytes(&text, watch_number(scrub, "bytes"));
         if (total > 0) {
             buf_adds(&text, " of ");
-            add_bytes(&text, total);
+            progress_bytes(&text, (uint64_t)total);
         }
         progress_counts(&text, " read, # damaged", (uint64_t[]){watch_number(scrub, "damaged")});
     }

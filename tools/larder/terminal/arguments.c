@@ -15,6 +15,7 @@
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/http/http_tls.h"
+#include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/say.h"
@@ -71,6 +72,63 @@ bool arguments_key(const char *text, bool raw, struct key *key)
         good = false;
     }
     buf_free(&bytes);
+    return good;
+}
+
+bool arguments_folder(const char *text, bool raw, struct buf *out)
+{
+    if (!arguments_prefix(text, raw, out))
+        return false;
+    if (!arguments_is_folder(buf_text(out)))
+        buf_addc(out, '/');
+    return buf_ok(out);
+}
+
+bool arguments_is_folder(const char *text)
+{
+    return *text && !*tree_name(text);
+}
+
+const char *arguments_join(const struct buf *prefix, const char *rest, struct key *key)
+{
+    struct buf bytes = BUF_INIT;
+    buf_add(&bytes, prefix->data, prefix->len);
+    buf_adds(&bytes, rest);
+    enum status st = buf_ok(&bytes) ? key_from_bytes(key, bytes.data, bytes.len) : ST_NO_MEMORY;
+    buf_free(&bytes);
+    if (st)
+        return st == ST_NO_MEMORY ? status_text(st)
+                                  : "a key has 2 to 1024 bytes, none of them a NUL";
+    if (strncmp(key->bytes, "/admin/", strlen("/admin/")) == 0)
+        return "keys that begin with /admin/ are reserved; give another prefix";
+    return NULL;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(tree_name(buf_text(a)), tree_name(buf_text(b)));
+}
+
+bool arguments_names_differ(char *const *texts, size_t count, bool raw)
+{
+    struct buf *paths = calloc(count, sizeof *paths);
+    if (!paths) {
+        say_error("out of memory");
+        return false;
+    }
+    bool good = true;
+    for (size_t i = 0; i < count && good; i++)
+        good = arguments_prefix(texts[i], raw, &paths[i]);
+    qsort(paths, count, sizeof *paths, by_name);
+    for (size_t i = 1; i < count && good; i++)
+        if (by_name(&paths[i - 1], &paths[i]) == 0) {
+            say_of_file("two are named", tree_name(buf_text(&paths[i])),
+                        "they would get the same key");
+            good = false;
+        }
+    for (size_t i = 0; i < count; i++)
+        buf_free(&paths[i]);
+    free(paths);
     return good;
 }
 

@@ -41,6 +41,18 @@ bool arguments_key(const char *text, bool raw, struct key *key) MUST_CHECK;
 /* A PREFIX: a KEY that may be short, even empty; appended to `out` with its leading '/'. */
 bool arguments_prefix(const char *text, bool raw, struct buf *out) MUST_CHECK;
 
+/* A PREFIX/: one that ends in '/', which is added where it was left off. */
+bool arguments_folder(const char *text, bool raw, struct buf *out) MUST_CHECK;
+/* Whether it was typed with that '/'. */
+bool arguments_is_folder(const char *text);
+
+/* Makes a key of a prefix and more bytes. NULL, or why that is none to store a value at. */
+const char *arguments_join(const struct buf *prefix, const char *rest, struct key *key) MUST_CHECK;
+
+/* Of keys, or paths (`raw`), that go into one folder. False (said) where two have the same last
+ * part. */
+bool arguments_names_differ(char *const *texts, size_t count, bool raw) MUST_CHECK;
+
 /* Makes a volume's name of a VOLUME; false (said) where it is none. */
 bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;
 

@@ -18,6 +18,10 @@ enum {
 
 int put_run(int argc, char **argv);
 int get_run(int argc, char **argv);
+int sync_run(int argc, char **argv);
+int cp_run(int argc, char **argv);
+int mv_run(int argc, char **argv);
+int du_run(int argc, char **argv);
 int rm_run(int argc, char **argv);
 int unlink_run(int argc, char **argv);
 int ls_run(int argc, char **argv);

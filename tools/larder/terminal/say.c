@@ -47,6 +47,15 @@ void say_error(const char *format, ...)
     va_end(args);
 }
 
+void say_of_file(const char *what, const char *path, const char *why)
+{
+    struct buf shown = BUF_INIT;
+    for (; *path; path++)
+        buf_add(&shown, (unsigned char)*path < ' ' ? "?" : path, 1);
+    say_error("%s %s: %s", what, buf_text(&shown), why);
+    buf_free(&shown);
+}
+
 /* Buffered by stdio; say_flush() tells at the end whether all of it was written. */
 void say(const char *format, ...)
 {
@@ -124,6 +133,11 @@ struct progress *progress_new(const char *label, const char *unit, uint64_t tota
     return progress;
 }
 
+struct progress *progress_of_bytes(const char *label, uint64_t total)
+{
+    return say_on_terminal() ? progress_new(label, NULL, total) : NULL;
+}
+
 /* No other thread may use it any more. */
 void progress_free(struct progress *progress)
 {
@@ -178,6 +192,14 @@ void progress_set(struct progress *progress, uint64_t done, uint64_t total)
     (void)pthread_mutex_unlock(&progress->lock);
 }
 
+void progress_reach(struct progress_share *share, uint64_t done)
+{
+    if (share && share->progress && done > share->counted) {
+        progress_add(share->progress, done - share->counted);
+        share->counted = done;
+    }
+}
+
 /* --- pure --- */
 
 /* The thousands first, so it is recursive. */
@@ -189,6 +211,16 @@ void progress_number(struct buf *out, uint64_t number)
     } else {
         buf_addf(out, "%u", (unsigned)number);
     }
+}
+
+void progress_bytes(struct buf *out, uint64_t bytes)
+{
+    static const char units[] = "BKMGTPE";
+    double amount = (double)bytes;
+    size_t unit = 0;
+    for (; amount >= 1000 && unit + 2 < sizeof units; unit++)
+        amount /= 1024;
+    buf_addf(out, unit && amount < 10 ? "%.1f%c" : "%.0f%c", amount, units[unit]);
 }
 
 void progress_counts(struct buf *out, const char *text, const uint64_t *numbers)
@@ -259,18 +291,20 @@ static uint64_t rate(const struct progress_figures *figures)
 /* One line without an end, short enough for a terminal of 80 columns mostly. */
 void progress_text(struct buf *out, const struct progress_figures *figures)
 {
+    void (*add)(struct buf *, uint64_t) = figures->unit ? progress_number : progress_bytes;
     buf_addf(out, "%s: ", figures->label);
-    progress_number(out, figures->done);
+    add(out, figures->done);
     if (figures->total) {
         buf_adds(out, " of ");
-        progress_number(out, figures->total);
+        add(out, figures->total);
     }
-    buf_addf(out, " %s", figures->unit);
+    if (figures->unit)
+        buf_addf(out, " %s", figures->unit);
     double part = part_done(figures);
     if (part >= 0)
         buf_addf(out, " (%u %%)", (unsigned)(part * 100));
     buf_adds(out, ", ");
-    progress_number(out, rate(figures));
+    add(out, rate(figures));
     buf_adds(out, "/s");
     int64_t left = left_ms(figures);
     if (left >= 0) {

@@ -15,6 +15,9 @@
 /* "larder: …" and a newline, on standard error. */
 void say_error(const char *format, ...) PRINTF_LIKE(1, 2);
 
+/* "larder: WHAT PATH: WHY", with a '?' for each control character of the path. */
+void say_of_file(const char *what, const char *path, const char *why);
+
 /* Text for standard output, as it is. */
 void say(const char *format, ...) PRINTF_LIKE(1, 2);
 void say_bytes(const void *bytes, size_t len);
@@ -42,6 +45,9 @@ struct buf;
  * 0 where nobody knows; then progress_advance() tells how far it is. NULL: no memory. */
 struct progress *progress_new(const char *label, const char *unit, uint64_t total) MUST_CHECK;
 
+/* Of bytes that are moved. NULL also without a terminal. */
+struct progress *progress_of_bytes(const char *label, uint64_t total) MUST_CHECK;
+
 /* Wipes the line, and frees. */
 void progress_free(struct progress *progress);
 
@@ -53,6 +59,15 @@ void progress_advance(struct progress *progress, double part);
 
 /* Says how much is done of how much, where both may change; `total` 0: not known. */
 void progress_set(struct progress *progress, uint64_t done, uint64_t total);
+
+/* What one piece of work has added to a progress, so that a second try is not counted again. */
+struct progress_share {
+    struct progress *progress; /* NULL: none is shown */
+    uint64_t counted;
+};
+
+/* That piece has come so far. NULL is fine. */
+void progress_reach(struct progress_share *share, uint64_t done);
 
 /* --- What has come of it, on standard output --- */
 
@@ -66,7 +81,7 @@ void progress_row(int width, const char *what, uint64_t number, const char *mean
 
 struct progress_figures {
     const char *label;
-    const char *unit;
+    const char *unit; /* NULL: bytes, as progress_bytes() has them */
     uint64_t done;
     uint64_t total; /* 0: not known */
     double part;    /* 0 to 1; used where the total is not known; below 0: not known either */
@@ -78,6 +93,9 @@ void progress_text(struct buf *out, const struct progress_figures *figures);
 
 /* Appends a number with commas between thousands. */
 void progress_number(struct buf *out, uint64_t number);
+
+/* Appends "512B", "1.5G": three digits at most, as `ls -h` does it. */
+void progress_bytes(struct buf *out, uint64_t bytes);
 
 /* Appends the text, with the next of the numbers for each '#' in it. */
 void progress_counts(struct buf *out, const char *text, const uint64_t *numbers);

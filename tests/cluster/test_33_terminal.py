@@ -1,0 +1,82 @@
+"""What the tool does on a terminal."""
+import contextlib
+import os
+import pty
+import re
+import select
+import subprocess
+import time
+from pathlib import Path
+
+from harness import BIN, SLOW, ClusterTest
+
+PROGRESS = rb": [\d.]+[BKM] of 32M \(\d+ %\), [\d.]+[BKMG]/s, [\d:]+ left"
+HOLD = 0.7  # seconds: no time left is told sooner
+
+
+class TerminalTest(ClusterTest):
+    OPTIONS = {"volumes": 1, "subvolumes": 1, "master_options": ["--voltimeout", "30s"]}
+
+    def start(self, *args):
+        self.terminal, its = pty.openpty()
+        self.addCleanup(os.close, self.terminal)
+        self.screen = b""
+        self.tool = subprocess.Popen([BIN + "/larder", "-m", self.cluster.url, *args],
+                                     stdin=its, stdout=its, stderr=its)
+        self.addCleanup(self.tool.wait)
+        self.addCleanup(self.tool.kill)
+        os.close(its)
+
+    def read(self, until=None):
+        with contextlib.suppress(OSError):  # the tool has ended
+            while not (until and re.search(until, self.screen)):
+                self.assertTrue(select.select([self.terminal], [], [], 60 * SLOW)[0], self.screen)
+                self.screen += os.read(self.terminal, 4096)
+
+    def end(self, status=0):
+        self.read()
+        self.assertEqual(self.tool.wait(60 * SLOW), status, self.screen)
+        return self.screen
+
+    def test_the_keyboard(self):
+        key = self.key()
+        self.start("put", key)
+        self.read(b"Ctrl-D")
+        os.write(self.terminal, "grüß\n\x04".encode())
+        self.end()
+        self.start("get", key)
+        self.assertEqual(self.end().decode(), "grüß\r\n")
+
+    def test_a_picture(self):
+        key = self.key()
+        self.expect(self.cluster.put(key, b"\x89PNG\x1a\0"), 201)
+        self.start("get", key)
+        self.assertIn(b"give a FILE", self.end(1))
+        self.assertNotIn(b"PNG", self.screen)
+        self.start("get", key, "-")
+        self.assertEqual(self.end(), b"\x89PNG\x1a\0")
+
+    def shows_progress(self, label, *args):
+        """While the volume holds it up; for longer where the tool took a while to get there."""
+        volume = self.cluster.volumes[0]
+        for turn in range(5):
+            volume.pause()
+            try:
+                self.start(*[str(arg).replace("TURN", str(turn)) for arg in args])
+                time.sleep(HOLD * 2 ** turn)
+            finally:
+                volume.resume()
+            if re.search(label + PROGRESS, self.end()):
+                return
+        self.fail(self.screen)
+
+    def test_progress(self):
+        top = Path(self.cluster.path("files"))
+        top.mkdir()
+        (top / "large").write_bytes(bytes(32 << 20))
+        self.shows_progress(b"storing", "put", "oneTURN", top / "large")
+        self.assertTrue(self.screen.endswith(b"\r\033[K"))
+        self.shows_progress(b"storing", "put", "-r", top, "manyTURN/")
+        self.assertIn(b"1 stored (32M), in ", self.screen)
+        self.shows_progress(b"reading", "get", "one0", top / "copy")
+        self.shows_progress(b"reading", "get", "-r", "many0/", top / "TURN")

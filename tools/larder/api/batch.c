@@ -1,0 +1,291 @@
+#include "tools/larder/api/batch.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#include "common/base/loop.h"
+#include "common/http/http_fetch.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/workers.h"
+
+enum { TROUBLES_MAX = 10 }; /* in a row */
+
+struct batch {
+    const struct batch_plan *plan;
+    struct client *client;     /* of the thread that lists */
+    struct workers *workers;   /* NULL while items are only counted */
+    struct progress *progress; /* NULL: there is no terminal */
+    uint64_t total_items, total_bytes;
+    _Atomic uint64_t results[BATCH_TROUBLE + 1];
+    _Atomic uint64_t bytes; /* of BATCH_DONE */
+    atomic_uint troubles;
+    atomic_bool given_up, met_other_value;
+};
+
+struct item {
+    struct listed value;
+    char path[];
+};
+
+static bool goes_on(const struct batch *batch)
+{
+    return !batch->given_up && !interrupt_seen();
+}
+
+/* --- listing --- */
+
+bool batch_add(struct batch *batch, const struct listed *value, const char *path)
+{
+    if (!batch->workers) {
+        batch->total_items++;
+        batch->total_bytes += value->size;
+        progress_add(batch->progress, 1);
+        return goes_on(batch);
+    }
+    size_t size = strlen(path) + 1;
+    struct item *item = malloc(sizeof *item + size);
+    if (item) {
+        item->value = *value;
+        memcpy(item->path, path, size);
+        workers_give(batch->workers, item);
+    } else {
+        say_error("%s", status_text(ST_NO_MEMORY));
+        batch->given_up = true;
+    }
+    return goes_on(batch);
+}
+
+bool batch_leave_out(struct batch *batch, enum batch_result result, const char *path,
+                     const char *why)
+{
+    if (batch->workers) {
+        say_of_file(result == BATCH_SKIPPED ? "skipped" : "could not store", path, why);
+        batch->results[result]++;
+    }
+    return goes_on(batch);
+}
+
+/* False: said. */
+static bool list_items(struct batch *batch)
+{
+    const struct batch_plan *plan = batch->plan;
+    if (plan->list) {
+        plan->list(plan->arg, batch);
+        return true;
+    }
+    struct values list = {.client = batch->client, .prefix = plan->prefix, .patient = true};
+    struct listed value;
+    enum status st = values_next(&list, &value);
+    bool none = st == ST_NOT_FOUND;
+    while (!st && batch_add(batch, &value, ""))
+        st = values_next(&list, &value);
+    values_free(&list);
+    if (none) {
+        struct buf name = BUF_INIT;
+        key_encode(&name, plan->prefix->data, plan->prefix->len);
+        say_error("no key begins with %s", buf_text(&name));
+        buf_free(&name);
+    }
+    return !none && (!st || st == ST_NOT_FOUND);
+}
+
+/* --- one item --- */
+
+static void *job_new(void *arg)
+{
+    struct batch_job *job = calloc(1, sizeof *job);
+    if (job)
+        job->batch = arg;
+    return job;
+}
+
+static void job_free(void *state)
+{
+    struct batch_job *job = state;
+    client_free(job->client);
+    http_fetcher_free(job->fetcher);
+    free(job);
+}
+
+/* With its first item: a few items need few connections, and a master that is frozen is waited for
+ * by all threads at once. */
+static bool job_connect(struct batch_job *job)
+{
+    if (!job->client) {
+        job->client = client_new(job->batch->plan->options->master);
+        job->fetcher = http_fetcher_new();
+    }
+    if (job->client && job->fetcher)
+        return true;
+    if (!atomic_exchange(&job->batch->given_up, true))
+        say_error("could not open another connection; try fewer --jobs");
+    return false;
+}
+
+static void job_run(void *state, void *given)
+{
+    struct batch_job *job = state;
+    struct batch *batch = job->batch;
+    const struct batch_plan *plan = batch->plan;
+    struct item *item = given;
+    if (goes_on(batch) && job_connect(job)) {
+        job->value = &item->value;
+        job->path = item->path;
+        job->share = (struct progress_share){.progress = batch->progress};
+        enum batch_result result = plan->work(plan->arg, job);
+        if (result < BATCH_FAILED || !interrupt_seen())
+            batch->results[result]++;
+        if (result == BATCH_DONE)
+            batch->bytes += item->value.size;
+        if (result != BATCH_TROUBLE)
+            batch->troubles = 0;
+        else if (++batch->troubles >= TROUBLES_MAX)
+            batch->given_up = true;
+        progress_reach(&job->share, plan->moves_bytes ? item->value.size : 1);
+    }
+    free(item);
+}
+
+static enum batch_result fail(const char *doing, const struct key *key, const char *why)
+{
+    struct buf name = BUF_INIT;
+    key_encode(&name, key->bytes, key->len);
+    say_error("could not %s %s: %s", doing, buf_text(&name), why);
+    buf_free(&name);
+    return BATCH_FAILED;
+}
+
+enum batch_result batch_fail(const struct batch_job *job, const char *doing, const char *why)
+{
+    return fail(doing, &job->value->key, why);
+}
+
+enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *doing,
+                                const struct key *key)
+{
+    int http = client_status(job->client);
+    if (goes_on(job->batch))
+        client_explain(job->client, st, doing, key);
+    return st || http == 401 || http == 403 || http > 500 ? BATCH_TROUBLE : BATCH_FAILED;
+}
+
+enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
+                                   const struct key *key, const char *md5)
+{
+    size_t len;
+    struct listed there;
+    if (st || client_status(job->client) != 403 ||
+        !strstr(client_body(job->client, &len), status_text(ST_EXISTS)))
+        return batch_explain(job, st, "store", key);
+    bool known = *md5 && values_find(job->client, key, &there, &st) == VALUES_FOUND && *there.md5;
+    if (known && strcmp(there.md5, md5) == 0)
+        return BATCH_SAME;
+    if (interrupt_seen())
+        return BATCH_FAILED;
+    job->batch->met_other_value = true;
+    return fail("store", key, known ? "it exists, with another value" : "it exists");
+}
+
+void batch_print(const struct batch_job *job)
+{
+    const struct key *key = &job->value->key;
+    struct buf name = BUF_INIT;
+    key_encode(&name, key->bytes, key->len);
+    say("%s\n", job->batch->plan->options->raw ? key->bytes : buf_text(&name));
+    buf_free(&name);
+}
+
+/* --- all of them --- */
+
+/* Each thread keeps connections to many volumes. */
+static void allow_descriptors(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+/* False: said. */
+static bool work_off(struct batch *batch)
+{
+    const struct batch_plan *plan = batch->plan;
+    enum status st = client_request(batch->client, "GET", "/admin/health");
+    if (st) {
+        client_explain(batch->client, st, "begin", NULL);
+        return false;
+    }
+    if (say_on_terminal() && (batch->progress = progress_new("counting", plan->unit, 0))) {
+        if (!list_items(batch))
+            return false;
+        progress_free(batch->progress);
+        batch->progress = plan->moves_bytes && batch->total_bytes
+                              ? progress_of_bytes(plan->doing, batch->total_bytes)
+                              : progress_new(plan->doing, plan->unit, batch->total_items);
+        say_transient(plan->doing);
+    }
+    const struct workers_work work = {job_new, job_run, job_free, batch};
+    batch->workers = workers_new(plan->options->jobs ? plan->options->jobs : BATCH_JOBS, &work);
+    if (!batch->workers) {
+        say_error("could not start threads; try fewer --jobs");
+        return false;
+    }
+    bool listed = goes_on(batch) && list_items(batch);
+    workers_finish(batch->workers);
+    return listed;
+}
+
+static void add_count(struct buf *line, const char *text, uint64_t count)
+{
+    if (count)
+        progress_counts(line, text, &count);
+}
+
+/* "1,200 stored (3.4G), 17 there already, 1 failed, in 0:41" */
+static void sum_up(const struct batch *batch, uint64_t failed, uint64_t ms)
+{
+    struct buf line = BUF_INIT;
+    progress_number(&line, batch->results[BATCH_DONE]);
+    buf_addf(&line, " %s", batch->plan->done);
+    if (batch->bytes) {
+        buf_adds(&line, " (");
+        progress_bytes(&line, batch->bytes);
+        buf_addc(&line, ')');
+    }
+    add_count(&line, ", # there already", batch->results[BATCH_SAME]);
+    add_count(&line, ", # skipped", batch->results[BATCH_SKIPPED]);
+    add_count(&line, ", # failed", failed);
+    buf_adds(&line, ", in ");
+    progress_duration(&line, ms);
+    say_note(buf_text(&line));
+    buf_free(&line);
+}
+
+int batch_run(const struct batch_plan *plan)
+{
+    uint64_t began = loop_now_ms();
+    struct batch batch = {.plan = plan, .client = client_new(plan->options->master)};
+    if (!batch.client)
+        return EXIT_TROUBLE;
+    allow_descriptors();
+    interrupt_watch();
+    bool listed = work_off(&batch);
+    progress_free(batch.progress);
+    client_free(batch.client);
+    uint64_t failed = batch.results[BATCH_FAILED] + batch.results[BATCH_TROUBLE];
+    bool well = say_flush() && listed && !failed && goes_on(&batch);
+    if (well ? say_on_terminal() : failed || batch.results[BATCH_DONE])
+        sum_up(&batch, failed, loop_now_ms() - began);
+    if (batch.met_other_value)
+        say_error("this master replaces no values: start it with --overwrite, or delete those "
+                  "keys with 'larder rm'; then give the command again");
+    if (!goes_on(&batch))
+        say_error("%s; give the command again to go on",
+                  interrupt_seen() ? "interrupted" : "gave up, since one after the other fails");
+    return well ? EXIT_WELL : EXIT_FAILED;
+}

@@ -1,0 +1,450 @@
+/*
+ * The way of a value:
+ *
+ *   get_locate      the master is asked where a copy is, and what its MD5 is
+ *   get_fetch       the copy is read into the output while its MD5 is computed
+ *   get_check       both MD5s are compared
+ *
+ * A copy that cannot be read, breaks off or is damaged is left out, and the master asked for
+ * another. Where one broke off the next goes on (Range), since copies with the same MD5 have the
+ * same tag; the MD5 of the whole tells whether the pieces belong together. If not, one copy is read
+ * from its beginning.
+ *
+ * FILE is written under another name beside it and renamed at the end: it is there whole or not at
+ * all. What cannot be renamed over (standard output, a device, a pipe) is written directly, and
+ * cannot be taken back: there pieces have to fit.
+ */
+#include "tools/larder/api/download.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "common/base/md5.h"
+#include "common/format/key.h"
+#include "common/format/scheme.h"
+#include "common/http/http_client.h"
+#include "common/http/http_fetch.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/files/tree.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/say.h"
+
+/* --- where it is written to; what fails is said --- */
+
+struct output {
+    int fd;
+    int dir;           /* where both names begin */
+    const char *shown; /* in messages */
+    char *file;        /* the name in the end, links followed */
+    char *temp;        /* the name until then; NULL: written directly */
+    uint64_t written;
+};
+
+/* Always false, so that a caller can return it. errno must still be that of the failure. */
+static bool complain(const struct output *output, const char *what)
+{
+    say_of_file(what, output->shown, strerror(errno));
+    return false;
+}
+
+/* The temp file stands in the same directory, so that the rename cannot fail for another disk. Its
+ * name begins with the file's, where there is room for that. */
+static bool open_temp(struct output *output)
+{
+    uint32_t chance;
+    size_t name_len = strlen(tree_name(output->file));
+    size_t len = strlen(output->file) - (name_len > NAME_MAX / 2 ? name_len : 0);
+    if (getrandom(&chance, sizeof chance, 0) < 0 ||
+        asprintf(&output->temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, chance) < 0) {
+        output->temp = NULL;
+        return complain(output, "could not write");
+    }
+    output->fd = openat(output->dir, output->temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    if (output->fd < 0) {
+        free(output->temp);
+        output->temp = NULL;
+        return complain(output, "could not write a file beside");
+    }
+    return true;
+}
+
+/* A link is followed first, since the rename would otherwise replace the link instead of its
+ * file. */
+static bool output_open(struct output *output, const struct download *order)
+{
+    struct stat is;
+    const char *file = order->file;
+    *output = (struct output){.fd = -1, .dir = AT_FDCWD, .shown = file};
+    if (order->name) {
+        output->dir = order->dir;
+        output->file = strdup(order->name);
+        return output->file ? open_temp(output) : complain(output, "could not write");
+    }
+    if (strcmp(file, "-") == 0) {
+        output->fd = STDOUT_FILENO;
+        output->shown = "standard output";
+        return true;
+    }
+    output->file = realpath(file, NULL);
+    if (!output->file)
+        output->file = strdup(file);
+    if (!output->file)
+        return false;
+    if (stat(output->file, &is) != 0 || S_ISREG(is.st_mode))
+        return open_temp(output);
+    output->fd = open(output->file, O_WRONLY | O_CLOEXEC);
+    return output->fd >= 0 || complain(output, "could not open");
+}
+
+/* Removes what was not finished. */
+static void output_close(struct output *output)
+{
+    if (output->temp)
+        (void)unlinkat(output->dir, output->temp, 0);
+    if (output->fd > STDERR_FILENO)
+        (void)close(output->fd);
+    free(output->temp);
+    free(output->file);
+}
+
+/* A pipe takes less than all at times. */
+static bool output_write(struct output *output, const char *data, size_t len)
+{
+    while (len) {
+        ssize_t n = write(output->fd, data, len);
+        if (n < 0 && errno == EINTR && !interrupt_seen())
+            continue;
+        if (n < 0)
+            return interrupt_seen() ? false : complain(output, "could not write to");
+        data += n;
+        len -= (size_t)n;
+        output->written += (uint64_t)n;
+    }
+    return true;
+}
+
+/* True where what was written can be forgotten, to begin again. */
+static bool output_can_rewind(const struct output *output)
+{
+    return output->temp || output->written == 0;
+}
+
+/* The offset goes back as well: a hole of zeros at the beginning would be no value. */
+static bool output_rewind(struct output *output)
+{
+    if (output->written == 0)
+        return true;
+    if (!output->temp)
+        return false;
+    if (ftruncate(output->fd, 0) != 0 || lseek(output->fd, 0, SEEK_SET) < 0)
+        return complain(output, "could not write again to");
+    output->written = 0;
+    return true;
+}
+
+/* Puts the file in its place. No fsync: this is a client's copy, as that of cp or curl is. close()
+ * may tell of a write that failed only now (NFS, quotas), so it comes before the rename. */
+static bool output_finish(struct output *output)
+{
+    if (!output->temp)
+        return true;
+    int failed = close(output->fd);
+    output->fd = -1;
+    if (failed || renameat(output->dir, output->temp, output->dir, output->file) != 0)
+        return complain(output, "could not put in place");
+    free(output->temp);
+    output->temp = NULL;
+    return true;
+}
+
+/* --- where it comes from --- */
+
+/* No bound on the whole: a value may be large and the line slow. One on standing still instead, and
+ * on tries that bring nothing. */
+enum { TRIES = 8, PAUSE_MS = 200, CONNECT_MS = 3000, STALL_MS = 20 * 1000, TAG = 100 };
+
+enum get_outcome {
+    GET_DONE,
+    GET_AGAIN, /* another copy may do */
+    GET_FAILED /* said already */
+};
+
+struct get {
+    const struct download *order;
+    struct key key;
+    struct client *client;
+    struct http_fetcher *fetcher;
+    struct output output;
+    struct buf location;      /* of the copy at hand */
+    char wanted[MD5_HEX + 1]; /* what the master says; "": it does not know */
+    struct buf avoid;         /* places that failed, encoded, with commas between */
+    struct md5 *md5;          /* of what is in the output */
+    uint64_t have;            /* bytes there; the next answer goes on behind them */
+    uint64_t skip;            /* of the answer that comes in, as they are there already */
+    bool begun;               /* a byte of that answer came */
+    bool joined;              /* what is there is of several answers */
+    char tag[TAG];            /* the entity tag of what is there; "": none */
+    bool output_failed;       /* said; no other copy would do better */
+    char why[300];            /* the last copy did not do */
+};
+
+static enum get_outcome get_locate(struct get *get);
+static enum get_outcome get_fetch(struct get *get);
+static enum get_outcome get_check(struct get *get);
+
+/* What is there is no part of the value, or not of this one any more. False: it cannot be taken
+ * back. */
+static bool forget(struct get *get)
+{
+    get->have = 0;
+    get->joined = false;
+    md5_free(get->md5);
+    get->md5 = md5_new();
+    return get->md5 && output_rewind(&get->output);
+}
+
+/* A 302 without a Location is no answer of a master, and explained as such. */
+static enum get_outcome get_locate(struct get *get)
+{
+    struct buf query = BUF_INIT;
+    if (get->avoid.len)
+        buf_addf(&query, "?avoid=%s", buf_text(&get->avoid));
+    else
+        buf_adds(&query, "?redirect"); /* also from a master with --relay */
+    enum status st;
+    unsigned tries = 0;
+    do
+        st = buf_ok(&query) ? client_key_request(get->client, "GET", &get->key, buf_text(&query))
+                            : ST_NO_MEMORY;
+    while (get->order->name && !get->why[0] && client_again(get->client, st, &tries));
+    buf_free(&query);
+    int http = st ? 0 : client_status(get->client);
+    const char *location = http == 302 ? client_field(get->client, "Location") : NULL;
+    if (!location) {
+        /* No copy is left to ask for; the reason why the last one did not do tells more. */
+        if (http == 503 && get->why[0]) {
+            buf_clear(&get->avoid);
+            return GET_AGAIN;
+        }
+        client_explain(get->client, st, "get", &get->key);
+        return GET_FAILED;
+    }
+    char before[MD5_HEX + 1];
+    memcpy(before, get->wanted, sizeof before);
+    const char *md5 = client_field(get->client, "Content-Md5");
+    if (!md5 || md5_parse(md5, get->wanted))
+        get->wanted[0] = 0;
+    if (get->have && strcmp(before, get->wanted) != 0 && !forget(get))
+        return GET_AGAIN;
+    buf_clear(&get->location);
+    buf_adds(&get->location, location);
+    return GET_DONE;
+}
+
+/* Leaves the place of the copy at hand out from now on: in its URL, what stands between the scheme
+ * and "/aa/bb/". */
+static void avoid_place(struct get *get)
+{
+    unsigned char digest[MD5_SIZE];
+    char middle[16];
+    const char *start = buf_text(&get->location);
+    size_t scheme = url_scheme_in(start);
+    start += scheme;
+    if (!scheme || md5_pair(get->key.bytes, get->key.len, NULL, 0, digest))
+        return;
+    (void)snprintf(middle, sizeof middle, "/%02x/%02x/", digest[0], digest[1]);
+    const char *end = strstr(start, middle);
+    if (!end)
+        return;
+    if (get->avoid.len)
+        buf_addc(&get->avoid, ',');
+    key_encode(&get->avoid, start, (size_t)(end - start));
+}
+
+/* In any encoding that ASCII is a part of, with colours and the like. */
+static bool is_text(const char *data, size_t len)
+{
+    for (size_t i = 0; i < len; i++) {
+        unsigned char c = (unsigned char)data[i];
+        if (c < '\a' || (c > '\r' && c < ' ' && c != '\033'))
+            return false;
+    }
+    return true;
+}
+
+/* Runs while the answer comes in; false breaks it off. */
+static bool take_piece(void *arg, const char *data, size_t len)
+{
+    struct get *get = arg;
+    if (interrupt_seen())
+        return false;
+    int http = http_fetch_status(get->fetcher);
+    if (http != 200 && http != 206)
+        return true; /* the text of an error; not the value */
+    if (get->order->text_only && !is_text(data, len)) {
+        say_error("the value is no text, and would garble the terminal: give a FILE behind the "
+                  "key, or '-' to see it all the same");
+        get->output_failed = true;
+        return false;
+    }
+    /* All of it, though a part was asked for: another value, or a server that knows no parts. Where
+     * the output cannot begin again it must turn out to be the same. */
+    if (!get->begun && http == 200 && get->have) {
+        if (output_can_rewind(&get->output) || !get->wanted[0]) {
+            if (!forget(get))
+                return false;
+        }
+        get->skip = get->have;
+    }
+    get->begun = true;
+    size_t skipped = get->skip < len ? (size_t)get->skip : len;
+    get->skip -= skipped;
+    md5_update(get->md5, data + skipped, len - skipped);
+    get->output_failed = !output_write(&get->output, data + skipped, len - skipped);
+    get->have += len - skipped;
+    progress_reach(get->order->share, get->have);
+    return !get->output_failed;
+}
+
+/* The answer that broke off has told the tag. */
+static void keep_tag(struct get *get)
+{
+    const char *tag = http_fetch_field(get->fetcher, "ETag");
+    if (get->begun && tag && strlen(tag) < sizeof get->tag)
+        memcpy(get->tag, tag, strlen(tag) + 1);
+}
+
+/* Goes on behind what is there. */
+static enum get_outcome get_fetch(struct get *get)
+{
+    char range[64];
+    char tag[TAG + 16];
+    const char *fields[] = {"Larder-Internal: 1", get->have ? range : NULL,
+                            get->tag[0] ? tag : NULL, NULL};
+    (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-", get->have);
+    (void)snprintf(tag, sizeof tag, "If-Range: %s", get->tag);
+    const struct http_call_spec spec = {.method = "GET",
+                                        .url = buf_text(&get->location),
+                                        .fields = fields,
+                                        .foreign = true, /* a fallback; or the URL has a ticket */
+                                        .write = take_piece,
+                                        .arg = get,
+                                        .connect_timeout_ms = CONNECT_MS,
+                                        .stall_ms = STALL_MS};
+    if (!buf_ok(&get->location) || (!get->have && !forget(get)))
+        return GET_FAILED;
+    get->joined = get->have > 0;
+    get->skip = 0;
+    get->begun = false;
+    enum status st = http_fetch(get->fetcher, &spec);
+    if (get->output_failed || interrupt_seen())
+        return GET_FAILED;
+    int http = st ? 0 : http_fetch_status(get->fetcher);
+    /* 416: nothing is missing but the end of the answer. */
+    if (!st && (http == 200 || http == 206 || (http == 416 && get->have && get->wanted[0])))
+        return GET_DONE;
+    keep_tag(get);
+    if (st)
+        (void)snprintf(get->why, sizeof get->why, "%.200s: %.90s", buf_text(&get->location),
+                       http_fetch_why(get->fetcher));
+    else
+        (void)snprintf(get->why, sizeof get->why, "%.200s answered %d (%s)",
+                       buf_text(&get->location), http, status_reason(http));
+    return GET_AGAIN;
+}
+
+/* A damaged copy is told to the operator only when no other does; the volume finds out itself when
+ * it serves or scrubs it. */
+static enum get_outcome get_check(struct get *get)
+{
+    unsigned char digest[MD5_SIZE];
+    char hex[MD5_HEX + 1];
+    if (md5_finish(get->md5, digest)) {
+        say_error("could not compute the MD5 of what was read");
+        return GET_FAILED;
+    }
+    md5_hex(digest, hex);
+    if (!get->wanted[0] || strcmp(hex, get->wanted) == 0)
+        return GET_DONE;
+    (void)snprintf(
+        get->why, sizeof get->why,
+        "%.150s is damaged (its MD5 is %s, and should be %s); run 'larder verify --deep'",
+        buf_text(&get->location), hex, get->wanted);
+    get->have = 0;
+    return GET_AGAIN;
+}
+
+/* The place of a copy that did not do is left out of the next question; but where pieces of several
+ * did not fit, nobody knows whose was the bad one. */
+static enum get_outcome get_once(struct get *get)
+{
+    enum get_outcome outcome = get_locate(get);
+    if (outcome == GET_DONE) {
+        bool whole = false;
+        outcome = get_fetch(get);
+        if (outcome == GET_DONE) {
+            outcome = get_check(get);
+            whole = true;
+        }
+        if (outcome == GET_AGAIN && !(whole && get->joined))
+            avoid_place(get);
+    }
+    return outcome;
+}
+
+/* The tries are bounded: a store where every copy is bad must not keep a script waiting. */
+static bool get_all(struct get *get)
+{
+    enum get_outcome outcome = GET_AGAIN;
+    for (int i = 0; i < TRIES && outcome == GET_AGAIN && !interrupt_seen(); i++) {
+        uint64_t before = get->have;
+        if (i)
+            interrupt_sleep(get->have ? (unsigned)PAUSE_MS << i
+                                      : PAUSE_MS); /* a volume may start again */
+        outcome = get_once(get);
+        if (get->have > before)
+            i = 0;
+        if (outcome == GET_AGAIN && !get->have && !output_can_rewind(&get->output))
+            break;
+    }
+    if (interrupt_seen() && get->order->name)
+        return false;
+    struct buf key = BUF_INIT;
+    key_encode(&key, get->key.bytes, get->key.len);
+    if (interrupt_seen())
+        say_error("interrupted; %s was not got", buf_text(&key));
+    else if (outcome == GET_DONE)
+        outcome = output_finish(&get->output) ? GET_DONE : GET_FAILED;
+    else if (outcome == GET_AGAIN && !output_can_rewind(&get->output))
+        say_error(
+            "could not get %s: %s. What went to standard output is not the value; begin again",
+            buf_text(&key), get->why);
+    else if (outcome == GET_AGAIN)
+        say_error("could not get %s: %s; 'larder stat %s' shows its copies", buf_text(&key),
+                  get->why, buf_text(&key));
+    buf_free(&key);
+    return outcome == GET_DONE && !interrupt_seen();
+}
+
+bool download_run(const struct download *order)
+{
+    struct get get = {
+        .order = order, .key = *order->key, .client = order->client, .fetcher = order->fetcher};
+    bool good = output_open(&get.output, order) && get_all(&get);
+    output_close(&get.output);
+    md5_free(get.md5);
+    buf_free(&get.location);
+    buf_free(&get.avoid);
+    return good;
+}

@@ -1,0 +1,125 @@
+#include "tools/larder/api/upload.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "common/format/key.h"
+#include "common/http/http_client.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/terminal/interrupt.h"
+
+/* No bound on the whole: a value may be large. The answer comes after all copies are synced, during
+ * which nothing moves on this connection: hence minutes. */
+enum { STALL_MS = 300 * 1000, PIECE = 64 * 1024 };
+
+/* Always false, so that a caller can return it. */
+static bool complain(struct upload *upload, const char *what, const char *why)
+{
+    say_of_file(what, upload->file, why);
+    upload->failed = true;
+    return false;
+}
+
+bool upload_open(struct upload *upload, int dir, const char *file, int flags)
+{
+    struct stat is;
+    *upload = (struct upload){.file = file ? file : "standard input", .length = -1};
+    upload->fd = file ? openat(dir, file, O_RDONLY | O_CLOEXEC | flags) : STDIN_FILENO;
+    if (upload->fd < 0 || fstat(upload->fd, &is) != 0)
+        return complain(upload, "could not open", strerror(errno));
+    if (S_ISDIR(is.st_mode))
+        return complain(upload, "could not read",
+                        "it is a directory; 'larder put -r DIR PREFIX/' stores one");
+    if (file && S_ISREG(is.st_mode)) /* of standard input a part may be read already */
+        upload->length = is.st_size;
+    upload->modified_ms =
+        (uint64_t)is.st_mtim.tv_sec * 1000 + (uint64_t)is.st_mtim.tv_nsec / 1000000;
+    return true;
+}
+
+void upload_close(struct upload *upload)
+{
+    if (upload->fd > STDIN_FILENO)
+        (void)close(upload->fd);
+}
+
+/* Never gives more than was announced: a file that grows meanwhile is stored as long as it was. */
+static size_t read_piece(void *arg, char *to, size_t max)
+{
+    struct upload *upload = arg;
+    bool stream = upload->length < 0;
+    if (!stream && (uint64_t)(upload->length - upload->sent) < max)
+        max = (size_t)(upload->length - upload->sent);
+    ssize_t n;
+    do
+        n = stream ? read(upload->fd, to, max) : pread(upload->fd, to, max, upload->sent);
+    while (n < 0 && errno == EINTR);
+    if (n < 0 || (n == 0 && upload->sent < upload->length)) {
+        (void)complain(upload, "could not read",
+                       n ? strerror(errno) : "it became shorter meanwhile; nothing was stored");
+        return HTTP_READ_ABORT;
+    }
+    upload->sent += n;
+    progress_reach(upload->share, (uint64_t)upload->sent);
+    return (size_t)n;
+}
+
+bool upload_digest(struct upload *upload, struct progress_share *share)
+{
+    char piece[PIECE];
+    unsigned char digest[MD5_SIZE];
+    struct md5_run run;
+    if (upload->md5[0] || upload->length < 0)
+        return true;
+    md5_run_begin(&run);
+    upload->share = share;
+    for (upload->sent = 0; upload->sent < upload->length;) {
+        size_t n = read_piece(upload, piece, sizeof piece);
+        if (n == HTTP_READ_ABORT || interrupt_seen())
+            return false;
+        md5_run_add(&(struct md5_more){&run, piece, n});
+    }
+    md5_run_end(&run, digest);
+    md5_hex(digest, upload->md5);
+    return true;
+}
+
+enum status upload_send(struct upload *upload, struct client *client, const struct key *key,
+                        const char *type, struct progress_share *share)
+{
+    char md5[64];
+    const char *fields[4] = {NULL};
+    size_t count = 0;
+    struct buf path = BUF_INIT;
+    struct buf type_field = BUF_INIT;
+    key_encode(&path, key->bytes, key->len);
+    (void)snprintf(md5, sizeof md5, "Content-MD5: %s", upload->md5);
+    if (upload->md5[0])
+        fields[count++] = md5;
+    if (type && *type) {
+        buf_addf(&type_field, "Content-Type: %s", type);
+        fields[count++] = buf_text(&type_field);
+    }
+    if (upload->length == 0)
+        fields[count] = "Larder-Empty: 1";
+    upload->sent = 0;
+    upload->share = share;
+    const struct http_call_spec spec = {.method = "PUT",
+                                        .fields = fields,
+                                        .has_body = true,
+                                        .body_length = upload->length,
+                                        .read = read_piece,
+                                        .arg = upload,
+                                        .stall_ms = STALL_MS};
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&path) && buf_ok(&type_field))
+        st = client_send(client, &spec, buf_text(&path));
+    buf_free(&type_field);
+    buf_free(&path);
+    return st;
+}

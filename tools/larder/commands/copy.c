@@ -1,0 +1,207 @@
+/*
+ * larder cp and larder mv. The master makes the copy, so no value comes this way. mv notes the
+ * entity tag of the original before, and deletes it afterwards only if it has that still.
+ */
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/http/http_client.h"
+#include "tools/larder/api/batch.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/files/tree.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+
+/* The master says nothing until a copy is whole: it gets minutes, and a second for each MB. */
+enum { ANSWER_MS = 300 * 1000, BYTES_A_MS = 1000, CONDITION = 128 };
+
+struct copy {
+    struct batch_options options;
+    bool moves, recursive;
+    bool to_folder; /* else `to` is the new key */
+    char *const *keys;
+    size_t count;
+    struct buf from, to;
+};
+
+static void list_keys(void *arg, struct batch *batch)
+{
+    const struct copy *copy = arg;
+    struct listed value = {0};
+    for (size_t i = 0; i < copy->count; i++)
+        if (!arguments_key(copy->keys[i], copy->options.raw, &value.key) ||
+            !batch_add(batch, &value, ""))
+            break;
+}
+
+static bool is_below(const char *key, const struct buf *prefix)
+{
+    return strncmp(key, buf_text(prefix), prefix->len) == 0;
+}
+
+/* NULL, or why it can have none. From a/b/ to a/, a/b/b/x would replace a/b/x. */
+static const char *new_key(const struct copy *copy, const struct key *from, struct key *to)
+{
+    const char *rest = copy->recursive   ? from->bytes + copy->from.len
+                       : copy->to_folder ? tree_name(from->bytes)
+                                         : "";
+    const char *why = arguments_join(&copy->to, rest, to);
+    if (!why && strcmp(from->bytes, to->bytes) == 0)
+        return "it would go onto itself";
+    if (!why && copy->recursive && is_below(to->bytes, &copy->from))
+        return "its new key would be among the originals; go by way of another prefix";
+    return why;
+}
+
+static enum batch_result note_tag(struct batch_job *job, char condition[CONDITION])
+{
+    const struct http_call_spec spec = {.method = "HEAD", .timeout_ms = ANSWER_MS};
+    enum status st = client_insist(job->client, &spec, &job->value->key, "?relay");
+    const char *tag =
+        !st && client_status(job->client) == 200 ? client_field(job->client, "ETag") : NULL;
+    if (!tag)
+        return batch_explain(job, st, "move", &job->value->key);
+    (void)snprintf(condition, CONDITION, "If-Match: %s", tag);
+    return BATCH_DONE;
+}
+
+/* The original is looked up anew: a list may be older than the tag that mv has noted. */
+static enum batch_result duplicate(struct batch_job *job, const struct key *to)
+{
+    const struct key *from = &job->value->key;
+    struct listed original;
+    enum values_found found;
+    enum status st;
+    unsigned tries = 0;
+    do
+        found = values_find(job->client, from, &original, &st);
+    while (client_again(job->client, st, &tries));
+    if (found == VALUES_UNKNOWN)
+        return batch_explain(job, st, "look up", from);
+    if (found == VALUES_ABSENT)
+        return batch_fail(job, "copy", "there is no such key; a folder needs -r");
+    uint64_t ms = ANSWER_MS + original.size / BYTES_A_MS;
+    const struct http_call_spec spec = {.method = "PUT",
+                                        .has_body = true,
+                                        .body = "",
+                                        .timeout_ms = ms < INT_MAX ? (unsigned)ms : INT_MAX};
+    struct buf query = BUF_INIT;
+    buf_adds(&query, "?from=");
+    key_encode(&query, from->bytes, from->len);
+    st = buf_ok(&query) ? client_insist(job->client, &spec, to, query.data) : ST_NO_MEMORY;
+    buf_free(&query);
+    if (!st && client_status(job->client) == 201)
+        return BATCH_DONE;
+    return batch_not_stored(job, st, to, original.md5);
+}
+
+/* A 412 is also the answer where the key is gone, as after a try whose answer was lost. */
+static enum batch_result delete_original(struct batch_job *job, const char *condition)
+{
+    const struct key *key = &job->value->key;
+    const char *fields[] = {condition, NULL};
+    const struct http_call_spec spec = {
+        .method = "DELETE", .fields = fields, .timeout_ms = ANSWER_MS};
+    struct listed now;
+    enum status st = client_insist(job->client, &spec, key, "");
+    int http = st ? 0 : client_status(job->client);
+    if (http == 412 && values_find(job->client, key, &now, &st) != VALUES_ABSENT)
+        return batch_fail(job, "move", "it was replaced while it was copied; both keys stay");
+    if (http == 204 || http == 404 || http == 412)
+        return BATCH_DONE;
+    return batch_explain(job, st, "delete, after it was copied,", key);
+}
+
+static enum batch_result copy_item(void *arg, struct batch_job *job)
+{
+    const struct copy *copy = arg;
+    struct key to;
+    char condition[CONDITION] = "";
+    const char *why = new_key(copy, &job->value->key, &to);
+    if (why)
+        return batch_fail(job, copy->moves ? "move" : "copy", why);
+    enum batch_result result = copy->moves ? note_tag(job, condition) : BATCH_DONE;
+    if (result == BATCH_DONE)
+        result = duplicate(job, &to);
+    if (copy->moves && (result == BATCH_DONE || result == BATCH_SAME))
+        result = delete_original(job, condition);
+    return result;
+}
+
+/* False: said. */
+static bool read_arguments(struct copy *copy, const char *last)
+{
+    bool raw = copy->options.raw;
+    struct key key;
+    copy->to_folder = arguments_is_folder(last);
+    if (copy->count > 1 && (copy->recursive || !copy->to_folder)) {
+        say_error("there are too many arguments; %s",
+                  copy->recursive ? "-r takes two prefixes"
+                                  : "behind several keys stands a PREFIX/, with its '/'");
+        return false;
+    }
+    if (copy->recursive) {
+        if (!arguments_folder(copy->keys[0], raw, &copy->from) ||
+            !arguments_folder(last, raw, &copy->to))
+            return false;
+        if (!is_below(buf_text(&copy->to), &copy->from))
+            return true;
+        say_error("'%s' cannot go into itself, '%s'", copy->keys[0], last);
+        return false;
+    }
+    for (size_t i = 0; i < copy->count + !copy->to_folder; i++)
+        if (!arguments_key(copy->keys[i], raw, &key))
+            return false;
+    return arguments_prefix(last, raw, &copy->to) &&
+           arguments_names_differ(copy->keys, copy->count, raw);
+}
+
+static int copy_values(void *arg, char *const *texts, int count)
+{
+    struct copy *copy = arg;
+    const struct batch_plan plan = {.options = &copy->options,
+                                    .doing = copy->moves ? "moving" : "copying",
+                                    .done = copy->moves ? "moved" : "copied",
+                                    .unit = "keys",
+                                    .moves_bytes = copy->recursive,
+                                    .prefix = &copy->from,
+                                    .list = copy->recursive ? NULL : list_keys,
+                                    .work = copy_item,
+                                    .arg = copy};
+    copy->keys = texts;
+    copy->count = (size_t)count - 1;
+    int result = read_arguments(copy, texts[count - 1]) ? batch_run(&plan) : EXIT_TROUBLE;
+    buf_free(&copy->from);
+    buf_free(&copy->to);
+    return result;
+}
+
+static int run(bool moves, const char *synopsis, const char *summary, int argc, char **argv)
+{
+    struct copy copy = {.moves = moves};
+    const struct option_spec options[] = {
+        BATCH_OPTIONS(copy.options),
+        {"recursive", 'r', OPTION_FLAG, &copy.recursive, 0, 0, NULL, NULL,
+         "all keys below PREFIX/"},
+    };
+    const struct option_program program = {moves ? "larder mv" : "larder cp", synopsis, summary,
+                                           options, sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 2, argc, copy_values, &copy);
+}
+
+int cp_run(int argc, char **argv)
+{
+    return run(false, "KEY NEW\n   or: larder cp KEY... NEW/\n   or: larder cp -r PREFIX/ NEW/",
+               "Copies values within the store, with their fields.\n"
+               "Exit status: 0 copied, 1 not (all) copied, 2 wrong usage.",
+               argc, argv);
+}
+
+int mv_run(int argc, char **argv)
+{
+    return run(true, "KEY NEW\n   or: larder mv KEY... NEW/\n   or: larder mv -r PREFIX/ NEW/",
+               "Copies values within the store, and deletes each original that has not changed.\n"
+               "Exit status: 0 moved, 1 not (all) moved, 2 wrong usage.",
+               argc, argv);
+}

@@ -1,0 +1,99 @@
+/* larder du: sizes by folder. Keys come in order, so one folder is added up at a time. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/values.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/say.h"
+
+struct du {
+    char *master;
+    bool raw, in_bytes;
+};
+
+struct sum {
+    struct buf prefix;
+    uint64_t bytes, keys;
+};
+
+static void print_sum(const struct du *du, const struct sum *sum)
+{
+    struct buf size = BUF_INIT;
+    struct buf name = BUF_INIT;
+    if (du->in_bytes)
+        buf_addf(&size, "%15" PRIu64, sum->bytes);
+    else
+        progress_bytes(&size, sum->bytes);
+    key_encode(&name, sum->prefix.data, sum->prefix.len);
+    say("%5s %10" PRIu64 " %-4s %s\n", buf_text(&size), sum->keys, sum->keys == 1 ? "key" : "keys",
+        buf_text(du->raw ? &sum->prefix : &name));
+    buf_free(&size);
+    buf_free(&name);
+}
+
+static bool add_up(const struct du *du, struct client *client, struct sum *all)
+{
+    struct values list = {.client = client, .prefix = &all->prefix};
+    struct progress_share share = {
+        .progress = say_on_terminal() ? progress_new("counting", "keys", 0) : NULL};
+    struct sum folder = {0};
+    struct listed value;
+    enum status st;
+    while (!(st = values_next(&list, &value))) {
+        const char *key = value.key.bytes;
+        const char *slash = strchr(key + all->prefix.len, '/');
+        if (folder.keys && strncmp(key, buf_text(&folder.prefix), folder.prefix.len) != 0) {
+            print_sum(du, &folder);
+            folder.keys = folder.bytes = 0;
+        }
+        if (slash) {
+            buf_clear(&folder.prefix);
+            buf_add(&folder.prefix, key, (size_t)(slash + 1 - key));
+            folder.keys++;
+            folder.bytes += value.size;
+        }
+        all->bytes += value.size;
+        progress_reach(&share, ++all->keys);
+    }
+    progress_free(share.progress);
+    if (st == ST_NOT_FOUND && folder.keys)
+        print_sum(du, &folder);
+    if (st == ST_NOT_FOUND)
+        print_sum(du, all);
+    buf_free(&folder.prefix);
+    values_free(&list);
+    return say_flush() && st == ST_NOT_FOUND;
+}
+
+static int du_prefix(void *arg, char *const *texts, int count)
+{
+    const struct du *du = arg;
+    struct sum all = {0};
+    struct client *client = NULL;
+    int result = EXIT_TROUBLE;
+    if (arguments_folder(count ? texts[0] : "/", du->raw, &all.prefix) &&
+        (client = client_new(du->master)))
+        result = add_up(du, client, &all) ? EXIT_WELL : EXIT_FAILED;
+    client_free(client);
+    buf_free(&all.prefix);
+    return result;
+}
+
+int du_run(int argc, char **argv)
+{
+    struct du du = {0};
+    const struct option_spec options[] = {
+        {"master", 'm', OPTION_TEXT, &du.master, 0, 0, NULL, "URL", "the master"},
+        {"bytes", 'b', OPTION_FLAG, &du.in_bytes, 0, 0, NULL, NULL, "sizes in bytes"},
+        {"raw", 0, OPTION_FLAG, &du.raw, 0, 0, NULL, NULL, "keys are not percent-encoded"},
+    };
+    const struct option_program program = {
+        "larder du", "[PREFIX/]",
+        "Prints size and number of the values in each folder of PREFIX/, and last of all of it.\n"
+        "A value counts once, however many copies it has.\n"
+        "Exit status: 0 counted, 1 not, 2 wrong usage.",
+        options, sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 0, 1, du_prefix, &du);
+}

@@ -1,0 +1,120 @@
+#include "tools/larder/files/tree.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+struct walk {
+    char path[PATH_MAX + NAME_MAX + 2]; /* opendir() refuses what is longer than PATH_MAX */
+    struct tree_entry entry;
+    tree_visit *visit;
+    void *arg;
+};
+
+static bool report(struct walk *walk, int error)
+{
+    walk->entry.error = error;
+    return walk->visit(walk->arg, &walk->entry);
+}
+
+static bool is_dots(const char *name, size_t len)
+{
+    return (len == 1 || len == 2) && name[0] == '.' && name[len - 1] == '.';
+}
+
+static bool walk_directory(struct walk *walk)
+{
+    DIR *dir = opendir(walk->path);
+    if (!dir)
+        return report(walk, errno);
+    char *name = strchr(walk->path, 0);
+    if (name[-1] != '/')
+        *name++ = '/';
+    if (!walk->entry.below)
+        walk->entry.below = name;
+    bool more = true;
+    while (more) {
+        errno = 0;
+        const struct dirent *found = readdir(dir);
+        if (!found) {
+            *name = 0;
+            more = !errno || report(walk, errno);
+            break;
+        }
+        if (is_dots(found->d_name, strlen(found->d_name)))
+            continue;
+        if (snprintf(name, NAME_MAX + 1, "%s", found->d_name) > NAME_MAX)
+            more = report(walk, ENAMETOOLONG);
+        else if (lstat(walk->path, &walk->entry.is) != 0)
+            more = report(walk, errno);
+        else
+            more = S_ISDIR(walk->entry.is.st_mode) ? walk_directory(walk) : report(walk, 0);
+    }
+    (void)closedir(dir);
+    return more;
+}
+
+void tree_walk(const char *top, tree_visit *visit, void *arg)
+{
+    struct walk walk = {.visit = visit, .arg = arg};
+    walk.entry.path = walk.path;
+    (void)snprintf(walk.path, sizeof walk.path, "%s", top);
+    (void)walk_directory(&walk);
+}
+
+/* Where it cannot be made, errno is of that and not of the open. */
+static int make_and_open(int dir, const char *name, int flags)
+{
+    if (mkdirat(dir, name, 0777) != 0 && errno != EEXIST)
+        return -1;
+    return openat(dir, name, O_PATH | O_DIRECTORY | O_CLOEXEC | flags);
+}
+
+/* Goes from `top` through the parts of the path that begin before `end`. */
+static int descend(int top, const char *path, const char *end, int flags)
+{
+    int dir = openat(top, *path == '/' ? "/" : ".", O_PATH | O_CLOEXEC);
+    while (dir >= 0 && (path += strspn(path, "/")) < end) {
+        size_t len = strcspn(path, "/");
+        char *part = strndup(path, len);
+        int next = part ? make_and_open(dir, part, flags) : -1;
+        int error = errno;
+        free(part);
+        (void)close(dir);
+        errno = error;
+        dir = next;
+        path += len;
+    }
+    return dir;
+}
+
+int tree_make(const char *path)
+{
+    errno = ENOENT;
+    return *path ? descend(AT_FDCWD, path, strchr(path, 0), 0) : -1;
+}
+
+int tree_enter(int top, const char *path, const char **name)
+{
+    *name = tree_name(path);
+    for (const char *at = path; *at;) {
+        size_t len = strcspn(at, "/");
+        if (len == 0 || is_dots(at, len)) {
+            errno = EINVAL;
+            return -1;
+        }
+        at += len + (at[len] == '/');
+    }
+    return descend(top, path, *name, O_NOFOLLOW);
+}
+
+const char *tree_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
+}
