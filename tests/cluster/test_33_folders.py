@@ -257,6 +257,14 @@ class OverwriteTest(Tool, ClusterTest):
         self.assertIn("replaced", self.tool("mv", "-m", self.proxy(meddle), p + "a", p + "b", status=1))
         self.assertEqual(self.values(p), {"a": b"new", "b": b"old"})
 
+    def test_mv_keeps_what_was_away_while_it_copied(self):
+        def meddle(method, _):
+            if value := {"PUT": b"other", "DELETE": b"old"}.get(method):
+                self.soon(lambda: self.cluster.put(p + "a", value), 201)
+        p = self.stored({"a": b"old"})
+        self.assertIn("replaced", self.tool("mv", "-m", self.proxy(meddle), p + "a", p + "b", status=1))
+        self.expect(self.cluster.get(p + "a"), 200)
+
     def test_more_than_a_page(self):
         self.stored({str(i): b"x" for i in range(1010)})
         self.tool("rm", "-r", "--all", "/")

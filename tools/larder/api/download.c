@@ -63,13 +63,13 @@ static bool complain(const struct output *output, const char *what)
 static bool open_temp(struct output *output)
 {
     uint32_t chance;
+    char *temp;
     size_t name_len = strlen(tree_name(output->file));
     size_t len = strlen(output->file) - (name_len > NAME_MAX / 2 ? name_len : 0);
     if (getrandom(&chance, sizeof chance, 0) < 0 ||
-        asprintf(&output->temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, chance) < 0) {
-        output->temp = NULL;
+        asprintf(&temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, chance) < 0)
         return complain(output, "could not write");
-    }
+    output->temp = temp;
     output->fd = openat(output->dir, output->temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
     if (output->fd < 0) {
         free(output->temp);

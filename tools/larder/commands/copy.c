@@ -16,6 +16,9 @@
 /* The master says nothing until a copy is whole: it gets minutes, and a second for each MB. */
 enum { ANSWER_MS = 300 * 1000, BYTES_A_MS = 1000, CONDITION = 128 };
 
+static const char no_key[] = "there is no such key; a folder needs -r";
+static const char replaced[] = "it was replaced while it was copied; both keys stay";
+
 struct copy {
     struct batch_options options;
     bool moves, recursive;
@@ -60,14 +63,18 @@ static enum batch_result note_tag(struct batch_job *job, char condition[CONDITIO
     enum status st = client_insist(job->client, &spec, &job->value->key, "?relay");
     const char *tag =
         !st && client_status(job->client) == 200 ? client_field(job->client, "ETag") : NULL;
+    if (!st && client_status(job->client) == 404)
+        return batch_fail(job, "move", no_key);
     if (!tag)
         return batch_explain(job, st, "move", &job->value->key);
     (void)snprintf(condition, CONDITION, "If-Match: %s", tag);
     return BATCH_DONE;
 }
 
-/* The original is looked up anew: a list may be older than the tag that mv has noted. */
-static enum batch_result duplicate(struct batch_job *job, const struct key *to)
+/* Gives the MD5 of the copy. The original is looked up anew: a list may be older than the tag that
+ * mv has noted. */
+static enum batch_result duplicate(struct batch_job *job, const struct key *to,
+                                   char md5[MD5_HEX + 1])
 {
     const struct key *from = &job->value->key;
     struct listed original;
@@ -80,7 +87,7 @@ static enum batch_result duplicate(struct batch_job *job, const struct key *to)
     if (found == VALUES_UNKNOWN)
         return batch_explain(job, st, "look up", from);
     if (found == VALUES_ABSENT)
-        return batch_fail(job, "copy", "there is no such key; a folder needs -r");
+        return batch_fail(job, "copy", no_key);
     uint64_t ms = ANSWER_MS + original.size / BYTES_A_MS;
     const struct http_call_spec spec = {.method = "PUT",
                                         .has_body = true,
@@ -91,14 +98,19 @@ static enum batch_result duplicate(struct batch_job *job, const struct key *to)
     key_encode(&query, from->bytes, from->len);
     st = buf_ok(&query) ? client_insist(job->client, &spec, to, query.data) : ST_NO_MEMORY;
     buf_free(&query);
-    if (!st && client_status(job->client) == 201)
-        return BATCH_DONE;
-    return batch_not_stored(job, st, to, original.md5);
+    bool made = !st && client_status(job->client) == 201;
+    const char *told = made ? client_field(job->client, "Content-Md5") : NULL;
+    (void)snprintf(md5, MD5_HEX + 1, "%s", told ? told : original.md5);
+    return made ? BATCH_DONE : batch_not_stored(job, st, to, md5);
 }
 
 /* A 412 is also the answer where the key is gone, as after a try whose answer was lost. */
-static enum batch_result delete_original(struct batch_job *job, const char *condition)
+static enum batch_result delete_original(struct batch_job *job, const char *condition,
+                                         const char *md5)
 {
+    /* A tag without a '-' is an MD5, and comes back where the same bytes do. */
+    if (!strchr(condition + strlen("If-Match"), '-') && !strstr(condition, md5))
+        return batch_fail(job, "move", replaced);
     const struct key *key = &job->value->key;
     const char *fields[] = {condition, NULL};
     const struct http_call_spec spec = {
@@ -107,7 +119,7 @@ static enum batch_result delete_original(struct batch_job *job, const char *cond
     enum status st = client_insist(job->client, &spec, key, "");
     int http = st ? 0 : client_status(job->client);
     if (http == 412 && values_find(job->client, key, &now, &st) != VALUES_ABSENT)
-        return batch_fail(job, "move", "it was replaced while it was copied; both keys stay");
+        return batch_fail(job, "move", replaced);
     if (http == 204 || http == 404 || http == 412)
         return BATCH_DONE;
     return batch_explain(job, st, "delete, after it was copied,", key);
@@ -118,14 +130,15 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     const struct copy *copy = arg;
     struct key to;
     char condition[CONDITION] = "";
+    char md5[MD5_HEX + 1] = "";
     const char *why = new_key(copy, &job->value->key, &to);
     if (why)
         return batch_fail(job, copy->moves ? "move" : "copy", why);
     enum batch_result result = copy->moves ? note_tag(job, condition) : BATCH_DONE;
     if (result == BATCH_DONE)
-        result = duplicate(job, &to);
+        result = duplicate(job, &to, md5);
     if (copy->moves && (result == BATCH_DONE || result == BATCH_SAME))
-        result = delete_original(job, condition);
+        result = delete_original(job, condition, md5);
     return result;
 }
 
