@@ -194,6 +194,11 @@ void loop_free(struct loop *loop)
     free(loop);
 }
 
+struct event_base *loop_base(struct loop *loop)
+{
+    return loop->base;
+}
+
 /* Takes the whole list at once: what is set meanwhile is for the next turn. Each is taken out
  * before it is called, since it may set itself again, or clear others. */
 static void run_later(struct loop *loop)

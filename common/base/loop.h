@@ -15,6 +15,7 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
+struct event_base;
 struct loop;
 struct loop_timer;
 struct loop_watch;
@@ -25,6 +26,9 @@ struct loop *loop_new(void) MUST_CHECK;
 /* Frees a loop that does not run. Messages that were not delivered are delivered first, on this
  * thread; those that these post are lost. Timers and watches must be gone before. NULL is fine. */
 void loop_free(struct loop *loop);
+
+/* For other parts of libevent that are to run on it. It stays the loop's. */
+struct event_base *loop_base(struct loop *loop);
 
 /* Runs until loop_stop(). Messages posted before the stop are delivered, and those that these post.
  * A stop that comes before loop_run() ends that at once. It may be run again afterwards. */

@@ -1,0 +1,112 @@
+/* larder console: options, start and end. What it serves begins in console/routes.c. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tools/larder/console/routes.h"
+#include "tools/larder/console/store.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/say.h"
+
+struct console_options {
+    char *master;
+    unsigned port;
+    bool opens;
+};
+
+static bool is_set(const char *variable)
+{
+    const char *value = getenv(variable);
+    return value && *value;
+}
+
+/* In a session of its own, so that Ctrl-C leaves it, and without our secret. Where that fails the
+ * URL is on the terminal. */
+static void open_browser(char *url)
+{
+    char *argv[] = {"env", "-u", "LARDER_SECRET_KEY", "xdg-open", url, NULL};
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t how;
+    pid_t child;
+    (void)signal(SIGCHLD, SIG_IGN); /* nobody waits for it */
+    sigset_t all;
+    (void)sigfillset(&all);
+    (void)posix_spawnattr_init(&how);
+    (void)posix_spawnattr_setsigdefault(&how, &all);
+    (void)posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF);
+    (void)posix_spawn_file_actions_init(&files);
+    for (int fd = 0; fd <= 2; fd++)
+        (void)posix_spawn_file_actions_addopen(&files, fd, "/dev/null", O_RDWR, 0);
+    (void)posix_spawnp(&child, argv[0], &files, &how, argv, environ);
+    (void)posix_spawn_file_actions_destroy(&files);
+    (void)posix_spawnattr_destroy(&how);
+}
+
+static int serve(struct console *console, struct console_options *options)
+{
+    char url[32];
+    struct web *web = web_new(&options->port, routes_answer, console);
+    if (!web) {
+        say_error("could not listen at 127.0.0.1:%u: %s; give another port with --port",
+                  options->port, strerror(errno));
+        return EXIT_FAILED;
+    }
+    (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/", options->port);
+    say("%s\n", url);
+    bool told = say_flush();
+    if (isatty(STDOUT_FILENO)) {
+        say_note("The console is at this address until you press Ctrl-C.");
+        if (options->opens && (is_set("DISPLAY") || is_set("WAYLAND_DISPLAY")))
+            open_browser(url);
+    }
+    if (told)
+        web_run(web);
+    web_free(web);
+    return told ? EXIT_WELL : EXIT_FAILED;
+}
+
+static int run(void *arg, char *const *none UNUSED, int count UNUSED)
+{
+    struct console_options *options = arg;
+    struct console console = {0};
+    unsigned char token[SHA256_SIZE];
+    if (getentropy(token, sizeof token)) {
+        say_error("could not get random bytes: %s", strerror(errno));
+        return EXIT_FAILED;
+    }
+    crypto_hex(token, console.token);
+    (void)signal(SIGPIPE, SIG_IGN); /* evhttp writes to browsers that have gone */
+    interrupt_watch();
+    if (!(console.store = store_new(options->master)))
+        return EXIT_TROUBLE;
+    int result = serve(&console, options);
+    store_free(console.store);
+    return result;
+}
+
+int console_run(int argc, char **argv)
+{
+    struct console_options of = {.port = 3080, .opens = true};
+    const struct option_spec options[] = {
+        {"master", 'm', OPTION_TEXT, &of.master, 0, 0, NULL, "URL", "the master"},
+        {"port", 'p', OPTION_UNSIGNED, &of.port, 0, 65535, NULL, "PORT",
+         "of the page, on 127.0.0.1 (3080; 0: any that is free)"},
+        {"open", 0, OPTION_FLAG, &of.opens, 0, 0, NULL, NULL,
+         "open a browser, on a terminal with a display (the default; --no-open: do not)"},
+    };
+    const struct option_program program = {
+        "larder console", "[OPTION]...",
+        "Serves a page about the store to this machine, and prints its URL: whether the data is\n"
+        "safe, volumes and their room, repair, scrub and drain, keys to browse and download.\n"
+        "Every user of this machine can use it, with your credentials, until it is interrupted.\n"
+        "Exit status: 0 it was interrupted, 1 it cannot listen, 2 wrong usage.",
+        options, sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 0, 0, run, &of);
+}

@@ -1,0 +1,26 @@
+/* The assembler reads the files, from the root of the tree. */
+#include "tools/larder/console/assets.h"
+
+#include <string.h>
+
+#define EMBED(name, file)                                                                          \
+    __asm__(".pushsection .rodata\n.globl " name "\n" name ":\n"                                   \
+            ".incbin \"tools/larder/console/" file "\"\n.byte 0\n.popsection")
+
+EMBED("console_css", "console.css");
+EMBED("console_js", "console.js");
+EMBED("console_icon", "icon.svg");
+extern const char console_css[], console_js[], console_icon[];
+
+const struct asset *asset_find(const char *path)
+{
+    static const struct asset assets[] = {
+        {"/console.css", "text/css; charset=utf-8", console_css},
+        {"/console.js", "text/javascript; charset=utf-8", console_js},
+        {"/icon.svg", "image/svg+xml", console_icon},
+    };
+    for (size_t i = 0; i < sizeof assets / sizeof *assets; i++)
+        if (strcmp(path, assets[i].path) == 0)
+            return &assets[i];
+    return NULL;
+}

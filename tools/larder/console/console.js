@@ -1,0 +1,84 @@
+// Keeps a page live: fetches it anew when a key changes, and every few seconds, since volumes have
+// no events. Only what differs is changed, so focus, scroll, typed text and open details stay.
+const main = document.querySelector("main");
+const live = document.getElementById("live");
+const PAUSE_MS = 500, LATE_MS = 6000, GIVE_UP_MS = 60000, NOTICE_MS = 6000;
+
+const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id;
+
+function update(node, fresh) {
+  if (node.isEqualNode(fresh)) return;
+  if (node.nodeType !== Node.ELEMENT_NODE) {
+    node.data = fresh.data;
+    return;
+  }
+  for (const name of node.getAttributeNames())
+    if (name !== "open" && !fresh.hasAttribute(name)) node.removeAttribute(name);
+  for (const {name, value} of fresh.attributes)
+    if (node.getAttribute(name) !== value) node.setAttribute(name, value);
+  const rest = [...node.childNodes];
+  for (const child of [...fresh.childNodes]) {
+    const at = rest.findIndex(old => alike(old, child));
+    if (at < 0) {
+      node.insertBefore(child, rest[0] ?? null);
+    } else {
+      for (const old of rest.splice(0, at)) old.remove();
+      update(rest.shift(), child);
+    }
+  }
+  for (const old of rest) old.remove();
+}
+
+function tell(tone, text, stale = false) {
+  if (live.textContent !== text) live.textContent = text;
+  live.className = `state ${tone}`;
+  document.body.classList.toggle("stale", stale);
+  if (stale) document.title = "Not live · larder";
+}
+
+async function refresh() {
+  const late = setTimeout(tell, LATE_MS, "care", "waiting for the master", true);
+  try {
+    const answer = await fetch(location.href, {signal: AbortSignal.timeout(GIVE_UP_MS)});
+    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+    update(main, page.querySelector("main"));
+    document.title = page.title;
+    if (answer.ok) tell("good", "live");
+    else tell("care", "trying again");
+  } catch {
+    tell("bad", "larder console does not answer", true);
+  }
+  clearTimeout(late);
+}
+
+// A hidden tab asks nothing, and closes its stream: a browser has six connections for all tabs.
+async function stayLive(every) {
+  let events, due = performance.now() + every;
+  const changed = () => { due = 0; };
+  function listen() {
+    if (document.hidden || (events && events.readyState !== EventSource.CLOSED)) return;
+    events = new EventSource("/events" + location.search);
+    for (const name of ["open", "put", "overwrite", "delete", "unlink"])
+      events.addEventListener(name, changed);
+  }
+  document.addEventListener("visibilitychange", () => {
+    events?.close();
+    changed();
+  });
+  tell("good", "live");
+  listen();
+  for (;;) {
+    await new Promise(resolve => setTimeout(resolve, PAUSE_MS));
+    if (document.hidden || performance.now() < due) continue;
+    due = performance.now() + every;
+    await refresh();
+    listen();
+  }
+}
+
+const notice = document.getElementById("notice");
+if (notice) {
+  history.replaceState(null, "", "/");
+  setTimeout(() => notice.remove(), NOTICE_MS);
+}
+if (Number(main.dataset.refresh)) stayLive(Number(main.dataset.refresh));

@@ -1,0 +1,112 @@
+#include "tools/larder/console/html.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/base/buf.h"
+#include "common/base/text.h"
+#include "common/format/key.h"
+#include "tools/larder/terminal/say.h"
+
+/* U+202A to U+202E and U+2066 to U+2069, by which "gpj.exe" reads "exe.jpg". */
+static bool turns_direction(const unsigned char c[3])
+{
+    return c[0] == 0xe2 && ((c[1] == 0x80 && c[2] >= 0xaa && c[2] <= 0xae) ||
+                            (c[1] == 0x81 && c[2] >= 0xa6 && c[2] <= 0xa9));
+}
+
+static void add_text(struct buf *out, const char *text, size_t len)
+{
+    for (size_t i = 0, n; i < len; i += n) {
+        const unsigned char *at = (const unsigned char *)text + i;
+        n = text_utf8(at, len - i);
+        if (!n || iscntrl(*at) || (n == 3 && turns_direction(at))) {
+            buf_addf(out, "%%%02X", *at);
+            n = 1;
+        } else if (strchr("<>&\"'", *at)) {
+            buf_addf(out, "&#%d;", *at);
+        } else {
+            buf_add(out, at, n);
+        }
+    }
+}
+
+static void add_sentence(struct buf *out, const char *text)
+{
+    const char *begin, *end;
+    size_t word = strspn(text, "abcdefghijklmnopqrstuvwxyz");
+    if (word && text[word] == ' ') /* and no name of a host */
+        buf_addc(out, (char)toupper((unsigned char)*text++));
+    while ((begin = strstr(text, "'larder")) && (end = strchr(begin + 1, '\''))) {
+        add_text(out, text, (size_t)(begin - text));
+        buf_adds(out, "<code>");
+        add_text(out, begin + 1, (size_t)(end - begin - 1));
+        buf_adds(out, "</code>");
+        text = end + 1;
+    }
+    add_text(out, text, strlen(text));
+}
+
+static void add_bytes(struct buf *out, uint64_t bytes)
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+    double amount = (double)bytes;
+    size_t unit = 0;
+    for (; amount >= 1000; unit++)
+        amount /= 1024;
+    buf_addf(out, "%.*f&nbsp;%s", unit && amount < 10, amount, units[unit]);
+}
+
+static void add_date(struct buf *out, uint64_t ms)
+{
+    char text[40];
+    struct tm parts;
+    time_t seconds = (time_t)(ms / 1000);
+    if (ms && localtime_r(&seconds, &parts))
+        buf_add(out, text, strftime(text, sizeof text, "<time>%Y-%m-%d %H:%M</time>", &parts));
+}
+
+void html(struct buf *out, const char *markup, ...)
+{
+    va_list args;
+    uint64_t number = 0;
+    const char *text = "";
+    va_start(args, markup);
+    for (const char *mark; (mark = strchr(markup, '$')); markup = mark + 2) {
+        buf_add(out, markup, (size_t)(mark - markup));
+        if (strchr("tsu", mark[1]))
+            text = va_arg(args, const char *);
+        else if (mark[1] != 'p')
+            number = va_arg(args, uint64_t);
+        switch (mark[1]) {
+        case 't':
+            add_text(out, text, strlen(text));
+            break;
+        case 's':
+            add_sentence(out, text);
+            break;
+        case 'u':
+            key_encode(out, text, strlen(text));
+            break;
+        case 'i':
+            buf_addf(out, "%" PRIu64, number);
+            break;
+        case 'n':
+            progress_number(out, number);
+            break;
+        case 'b':
+            add_bytes(out, number);
+            break;
+        case 'd':
+            add_date(out, number);
+            break;
+        default:
+            buf_adds(out, number == 1 ? "" : "s");
+        }
+    }
+    va_end(args);
+    buf_adds(out, markup);
+}

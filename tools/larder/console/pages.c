@@ -1,0 +1,345 @@
+/*
+ * console.js fetches a page anew and changes what differs. It knows elements by their id: so all
+ * that may come and go beside something that can have the focus has one.
+ */
+#include "tools/larder/console/pages.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/format/key.h"
+#include "tools/larder/api/watch.h"
+#include "tools/larder/console/html.h"
+#include "tools/larder/console/store.h"
+
+static void begin(struct page *page, const char *title)
+{
+    static const char *const refresh_ms[] = {
+        [PAGE_ONCE] = "0", [PAGE_OVERVIEW] = "2000", [PAGE_KEYS] = "10000"};
+    html(&page->out,
+         "<!doctype html>\n<html lang=en><meta charset=utf-8>"
+         "<meta name=viewport content='width=device-width,initial-scale=1'>"
+         "<title>$t · larder</title><link rel=icon href=/icon.svg>"
+         "<link rel=stylesheet href=/console.css><script type=module src=/console.js></script>\n"
+         "<header><b><img src=/icon.svg alt=''>larder</b><nav>"
+         "<a href='/' aria-current=$t>Overview</a> <a href=/keys aria-current=$t>Keys</a></nav>"
+         "<span id=live role=status></span></header>\n",
+         title, page->kind == PAGE_OVERVIEW ? "page" : "false",
+         page->kind == PAGE_KEYS ? "page" : "false");
+    if (page->notice)
+        html(&page->out, "<p id=notice role=status>$t</p>", page->notice);
+    html(&page->out, "<main data-refresh=$t>", refresh_ms[page->kind]);
+}
+
+static void begin_verdict(struct page *page, const char *tone, const char *title)
+{
+    begin(page, title);
+    html(&page->out, "<section id=verdict class=$t><h1 aria-live=polite>$t</h1>", tone, title);
+}
+
+void page_trouble(struct page *page, const char *title, const char *text)
+{
+    begin_verdict(page, "bad", title);
+    html(&page->out, "<p>$s</p></section></main>\n", text);
+}
+
+/* --- the overview --- */
+
+static bool flag(const struct json *object, const char *name)
+{
+    return json_bool(json_member(object, name), false);
+}
+
+static void add_button(struct page *page, const char *action, const char *volume, const char *label)
+{
+    html(&page->out,
+         "<form id='$t:$u' method=post action='/$t'><input type=hidden name=token value=$t>"
+         "<button name=volume value='$t'>$t</button></form>",
+         action, volume, action, page->token, volume, label);
+}
+
+/* "Safe" is said only of keys that were all counted, and have more than one copy. */
+static void add_verdict(struct page *page, const struct json *status)
+{
+    struct buf *out = &page->out;
+    const struct json *problems = json_member(status, "problems");
+    const struct json *census = json_member(status, "census");
+    const char *refuses = survey_text(json_item(problems, 0), "refuses");
+    uint64_t replicas = watch_number(status, "replicas");
+    char title[80];
+    if (strcmp(refuses, "nothing") == 0) {
+        begin_verdict(page, "care", "The store works, but needs attention");
+    } else if (*refuses) {
+        (void)snprintf(title, sizeof title, "The store refuses %s",
+                       strcmp(refuses, "all") == 0 ? "reads and writes" : refuses);
+        begin_verdict(page, "bad", title);
+    } else if (replicas == 1) {
+        begin_verdict(page, "care", "The store works, with one copy of each value");
+        html(out, "<p>A disk that fails takes its values with it. For more copies add volumes, and "
+                  "start the master with <code>--replicas 3</code>.</p>");
+    } else if (!flag(census, "whole") || watch_number(json_member(status, "repair"), "queue")) {
+        begin_verdict(page, "busy", "The store works");
+        html(out, "<p>Copies are being $t.</p>",
+             flag(census, "whole") ? "made or moved" : "counted");
+    } else if (!watch_number(census, "keys")) {
+        begin_verdict(page, "good", "The store is ready");
+        html(out,
+             "<p>Store a first value with <code>larder put KEY FILE</code>. "
+             "It will be kept in $n copies.</p>",
+             replicas);
+    } else {
+        begin_verdict(page, "good", "Your data is safe");
+        html(out, "<p>Every value has $n copies within reach. Reads and writes are served.</p>",
+             replicas);
+    }
+    for (size_t i = 0; i < json_count(problems); i++) {
+        const char *advice = survey_text(json_item(problems, i), "advice");
+        html(out, *advice ? "<p><b>$s.</b><br>$s.</p>" : "<p><b>$s.</b></p>",
+             survey_text(json_item(problems, i), "problem"), advice);
+    }
+    html(out, "</section>\n");
+}
+
+/* Of the store, a volume or a disk. */
+static void add_room(struct buf *out, const struct json *of)
+{
+    uint64_t total = watch_number(of, "total"), left = watch_number(of, "free");
+    uint64_t used = total > left ? total - left : 0;
+    if (total)
+        html(out,
+             "<span><progress class=$t aria-label='Room used' value=$i max=$i></progress>"
+             "<small>$b free of $b</small></span>",
+             left < total / 10 ? "care" : "plain", used, total, left, total);
+    else
+        html(out, "<small>room not known</small>");
+}
+
+static void add_figures(struct buf *out, const struct json *status)
+{
+    const struct json *census = json_member(status, "census");
+    const struct json *room = json_member(status, "room");
+    const struct json *requests = json_member(status, "requests");
+    uint64_t total = watch_number(room, "total"), bytes = watch_number(room, "values_estimate");
+    html(out, "<section id=figures><div><h2>Keys</h2><strong>$n</strong>",
+         watch_number(census, "keys"));
+    if (!flag(census, "whole"))
+        html(out, "<small>being counted</small>");
+    else if (bytes && watch_number(census, "keys"))
+        html(out, "<small>$t $b of values</small>", flag(room, "at_most") ? "at most" : "about",
+             bytes);
+    html(out, "</div><div><h2>Room</h2>");
+    if (total)
+        html(out, "<strong>$n% used</strong>", 100 - watch_number(room, "free") * 100 / total);
+    add_room(out, room);
+    html(out,
+         "</div><div><h2>Requests</h2><strong>$n</strong>"
+         "<small>since the master began; $n failed</small></div></section>\n",
+         watch_number(requests, "total"), watch_number(requests, "5xx"));
+}
+
+/* `total` 0: not known. */
+static void add_progress(struct buf *out, uint64_t done, uint64_t total)
+{
+    html(out,
+         total ? "<progress class=busy aria-label=Progress value=$i max=$i></progress>"
+               : "<progress class=busy aria-label=Progress></progress>",
+         done, total);
+}
+
+static void add_repair(struct page *page, const struct json *status)
+{
+    struct buf *out = &page->out;
+    const struct json *sweep = json_member(status, "sweep");
+    uint64_t queue = watch_number(json_member(status, "repair"), "queue");
+    const struct json *census = json_member(status, "census");
+    uint64_t counted = watch_number(census, "counted"), below = watch_number(census, "below");
+    html(out, "<div id=repair class=work><h3>Repair</h3><p>");
+    if (flag(sweep, "running")) {
+        html(out, "Looking for missing copies: $n key$p so far.", watch_number(sweep, "keys"));
+        add_progress(out, watch_number(sweep, "keys"), watch_number(census, "keys"));
+    } else if (queue) {
+        html(out, "$n key$p waiting for copies.", queue);
+        add_progress(out, counted - below, below ? counted : 0); /* keys with all copies */
+    } else {
+        html(out,
+             watch_number(sweep, "finished") ? "No key is waiting. Last looked $d."
+                                             : "No key is waiting.",
+             watch_number(sweep, "finished"));
+    }
+    html(out, "</p>");
+    add_button(page, "repair", "", "Repair now");
+    html(out, "</div>\n");
+}
+
+/* Volumes and the master are at it all the time, slowly; a bar is for what was asked for. */
+static void add_scrub(struct page *page, const struct survey *survey)
+{
+    struct buf *out = &page->out;
+    const struct json *audit = json_member(survey->status, "audit");
+    uint64_t reading = 0, silent = 0, bytes = 0, total = 0, damaged = 0, oldest = UINT64_MAX;
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct json *scrub = survey->volumes[i].scrub;
+        silent += !scrub;
+        reading += flag(scrub, "running") && flag(scrub, "forced");
+        bytes += watch_number(scrub, "bytes");
+        total += watch_number(scrub, flag(scrub, "running") ? "total_bytes_estimate" : "bytes");
+        damaged += watch_number(scrub, "damaged");
+        if (scrub && watch_number(scrub, "finished") < oldest)
+            oldest = watch_number(scrub, "finished");
+    }
+    html(out, "<div id=scrub class=work><h3>Scrub</h3><p>");
+    if (reading) {
+        html(out, "Reading on $n volume$p: $b so far, $n damaged.", reading, bytes, damaged);
+        add_progress(out, bytes, total);
+    } else if (flag(audit, "running") && flag(audit, "forced")) {
+        html(out, "Comparing index and volumes: $n key$p and $n file$p so far.",
+             watch_number(audit, "keys"), watch_number(audit, "files"));
+        add_progress(out, 0, 0);
+    } else if (oldest && oldest != UINT64_MAX) {
+        html(out, "Values last checked $d; $n damaged.", oldest, damaged);
+    } else {
+        html(out, "Reads all values to find damage. No whole round is known yet.");
+    }
+    if (silent)
+        html(out, "<small>No word from $n volume$p.</small>", silent);
+    html(out, "</p>");
+    add_button(page, "scrub", "", "Scrub now");
+    html(out, "</div>\n");
+}
+
+static void add_drain(struct page *page, const char *name, struct drain_count count)
+{
+    struct buf *out = &page->out;
+    html(out, "<div id='draining:$u' class=work><h3>Drain</h3><p>", name);
+    if (count.left < 0)
+        html(out, "Counting the keys on $t.", name);
+    else if (count.left)
+        html(out, "$n key$p left on $t.", (uint64_t)count.left, name);
+    else
+        html(out, "No key is left. <code>larder remove-volume $t</code> takes it out.", name);
+    add_progress(out, count.left ? (uint64_t)(count.most - count.left) : 1,
+                 count.left > 0 ? (uint64_t)count.most : count.left == 0);
+    html(out, "</p>");
+    add_button(page, "stop-drain", name, "Stop draining");
+    html(out, "</div>\n");
+}
+
+/* The cells of a volume or a disk. */
+static void add_state(struct buf *out, const char *name, const struct json *of)
+{
+    const char *tone = "bad";
+    if (survey_is(of, "up"))
+        tone = "good";
+    else if (survey_is(of, "draining") || survey_is(of, "unknown"))
+        tone = "busy";
+    else if (survey_is(of, "full") || survey_is(of, "read-only"))
+        tone = "care";
+    html(out, "<b>$t</b> <span class='state $t'>$t</span> ", name, tone, survey_text(of, "state"));
+    add_room(out, of);
+}
+
+static void add_disk(void *arg, const char *name, const struct json *disk)
+{
+    html(arg, "<li>");
+    add_state(arg, *name ? name : "its directory", disk);
+}
+
+static void add_volume(struct page *page, const struct json *volume)
+{
+    struct buf *out = &page->out;
+    const char *name = survey_text(volume, "name"), *why = survey_text(volume, "why");
+    html(out, "<details id='volume:$u'><summary>", name);
+    add_state(out, name, volume);
+    html(out, "</summary><ul aria-label=Disks>");
+    if (!survey_is(volume, "down") && !survey_is(volume, "lost")) /* or they are of the past */
+        json_each(json_member(volume, "subvolumes"), add_disk, out);
+    html(out,
+         "</ul><div class=work><p>A $t volume at $t; $n error$p. $s"
+         "<small>A drain moves all its copies to the other volumes.</small></p>",
+         survey_text(volume, "kind"), survey_text(volume, "address"),
+         watch_number(volume, "errors"), why);
+    if (!survey_is(volume, "draining"))
+        add_button(page, "drain", name, "Drain");
+    html(out, "</div></details>\n");
+}
+
+void page_overview(struct page *page, const struct survey *survey)
+{
+    struct buf *out = &page->out;
+    add_verdict(page, survey->status);
+    add_figures(out, survey->status);
+    html(out, "<section id=upkeep><h2>Upkeep</h2><div class=card>");
+    for (const struct surveyed *one = survey->volumes; one < survey->volumes + survey->count; one++)
+        if (survey_is(one->volume, "draining"))
+            add_drain(page, survey_text(one->volume, "name"), one->drain);
+    add_repair(page, survey->status);
+    add_scrub(page, survey);
+    html(out, "</div></section><section id=volumes><h2>Volumes</h2><div class=card>");
+    for (size_t i = 0; i < survey->count; i++)
+        add_volume(page, survey->volumes[i].volume);
+    if (!survey->count)
+        html(out, "<p class=empty>The store has no volume yet.</p>");
+    html(out, "</div></section><footer>larder $t at $t</footer></main>\n",
+         survey_text(survey->status, "version"), page->master);
+}
+
+/* --- keys --- */
+
+/* Of a list, where they are percent-encoded. False unless it begins with the prefix. */
+static bool read_key(const struct json *json, const char *prefix, struct key *key)
+{
+    const char *text = json_text(json);
+    long len = text ? key_decode(key->bytes, KEY_ROOM, text, strlen(text)) : 0;
+    key->bytes[len > 0 ? len : 0] = 0;
+    return strncmp(key->bytes, prefix, strlen(prefix)) == 0;
+}
+
+/* A link for each folder of the prefix. Returns how many bytes those are. */
+static size_t add_folders(struct buf *out, const char *prefix)
+{
+    char folder[KEY_ROOM + 1];
+    size_t len = 0;
+    for (const char *slash; (slash = strchr(prefix + len, '/'));
+         len = (size_t)(slash + 1 - prefix)) {
+        (void)snprintf(folder, sizeof folder, "%.*s", (int)(slash + 1 - prefix), prefix);
+        html(out, "<a href='/keys?prefix=$u'>$t</a> ", folder, len ? folder + len : "All keys /");
+    }
+    return len;
+}
+
+void page_keys(struct page *page, const char *prefix, const struct json *list)
+{
+    struct buf *out = &page->out;
+    const struct json *folders = json_member(list, "folders"),
+                      *values = json_member(list, "values");
+    struct key key;
+    begin(page, prefix);
+    html(out, "<section id=place><h1>");
+    size_t above = add_folders(out, prefix);
+    html(out,
+         "</h1><form action=/keys role=search><input name=prefix value='$t' "
+         "aria-label='Keys that begin with'> <button>Find</button></form></section>\n"
+         "<section id=keys class=card><table><thead><tr><th>Name<th>Size<th>Stored<tbody>",
+         prefix);
+    for (size_t i = 0; i < json_count(folders); i++)
+        if (read_key(json_item(folders, i), prefix, &key))
+            html(out,
+                 "<tr id='folder:$u'><td><a class=folder href='/keys?prefix=$u'>$t</a><td><td>\n",
+                 key.bytes, key.bytes, key.bytes + above);
+    for (size_t i = 0; i < json_count(values); i++) {
+        const struct json *value = json_item(values, i);
+        if (read_key(json_member(value, "key"), prefix, &key))
+            html(out, "<tr id='key:$u'><td><a href='/download?key=$u'>$t</a><td>$b<td>$d\n",
+                 key.bytes, key.bytes, key.bytes[above] ? key.bytes + above : key.bytes,
+                 watch_number(value, "size"), watch_number(value, "time"));
+    }
+    html(out, "</table>");
+    if (read_key(json_member(list, "next"), "/", &key))
+        html(out,
+             "<p class=empty><a rel=next href='/keys?prefix=$u&amp;start=$u'>Next page</a></p>",
+             prefix, key.bytes);
+    else if (!json_count(folders) && !json_count(values))
+        html(out, "<p class=empty>No keys here. <code>larder put KEY FILE</code> stores one.</p>");
+    html(out, "</section><footer>$t</footer></main>\n", page->master);
+}

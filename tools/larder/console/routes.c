@@ -1,0 +1,276 @@
+/*
+ * GET  /                      the overview
+ * GET  /keys?prefix=&start=   a page of one folder
+ * GET  /download?key=         a value, as an attachment
+ * GET  /events?prefix=        the master's ?watch
+ * POST one of `changes`       and back to the overview
+ *
+ * Keys travel in the query: in a path browsers would resolve their dots.
+ */
+#include "tools/larder/console/routes.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/format/key.h"
+#include "common/format/placement.h"
+#include "common/http/http_client.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/console/assets.h"
+#include "tools/larder/console/pages.h"
+#include "tools/larder/console/store.h"
+
+enum {
+    PAGE_ENTRIES = 200,
+    STREAMS_MAX = WEB_REQUESTS * 3 / 8, /* of each kind, so that threads are left for pages */
+    STALL_MS = 40 * 1000                /* a watch has a heartbeat every 15 s */
+};
+
+static const struct change {
+    const char *path;
+    const char *at_master; /* NULL: store_scrub() */
+    const char *doing, *location, *notice;
+} changes[] = {
+    {"/repair", "/admin/repair", "begin the repair", "/?repair", "The repair has begun."},
+    {"/scrub", NULL, "begin the scrub", "/?scrub", "The scrub has begun."},
+    {"/drain", "/admin/drain", "drain the volume", "/?drain", "The drain has begun."},
+    {"/stop-drain", "/admin/drain?stop", "stop the drain", "/?stop-drain", "The volume stays."},
+};
+enum { CHANGES = sizeof changes / sizeof *changes };
+
+struct visit {
+    struct console *console;
+    struct web_request *request;
+    struct session session;
+    struct page page;       /* is the answer, where anything is written into it */
+    char key[KEY_ROOM + 1]; /* or prefix */
+    struct buf path;        /* at the master */
+    bool streaming;         /* the answer has begun */
+};
+
+static void refuse(struct visit *visit, int status, const char *title, const char *text)
+{
+    visit->request->status = status;
+    page_trouble(&visit->page, title, text);
+}
+
+/* Tells why the session's last request failed. */
+static void fail(struct visit *visit, const char *doing)
+{
+    struct buf text = BUF_INIT;
+    int status = visit->session.status;
+    const char *title = status ? "That did not work" : "The master does not answer";
+    buf_addf(&text, "Could not %s%s.", doing, buf_text(&visit->session.why));
+    if (status == 401 || status == 403) {
+        title = "The master refuses this console";
+        buf_adds(&text,
+                 " Run 'larder console --credentials FILE' with a key that has the right to it.");
+    }
+    refuse(visit, status == 404 ? 404 : 502, title, buf_text(&text));
+    buf_free(&text);
+}
+
+/* "" where it is absent; false where it is malformed. */
+static bool parameter(const struct visit *visit, const char *name, char *to, size_t max)
+{
+    const struct buf *form = &visit->request->form;
+    long len = key_query(buf_text(form), form->len, name, to, max);
+    if (len < 0)
+        *to = 0;
+    return len == -1 || (size_t)len == strlen(to);
+}
+
+/* Sets `key`, and `path` with the query. What is below /admin/ would be a request of another kind.
+ */
+static bool take_key(struct visit *visit, const char *name, const char *query)
+{
+    char *key = visit->key;
+    bool good = parameter(visit, name, key, KEY_ROOM);
+    if (*key != '/') {
+        memmove(key + 1, key, strlen(key) + 1);
+        *key = '/';
+    }
+    key_encode(&visit->path, key, strlen(key));
+    buf_adds(&visit->path, query);
+    if (good && strncmp(key, "/admin/", 7) != 0 && buf_ok(&visit->path))
+        return true;
+    refuse(visit, 400, "That is no key",
+           "A key has up to 1,024 bytes, none of them a NUL, and does not begin with /admin/.");
+    return false;
+}
+
+/* --- pages --- */
+
+static void show_overview(struct visit *visit)
+{
+    struct survey survey;
+    visit->page.kind = PAGE_OVERVIEW;
+    for (size_t i = 0; i < CHANGES; i++)
+        if (strcmp(buf_text(&visit->request->form), changes[i].location + strlen("/?")) == 0)
+            visit->page.notice = changes[i].notice;
+    if (store_survey(&visit->session, &survey)) {
+        visit->page.master = *client_masters(visit->session.client);
+        page_overview(&visit->page, &survey);
+    } else {
+        fail(visit, "ask for the state");
+    }
+    survey_free(&survey);
+}
+
+static void show_keys(struct visit *visit)
+{
+    char start[KEY_ROOM + 1];
+    if (!take_key(visit, "prefix", "?list&sizes&delimiter=/"))
+        return;
+    visit->page.kind = PAGE_KEYS;
+    buf_addf(&visit->path, "&limit=%d&start=", PAGE_ENTRIES);
+    if (parameter(visit, "start", start, sizeof start))
+        key_encode(&visit->path, start, strlen(start));
+    struct json *list = store_json(&visit->session, visit->path.data);
+    visit->page.master = *client_masters(visit->session.client);
+    if (!list)
+        fail(visit, "list the keys");
+    else if (json_member(list, "values"))
+        page_keys(&visit->page, visit->key, list);
+    else
+        refuse(visit, 502, "The master is too old",
+               "It lists no folders; 'larder ls' shows its keys.");
+    json_free(list);
+}
+
+/* --- streams --- */
+
+static bool pass_piece(void *arg, const char *data, size_t len)
+{
+    struct visit *visit = arg;
+    visit->streaming = client_status(visit->session.client) == 200;
+    return !visit->streaming || web_send(visit->request, data, len);
+}
+
+/* Passes on the body of `path`, as fast as the browser takes it. `field` may be NULL. */
+static void stream(struct visit *visit, atomic_uint *count, const char *field, const char *doing)
+{
+    struct session *session = &visit->session;
+    const char *fields[] = {field, NULL};
+    const struct http_call_spec spec = {
+        .method = "GET", .fields = fields, .write = pass_piece, .arg = visit, .stall_ms = STALL_MS};
+    if (atomic_fetch_add(count, 1) < STREAMS_MAX) {
+        enum status st = client_send(session->client, &spec, visit->path.data);
+        session->status = st ? 0 : client_status(session->client);
+        if (!visit->streaming && session->status != 200) {
+            client_why(session->client, st, &session->why);
+            fail(visit, doing);
+        }
+    } else {
+        refuse(visit, 503, "Too many at a time", "Try again when another one has ended.");
+    }
+    atomic_fetch_sub(count, 1);
+}
+
+/* A HEAD tells the length, and If-Match sees to it that the GET is of the same value. None of the
+ * value's own fields is passed on. */
+static void download(struct visit *visit)
+{
+    struct web_request *request = visit->request;
+    struct client *client = visit->session.client;
+    struct buf condition = BUF_INIT;
+    if (!take_key(visit, "key", "?relay"))
+        return;
+    if (!store_ask(&visit->session, "HEAD", visit->path.data, NULL) ||
+        !client_field(client, "Content-Length")) {
+        fail(visit, "read the value");
+        return;
+    }
+    const char *name = strrchr(visit->key, '/') + 1;
+    request->length = strtoll(client_field(client, "Content-Length"), NULL, 10);
+    request->type = "application/octet-stream";
+    buf_adds(&request->disposition, *name ? "attachment; filename*=UTF-8''" : "attachment");
+    key_encode(&request->disposition, name, strlen(name));
+    if (client_field(client, "ETag"))
+        buf_addf(&condition, "If-Match: %s", client_field(client, "ETag"));
+    stream(visit, &visit->console->downloads, condition.data, "read the value");
+    buf_free(&condition);
+}
+
+static void watch(struct visit *visit)
+{
+    visit->request->type = "text/event-stream";
+    if (take_key(visit, "prefix", "?watch"))
+        stream(visit, &visit->console->watches, NULL, "watch the keys");
+}
+
+/* --- changes --- */
+
+static void make_change(struct visit *visit, const struct change *change)
+{
+    char token[SHA256_HEX + 1] = "", volume[VOLUME_NAME_MAX + 1];
+    if (!parameter(visit, "token", token, sizeof token) ||
+        !crypto_equal(token, visit->console->token, SHA256_HEX) ||
+        !parameter(visit, "volume", volume, sizeof volume)) {
+        refuse(visit, 403, "Nothing was changed",
+               "The form is not from this run of the console. Open the overview, and try again.");
+    } else if (change->at_master
+                   ? store_ask(&visit->session, "POST", change->at_master, *volume ? volume : NULL)
+                   : store_scrub(&visit->session)) {
+        visit->request->status = 303;
+        visit->request->location = change->location;
+    } else {
+        fail(visit, change->doing);
+    }
+}
+
+/* --- which --- */
+
+static void route(struct visit *visit)
+{
+    static const struct {
+        const char *path;
+        void (*answer)(struct visit *visit);
+    } reads[] = {
+        {"/", show_overview}, {"/keys", show_keys}, {"/download", download}, {"/events", watch}};
+    const char *path = buf_text(&visit->request->path);
+    for (size_t i = 0; i < sizeof reads / sizeof *reads && !visit->request->post; i++)
+        if (strcmp(path, reads[i].path) == 0) {
+            reads[i].answer(visit);
+            return;
+        }
+    for (size_t i = 0; i < CHANGES && visit->request->post; i++)
+        if (strcmp(path, changes[i].path) == 0) {
+            make_change(visit, &changes[i]);
+            return;
+        }
+    refuse(visit, 404, "There is no such page", "The overview leads to all that there are.");
+}
+
+static void reply(struct web_request *request, const char *type, const char *text)
+{
+    buf_free(&request->disposition);
+    request->type = type;
+    request->length = (int64_t)strlen(text);
+    (void)web_send(request, text, (size_t)request->length);
+}
+
+void routes_answer(void *arg, struct web_request *request)
+{
+    struct console *console = arg;
+    struct visit visit = {.console = console, .request = request, .page.token = console->token};
+    const struct asset *asset = asset_find(buf_text(&request->path));
+    if (asset) {
+        reply(request, asset->type, asset->text);
+        return;
+    }
+    if (store_enter(console->store, &visit.session))
+        route(&visit);
+    else
+        fail(&visit, "ask the master");
+    store_leave(&visit.session);
+    if (!buf_ok(&visit.page.out)) {
+        request->status = 500;
+        reply(request, "text/plain", "The console is out of memory.\n");
+    } else if (visit.page.out.len) {
+        reply(request, "text/html; charset=utf-8", visit.page.out.data);
+    }
+    buf_free(&visit.page.out);
+    buf_free(&visit.path);
+}

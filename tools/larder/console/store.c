@@ -1,0 +1,284 @@
+/*
+ * Clients are kept between requests, since they know which master answers. The keys of a volume
+ * that is drained are counted by a scan of the whole index: so that is done in the background, only
+ * while somebody looks, and for a tenth of the time at most.
+ */
+#include "tools/larder/console/store.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/base/pool.h"
+#include "common/format/key.h"
+#include "common/format/placement.h"
+#include "common/format/scheme.h"
+#include "common/http/http_fetch.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/terminal/interrupt.h"
+
+enum {
+    IDLE_MAX = 4,
+    MASTER_MS = 10 * 1000,
+    VOLUME_LOOK_MS = 1500,      /* for a volume to tell its scrub; after it no other is asked */
+    VOLUME_BEGIN_MS = 5 * 1000, /* for each to begin one */
+    COUNT_SHARE = 10
+};
+
+struct drain {
+    struct store *store;
+    char volume[VOLUME_NAME_MAX + 1];
+    struct drain_count count;
+    uint64_t due_ms; /* of the next count; UINT64_MAX while one is under way */
+    struct pool_job job;
+    struct drain *next;
+};
+
+struct store {
+    const char *masters;
+    struct pool *counter;
+    pthread_mutex_t lock; /* over all below */
+    struct client *idle[IDLE_MAX];
+    size_t idle_count;
+    struct drain *drains; /* one for each volume that was seen draining */
+};
+
+struct store *store_new(const char *masters)
+{
+    struct store *store = malloc(sizeof *store);
+    if (!store)
+        return NULL;
+    *store = (struct store){.masters = masters,
+                            .counter = pool_new(1, 1),
+                            .lock = PTHREAD_MUTEX_INITIALIZER,
+                            .idle = {client_new(masters)},
+                            .idle_count = 1};
+    if (store->counter && store->idle[0])
+        return store;
+    store_free(store);
+    return NULL;
+}
+
+void store_free(struct store *store)
+{
+    pool_free(store->counter);
+    while (store->idle_count)
+        client_free(store->idle[--store->idle_count]);
+    for (struct drain *next; store->drains; store->drains = next) {
+        next = store->drains->next;
+        free(store->drains);
+    }
+    free(store);
+}
+
+/* --- the master --- */
+
+bool store_enter(struct store *store, struct session *session)
+{
+    *session = (struct session){.store = store};
+    (void)pthread_mutex_lock(&store->lock);
+    if (store->idle_count)
+        session->client = store->idle[--store->idle_count];
+    (void)pthread_mutex_unlock(&store->lock);
+    if (!session->client && !(session->client = client_new(store->masters)))
+        buf_adds(&session->why, ": the terminal of 'larder console' says why");
+    return session->client != NULL;
+}
+
+void store_leave(struct session *session)
+{
+    struct store *store = session->store;
+    (void)pthread_mutex_lock(&store->lock);
+    if (session->client && store->idle_count < IDLE_MAX)
+        store->idle[store->idle_count++] = session->client;
+    else
+        client_free(session->client);
+    (void)pthread_mutex_unlock(&store->lock);
+    buf_free(&session->why);
+}
+
+bool store_ask(struct session *session, const char *method, const char *path, const char *body)
+{
+    const struct http_call_spec spec = {.method = method,
+                                        .has_body = body != NULL,
+                                        .body_length = body ? (int64_t)strlen(body) : 0,
+                                        .body = body,
+                                        .timeout_ms = MASTER_MS};
+    enum status st = interrupt_seen() ? ST_CLOSED : client_send(session->client, &spec, path);
+    session->status = st ? 0 : client_status(session->client);
+    buf_clear(&session->why);
+    if (session->status / 100 != 2)
+        client_why(session->client, st, &session->why);
+    return session->status / 100 == 2;
+}
+
+struct json *store_json(struct session *session, const char *path)
+{
+    if (!store_ask(session, "GET", path, NULL))
+        return NULL;
+    struct json *json = client_json(session->client);
+    if (!json)
+        buf_adds(&session->why, ": the master's answer is not understood; is it another version?");
+    return json;
+}
+
+const char *survey_text(const struct json *object, const char *name)
+{
+    const char *text = json_text(json_member(object, name));
+    return text ? text : "";
+}
+
+bool survey_is(const struct json *volume, const char *state)
+{
+    return strcmp(survey_text(volume, "state"), state) == 0;
+}
+
+/* --- scrubs, of which only the volumes know --- */
+
+static bool can_scrub(const struct json *volume)
+{
+    return strcmp(survey_text(volume, "kind"), "larder") == 0 && !survey_is(volume, "down") &&
+           !survey_is(volume, "lost") && !survey_is(volume, "foreign");
+}
+
+/* Once, and briefly: volume_scrub() waits for minutes. */
+static struct json *ask_scrub(struct http_fetcher *fetcher, const struct json *volume,
+                              const char *method, unsigned ms)
+{
+    char url[VOLUME_NAME_MAX + 32];
+    size_t len;
+    (void)snprintf(url, sizeof url, "%s%s/admin/scrub", url_scheme(),
+                   survey_text(volume, "address"));
+    const struct http_call_spec spec = {
+        .method = method, .url = url, .name_timeout_ms = ms, .timeout_ms = ms};
+    if (interrupt_seen() || http_fetch(fetcher, &spec) || http_fetch_status(fetcher) != 200)
+        return NULL;
+    const char *body = http_fetch_body(fetcher, &len);
+    return json_parse(body, len, NULL);
+}
+
+bool store_scrub(struct session *session)
+{
+    struct json *page = store_json(session, "/admin/volumes");
+    const struct json *volumes = json_member(page, "volumes");
+    struct http_fetcher *fetcher = http_fetcher_new();
+    bool begun = page && fetcher && store_ask(session, "POST", "/admin/scrub", NULL);
+    for (size_t i = 0; begun && i < json_count(volumes); i++) {
+        const struct json *volume = json_item(volumes, i);
+        if (!can_scrub(volume))
+            continue;
+        struct json *scrub = ask_scrub(fetcher, volume, "POST", VOLUME_BEGIN_MS);
+        const char *why = http_fetch_why(fetcher);
+        if (!scrub)
+            buf_addf(&session->why, "%s on %s: %s", session->why.len ? ";" : "",
+                     survey_text(volume, "name"),
+                     *why ? why : status_reason(http_fetch_status(fetcher)));
+        json_free(scrub);
+    }
+    http_fetcher_free(fetcher);
+    json_free(page);
+    return begun && !session->why.len;
+}
+
+/* --- drains --- */
+
+static void count_keys(void *arg)
+{
+    struct drain *drain = arg;
+    struct session session;
+    struct buf path = BUF_INIT;
+    struct json *json = NULL;
+    uint64_t began = loop_now_ms();
+    buf_adds(&path, "/admin/volume-keys?volume=");
+    key_encode(&path, drain->volume, strlen(drain->volume));
+    if (store_enter(drain->store, &session) && buf_ok(&path) && !interrupt_seen() &&
+        !client_request(session.client, "GET", path.data))
+        json = client_json(session.client);
+    store_leave(&session);
+    (void)pthread_mutex_lock(&drain->store->lock);
+    drain->count.left = json_int(json_member(json, "keys"), -1);
+    if (drain->count.most < drain->count.left)
+        drain->count.most = drain->count.left;
+    drain->due_ms = began + (loop_now_ms() - began) * COUNT_SHARE;
+    (void)pthread_mutex_unlock(&drain->store->lock);
+    json_free(json);
+    buf_free(&path);
+}
+
+/* The last count; the next one is begun where it is due. */
+static struct drain_count look_at_drain(struct store *store, const struct json *volume)
+{
+    struct drain_count count = {.left = -1};
+    const char *name = survey_text(volume, "name");
+    bool draining = survey_is(volume, "draining");
+    (void)pthread_mutex_lock(&store->lock);
+    struct drain *drain = store->drains;
+    while (drain && strncmp(drain->volume, name, VOLUME_NAME_MAX) != 0)
+        drain = drain->next;
+    if (!drain && draining && (drain = malloc(sizeof *drain))) {
+        *drain = (struct drain){.store = store,
+                                .count = count,
+                                .job = {.run = count_keys, .arg = drain},
+                                .next = store->drains};
+        (void)snprintf(drain->volume, sizeof drain->volume, "%s", name);
+        store->drains = drain;
+    }
+    if (drain && !draining) {
+        drain->count = count;
+    } else if (drain) {
+        count = drain->count;
+        if (drain->due_ms <= loop_now_ms()) {
+            drain->due_ms = UINT64_MAX;
+            pool_continue(store->counter, &drain->job);
+        }
+    }
+    (void)pthread_mutex_unlock(&store->lock);
+    return count;
+}
+
+/* --- all of it --- */
+
+/* Only the master that writes knows of repairs. The others redirect any POST to it, and the client
+ * stays there; this one does nothing. */
+static struct json *status_of_writer(struct session *session)
+{
+    struct json *status = store_json(session, "/admin/status");
+    if (client_is_writer(status) || !json_bool(json_member(status, "ready"), false))
+        return status;
+    json_free(status);
+    (void)store_ask(session, "POST", "/admin/health", NULL);
+    return store_json(session, "/admin/status");
+}
+
+bool store_survey(struct session *session, struct survey *survey)
+{
+    *survey = (struct survey){.status = status_of_writer(session)};
+    if (!survey->status || !(survey->page = store_json(session, "/admin/volumes")))
+        return false;
+    const struct json *volumes = json_member(survey->page, "volumes");
+    if (!(survey->volumes = calloc(json_count(volumes) + 1, sizeof *survey->volumes)))
+        return false;
+    survey->count = json_count(volumes);
+    struct http_fetcher *fetcher = http_fetcher_new();
+    uint64_t until = loop_now_ms() + VOLUME_LOOK_MS;
+    for (size_t i = 0; i < survey->count; i++) {
+        struct surveyed *one = &survey->volumes[i];
+        one->volume = json_item(volumes, i);
+        one->drain = look_at_drain(session->store, one->volume);
+        if (fetcher && can_scrub(one->volume) && loop_now_ms() < until)
+            one->scrub = ask_scrub(fetcher, one->volume, "GET", VOLUME_LOOK_MS);
+    }
+    http_fetcher_free(fetcher);
+    return true;
+}
+
+void survey_free(struct survey *survey)
+{
+    for (size_t i = 0; i < survey->count; i++)
+        json_free(survey->volumes[i].scrub);
+    free(survey->volumes);
+    json_free(survey->page);
+    json_free(survey->status);
+}

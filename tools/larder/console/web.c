@@ -1,0 +1,313 @@
+/*
+ * evhttp is touched on the loop only. A handler's thread posts a piece to the loop, and sleeps
+ * until that is written or the connection is gone: so one piece a request is in memory, and the two
+ * never use an exchange at the same time. A connection has one request, so an answer that stays
+ * below its length is seen to be broken off.
+ */
+#include "tools/larder/console/web.h"
+
+#include <errno.h>
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/http.h>
+#include <inttypes.h>
+#include <netinet/in.h>
+#include <semaphore.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/loop.h"
+#include "common/base/pool.h"
+#include "tools/larder/terminal/interrupt.h"
+
+enum {
+    HEAD_MAX = 64 * 1024, /* browsers send the cookies of all ports of localhost */
+    BODY_MAX = 4096,
+    REQUEST_PAUSE_S = 10,
+    READER_PAUSE_S = 120,
+    SIGNAL_MS = 100
+};
+
+struct web {
+    struct loop *loop;
+    struct loop_timer *timer;
+    struct pool *pool;
+    struct evhttp *http; /* NULL after a signal */
+    struct evbuffer *piece;
+    web_handler *handler;
+    void *arg;
+    unsigned exchanges;
+};
+
+struct exchange {
+    struct web_request request; /* first: web_send() gets from there to here */
+    struct web *web;
+    struct evhttp_request *req; /* NULL: the connection is gone */
+    struct pool_job job;
+    bool begun;   /* the head is out */
+    bool writing; /* evhttp has the piece; the loop's alone */
+    /* The piece that the handler waits for: */
+    const char *data;
+    size_t len;
+    bool taken;
+    sem_t over;
+};
+
+/* --- answers --- */
+
+static void add_field(struct evhttp_request *req, const char *name, const char *value)
+{
+    if (value)
+        (void)evhttp_add_header(evhttp_request_get_output_headers(req), name, value);
+}
+
+static void begin_answer(struct exchange *exchange)
+{
+    const struct web_request *request = &exchange->request;
+    char length[24];
+    if (exchange->begun)
+        return;
+    exchange->begun = true;
+    (void)snprintf(length, sizeof length, "%" PRId64, request->length);
+    add_field(exchange->req, "Content-Length", request->length < 0 ? NULL : length);
+    add_field(exchange->req, "Content-Type", request->type);
+    add_field(exchange->req, "Content-Disposition", request->disposition.data);
+    add_field(exchange->req, "Location", request->location);
+    evhttp_send_reply_start(exchange->req, request->status, NULL);
+}
+
+static void end_piece(struct exchange *exchange, bool taken)
+{
+    exchange->writing = false;
+    exchange->taken = taken;
+    (void)sem_post(&exchange->over);
+}
+
+static void piece_written(struct evhttp_connection *connection UNUSED, void *arg)
+{
+    struct exchange *exchange = arg;
+    if (exchange->writing)
+        end_piece(exchange, true);
+}
+
+static void write_piece(void *arg)
+{
+    struct exchange *exchange = arg;
+    struct evbuffer *piece = exchange->web->piece;
+    if (!exchange->req || evhttp_request_get_command(exchange->req) == EVHTTP_REQ_HEAD ||
+        evbuffer_add(piece, exchange->data, exchange->len)) {
+        end_piece(exchange, false);
+        return;
+    }
+    begin_answer(exchange);
+    exchange->writing = true;
+    evhttp_send_reply_chunk_with_cb(exchange->req, piece, piece_written, exchange);
+}
+
+bool web_send(struct web_request *request, const char *data, size_t len)
+{
+    struct exchange *exchange = (struct exchange *)request;
+    struct loop_message message = {.fn = write_piece, .arg = exchange};
+    if (!len)
+        return true;
+    exchange->data = data;
+    exchange->len = len;
+    loop_post(exchange->web->loop, &message);
+    while (sem_wait(&exchange->over))
+        continue;
+    return exchange->taken;
+}
+
+/* A request that evhttp has taken off its connection is ours to free. */
+static void closed(struct evhttp_connection *connection UNUSED, void *arg)
+{
+    struct exchange *exchange = arg;
+    if (!evhttp_request_get_connection(exchange->req))
+        evhttp_request_free(exchange->req);
+    exchange->req = NULL;
+    if (exchange->writing)
+        end_piece(exchange, false);
+}
+
+/* --- requests --- */
+
+static void handle(void *arg)
+{
+    struct exchange *exchange = arg;
+    exchange->web->handler(exchange->web->arg, &exchange->request);
+}
+
+static void handled(void *arg)
+{
+    struct exchange *exchange = arg;
+    if (exchange->req) {
+        evhttp_connection_set_closecb(evhttp_request_get_connection(exchange->req), NULL, NULL);
+        begin_answer(exchange);
+        evhttp_send_reply_end(exchange->req);
+    }
+    exchange->web->exchanges--;
+    buf_free(&exchange->request.path);
+    buf_free(&exchange->request.form);
+    buf_free(&exchange->request.disposition);
+    (void)sem_destroy(&exchange->over);
+    free(exchange);
+}
+
+static const char *field(struct evhttp_request *req, const char *name)
+{
+    const char *value = evhttp_find_header(evhttp_request_get_input_headers(req), name);
+    return value ? value : "";
+}
+
+/* Any other name may be one that another site has pointed here. The port may be a tunnel's. */
+static bool is_loopback(const char *host)
+{
+    static const char *const names[] = {"127.0.0.1", "localhost", "[::1]"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        size_t len = strlen(names[i]);
+        if (strncasecmp(host, names[i], len) == 0 && (!host[len] || host[len] == ':'))
+            return true;
+    }
+    return false;
+}
+
+/* Other sites may link to the first page, and no more. */
+static bool is_foreign(struct evhttp_request *req)
+{
+    const char *host = field(req, "Host");
+    const char *origin = field(req, "Origin");
+    const char *site = field(req, "Sec-Fetch-Site");
+    if (!is_loopback(host) ||
+        (*origin && (strncmp(origin, "http://", 7) != 0 || strcasecmp(origin + 7, host) != 0)))
+        return true;
+    if (!*site || strcmp(site, "none") == 0 || strcmp(site, "same-origin") == 0)
+        return false;
+    return strcmp(field(req, "Sec-Fetch-Dest"), "document") != 0 ||
+           strcmp(evhttp_request_get_uri(req), "/") != 0;
+}
+
+static void refuse(struct evhttp_request *req, int status, const char *text)
+{
+    add_field(req, "Content-Type", "text/plain");
+    (void)evbuffer_add(evhttp_request_get_output_buffer(req), text, strlen(text));
+    evhttp_send_reply(req, status, NULL, NULL);
+}
+
+static void copy_request(struct web_request *request, struct evhttp_request *req)
+{
+    const char *uri = evhttp_request_get_uri(req);
+    size_t len = strcspn(uri, "?");
+    struct evbuffer *body = evhttp_request_get_input_buffer(req);
+    request->post = evhttp_request_get_command(req) == EVHTTP_REQ_POST;
+    buf_add(&request->path, uri, len);
+    if (request->post && buf_extend(&request->form, evbuffer_get_length(body)))
+        (void)evbuffer_remove(body, request->form.data, request->form.len);
+    else if (!request->post && uri[len])
+        buf_adds(&request->form, uri + len + 1);
+}
+
+static void arrived(struct evhttp_request *req, void *arg)
+{
+    struct web *web = arg;
+    add_field(req, "Connection", "close");
+    add_field(req, "Cache-Control", "no-store");
+    add_field(req, "X-Content-Type-Options", "nosniff");
+    add_field(req, "Cross-Origin-Resource-Policy", "same-origin");
+    add_field(req, "Content-Security-Policy",
+              "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+              "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'");
+    if (is_foreign(req)) {
+        refuse(req, 403,
+               "This request came by another site or name. Open the address that "
+               "'larder console' has printed.\n");
+        return;
+    }
+    struct exchange *exchange = web->exchanges < WEB_REQUESTS ? malloc(sizeof *exchange) : NULL;
+    if (!exchange) {
+        refuse(req, 503, "The console has too many requests. Try again in a moment.\n");
+        return;
+    }
+    *exchange = (struct exchange){
+        .request = {.status = 200, .length = -1},
+        .web = web,
+        .req = req,
+        .job = {.run = handle, .done = handled, .arg = exchange, .loop = web->loop}};
+    (void)sem_init(&exchange->over, 0, 0);
+    copy_request(&exchange->request, req);
+    struct evhttp_connection *connection = evhttp_request_get_connection(req);
+    evhttp_connection_set_closecb(connection, closed, exchange);
+    (void)bufferevent_set_timeouts(evhttp_connection_get_bufferevent(connection), NULL,
+                                   &(struct timeval){.tv_sec = READER_PAUSE_S});
+    web->exchanges++;
+    pool_continue(web->pool, &exchange->job);
+}
+
+/* --- the server --- */
+
+/* The loop outlives the connections, since handlers wait for it. */
+static void look_for_signal(void *arg)
+{
+    struct web *web = arg;
+    if (interrupt_seen() && web->http) {
+        evhttp_free(web->http);
+        web->http = NULL;
+    }
+    if (web->http || web->exchanges)
+        loop_timer_set(web->timer, SIGNAL_MS);
+    else
+        loop_stop(web->loop);
+}
+
+static bool listen_at(struct web *web, unsigned *port)
+{
+    struct sockaddr_in address = {0};
+    socklen_t len = sizeof address;
+    evhttp_set_allowed_methods(web->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST);
+    evhttp_set_max_headers_size(web->http, HEAD_MAX);
+    evhttp_set_max_body_size(web->http, BODY_MAX);
+    evhttp_set_timeout(web->http, REQUEST_PAUSE_S);
+    evhttp_set_gencb(web->http, arrived, web);
+    struct evhttp_bound_socket *bound =
+        evhttp_bind_socket_with_handle(web->http, "127.0.0.1", (uint16_t)*port);
+    if (!bound || getsockname(evhttp_bound_socket_get_fd(bound), (struct sockaddr *)&address, &len))
+        return false;
+    *port = ntohs(address.sin_port);
+    return true;
+}
+
+struct web *web_new(unsigned *port, web_handler *handler, void *arg)
+{
+    struct web *web = calloc(1, sizeof *web);
+    if (!web)
+        return NULL;
+    web->handler = handler;
+    web->arg = arg;
+    if ((web->loop = loop_new()) &&
+        (web->timer = loop_timer_new(web->loop, look_for_signal, web)) &&
+        (web->pool = pool_new(WEB_REQUESTS, WEB_REQUESTS)) && (web->piece = evbuffer_new()) &&
+        (web->http = evhttp_new(loop_base(web->loop))) && listen_at(web, port))
+        return web;
+    int error = errno;
+    web_free(web);
+    errno = error;
+    return NULL;
+}
+
+void web_run(struct web *web)
+{
+    look_for_signal(web);
+    loop_run(web->loop);
+}
+
+void web_free(struct web *web)
+{
+    if (web->http)
+        evhttp_free(web->http);
+    if (web->piece)
+        evbuffer_free(web->piece);
+    pool_free(web->pool);
+    loop_timer_free(web->timer);
+    loop_free(web->loop);
+    free(web);
+}
