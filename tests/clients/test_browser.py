@@ -1,0 +1,160 @@
+"""`larder console` in Chromium, driven by WebDriver."""
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import tempfile
+import urllib.parse
+
+from console import Console
+from harness import SLOW, ClusterTest, Server, fetch, free_port, poll
+
+TAB, ENTER = "\ue004", "\ue007"
+FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+         "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
+         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--window-size=1000,700",
+         "--remote-debugging-pipe"]  # by which it ends with its driver
+
+
+class Browser(contextlib.ExitStack):
+    """All that it writes is below `home`."""
+
+    def __init__(self, home):
+        super().__init__()
+        if not (shutil.which("chromium") and shutil.which("chromedriver")):
+            raise RuntimeError("chromium or chromedriver is missing: run tools/deps.sh test")
+        port = free_port()
+        driver = Server("chromedriver", ["env", "-i", "PATH=" + os.environ["PATH"], "HOME=" + home, "chromedriver",
+                                         f"--port={port}"], port, "/status", home + "/driver.log").start()
+        self.callback(driver.kill)
+        self.downloads = pathlib.Path(home, "downloads")
+        self.url = driver.url
+        options = {"binary": shutil.which("chromium"),
+                   "args": FLAGS + [f"--user-data-dir={home}/profile"] + ["--no-sandbox"] * (os.geteuid() == 0),
+                   "prefs": {"download.default_directory": str(self.downloads)}}
+        session = self.do("session", capabilities={"alwaysMatch": {"goog:chromeOptions": options}})
+        self.url += "/session/" + session["sessionId"]
+        self.callback(fetch, "DELETE", self.url)
+
+    def do(self, command, **arguments):
+        answer = fetch("POST", f"{self.url}/{command}", json.dumps(arguments).encode(), timeout=180)
+        if answer.status != 200:
+            raise AssertionError("%s: %r" % (command, answer))
+        return json.loads(answer.body)["value"]
+
+    def value(self, expression):
+        return self.do("execute/sync", script="return " + expression, args=[])
+
+    def emulate(self, what, **how):
+        self.do("goog/cdp/execute", cmd="Emulation." + what, params=how)
+
+    def shows(self, words):
+        poll("the page says " + words, 30 * SLOW,
+             lambda: words in self.value("document.body?.innerText ?? ''"), every=0.1)
+
+    def press(self, keys):
+        strokes = [{"type": move, "value": key} for key in keys for move in ("keyDown", "keyUp")]
+        self.do("actions", actions=[{"type": "key", "id": "keyboard", "actions": strokes}])
+
+    def focused(self):
+        return self.value("document.activeElement.ariaLabel ?? document.activeElement.innerText").split("\n")[0]
+
+    def tab_to(self, label):
+        for _ in range(60):
+            self.press(TAB)
+            if self.focused() == label:
+                return
+        raise AssertionError("the keyboard does not reach " + label)
+
+    def choose(self, label):
+        self.tab_to(label)
+        self.press(ENTER)
+
+
+class BrowserTest(ClusterTest):
+
+    @classmethod
+    def setUpClass(cls):
+        home = cls.enterClassContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
+        cls.browser = cls.enterClassContext(Browser(home))
+
+    def setUp(self):
+        self.store = self.new_cluster(volumes=3, replicas=2, subvolumes=1)
+        self.console = self.enterContext(Console(self.store))
+        self.browser.do("se/log", type="browser")  # forgets that of other tests
+        self.addCleanup(self.browser.do, "url", url="about:blank")
+
+    def put(self, key, value="x", **headers):
+        self.expect(self.store.put(key, value, **headers), 201)
+
+    def test_the_overview_follows_the_store_and_the_keyboard(self):
+        b, volumes = self.browser, self.store.volumes
+        b.do("url", url=self.console.url)
+        b.shows("The store is ready")
+        b.choose(volumes[0].address)
+        b.tab_to("Drain")
+        self.put("/first")
+        b.shows("Your data is safe")
+        b.press(ENTER)
+        b.shows("No key is left")
+        b.choose("Stop draining")
+        self.console.shows(volumes[0].address + " up")
+        volumes[1].kill()
+        b.shows("1 is down")
+        self.assertEqual(b.do("se/log", type="browser"), [])
+        self.store.master.stop()
+        b.shows("The master does not answer")
+        self.store.start_master()
+        b.shows("needs attention")
+        self.console.stop()
+        b.shows("larder console does not answer")
+
+    def test_updates_keep_focus_scroll_and_typed_text(self):
+        b = self.browser
+        for i in range(40):
+            self.put(f"/k{i:02}")
+        b.do("url", url=self.console.url + "/keys")
+        b.value("void (performance.now = () => 0)")  # no time passes: only events bring updates
+        b.tab_to("Keys that begin with")
+        b.press("typed")
+        b.press(TAB * 25)
+        b.tab_to("k25")
+        top = "document.activeElement.getBoundingClientRect().top"
+        before = b.value(top)
+        self.expect(self.store.delete("/k01"), 204)
+        for key in ("/above", "/folder/a"):
+            self.put(key)
+        b.shows("folder/")
+        self.assertNotIn("k01", b.value("document.body.innerText"))
+        self.assertEqual((b.focused(), b.value("document.querySelector('input').value")), ("k25", "typed"))
+        self.assertAlmostEqual(b.value(top), before, delta=2)
+
+    def test_names_and_values_are_never_markup(self):
+        b, name, value = self.browser, "'\"><img src=x onerror=alert(1)>&amp;", "<script>alert(1)</script>"
+        self.put(f"/{name}/{name}")
+        b.do("url", url=self.console.url + "/keys")
+        b.choose(name + "/")
+        self.put(f"/{name}/page.html", value, Content_Type="text/html")
+        b.shows("page.html")
+        self.assertEqual(b.value("document.querySelector('input').value"), f"/{name}/")
+        self.assertEqual(b.value("document.querySelector('td').innerText"), name)
+        self.assertIsNone(b.value("document.querySelector('main img')"))
+        b.choose("page.html")
+        saved = b.downloads / "page.html"
+        poll("it is saved", 30 * SLOW, lambda: saved.exists() and saved.read_text() == value)
+        self.assertEqual(urllib.parse.urlsplit(b.value("location.href")).path, "/keys")
+
+    def test_on_a_phone_without_script(self):
+        b = self.browser
+        self.put("/" + "long" * 50)
+        self.addCleanup(b.emulate, "setScriptExecutionDisabled", value=False)
+        self.addCleanup(b.emulate, "clearDeviceMetricsOverride")
+        b.emulate("setScriptExecutionDisabled", value=True)
+        b.emulate("setDeviceMetricsOverride", width=340, height=700, deviceScaleFactor=1, mobile=True)
+        b.do("url", url=self.console.url)
+        for label, words in (("Repair now", "The repair has begun"), ("Keys", "longlong")):
+            b.choose(label)
+            b.shows(words)
+            self.assertEqual(b.value("document.documentElement.scrollWidth"), 340)
+            self.assertEqual(b.value("document.getElementById('live').innerText"), "")

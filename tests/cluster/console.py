@@ -1,0 +1,44 @@
+"""`larder console` before a cluster, for tests with and without a browser."""
+import html
+import re
+import urllib.parse
+
+from harness import BIN, COMPLAINTS, SLOW, Server, fetch, free_port, poll
+
+
+class Console(Server):
+    """Runs within `with`, and must end well."""
+
+    def __init__(self, cluster, *options):
+        port = free_port()
+        super().__init__("console", [BIN + "/larder", "console", "-m", cluster.url, "--port", str(port), *options],
+                         port, "/console.css", cluster.path("console%d.log" % port))
+
+    def __enter__(self):
+        return self.start()
+
+    def __exit__(self, *_):
+        self.stop()
+        if self.problems or COMPLAINTS.search(self.log_text()):
+            raise AssertionError("%s\n%s" % (self.problems, self.log_text()))
+
+    def get(self, path="/", headers=None):
+        return fetch("GET", self.url + path, headers=headers)
+
+    def links(self, path, beginning):
+        found = re.findall(r"href='([^']*)'", self.get(path).body.decode())
+        return [link for link in map(html.unescape, found) if link.startswith(beginning)]
+
+    def post(self, path, headers=None, **form):
+        """As a button of the overview does it."""
+        form.setdefault("token", re.search(rb"name=token value=(\w+)", self.get().body)[1])
+        return fetch("POST", self.url + path, urllib.parse.urlencode(form).encode(), headers)
+
+    def text(self, path="/"):
+        return html.unescape(re.sub(r"<[^>]*>", "", self.get(path).body.decode()))
+
+    def shows(self, words):
+        try:
+            poll("the overview says " + words, 30 * SLOW, lambda: words in self.text(), every=0.1)
+        except AssertionError as e:
+            raise AssertionError("%s:\n%s" % (e, self.text())) from None

@@ -1,0 +1,199 @@
+"""`larder console` over HTTP, as a browser without script has it."""
+import os
+import pathlib
+import subprocess
+import unittest
+
+from access import Secret, basic, file_with
+from certificates import Authority
+from console import Console
+from harness import BIN, SANITIZED, SLOW, ClusterTest, Raw, fetch, free_port, poll, raw
+from masters import MastersTest, have_etcd
+
+MIB = 1 << 20
+
+
+def request(path, host="localhost"):
+    return f"GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n".encode()
+
+
+class PagesTest(ClusterTest):
+    OPTIONS = {"volumes": 1, "subvolumes": 1}
+
+    def setUp(self):
+        self.console = self.enterContext(Console(self.cluster))
+
+    def test_one_copy_is_not_called_safe(self):
+        self.console.shows(self.cluster.volumes[0].address + " up")
+        self.assertNotIn("is safe", self.console.text())
+        self.expect(fetch("HEAD", self.console.url + "/"), 200)
+
+    def test_any_key_is_listed_and_downloaded(self):
+        names = sorted([b"", b"..", b"<i>&'\"", b"a b+c%41?#", b"cr\r\nX: y", b"\xff\xfe", b"\x01" * 1000,
+                        "日本\u202e".encode()])
+        for name in names:
+            self.expect(self.cluster.put(b"/odd/" + name, b"<p>" + name, Content_Type="text/html"), 201)
+        folder, = self.console.links("/keys", "/keys?prefix=/odd")
+        for shown in ("<i>&'\"", "%FF%FE", "cr%0D%0AX", "日本%E2%80%AE"):
+            self.assertIn(shown, self.console.text(folder))
+        for name, link in zip(names, self.console.links(folder, "/download"), strict=True):
+            answer = self.expect(self.console.get(link), 200)
+            self.assertEqual(answer.body, b"<p>" + name)
+            self.assertEqual(answer.headers["content-type"], "application/octet-stream")
+            self.assertRegex(answer.headers["content-disposition"], r"^attachment(; filename\*=UTF-8''[\w%.]+)?$")
+
+    def test_pages_of_a_folder(self):
+        keys = [f"/many/{i:03}" for i in range(205)]
+        for key in keys:
+            self.expect(self.cluster.put(key, "x"), 201)
+        first = "/keys?prefix=many/"
+        second, = self.console.links(first, "/keys?prefix=/many/&start")
+        self.assertEqual(self.console.links(first, "/download") + self.console.links(second, "/download"),
+                         ["/download?key=" + key for key in keys])
+
+    def test_what_is_no_key(self):
+        for key in ("/admin/checkpoint", "%61dmin/status", "a%00b", "x" * 1152, "x" * 5000):
+            self.expect(self.console.get("/download?key=" + key), 400)
+            self.expect(self.console.get("/keys?prefix=" + key), 400)
+        self.expect(self.console.get("/download?key=absent"), 404)
+
+    def test_other_sites_are_refused(self):
+        console, volume = self.console, self.cluster.volumes[0].address
+        for host, status in (("localhost:8", 200), ("other.test", 403), ("localhost.other.test", 403), ("", 403)):
+            self.expect(raw(console.port, request("/", host)), status)
+        for origin in ("null", "http://other.test", self.cluster.url):
+            self.expect(console.post("/drain", {"Origin": origin}, volume=volume), 403)
+        for token in ("", "0" * 64, "0" * 65):
+            self.expect(console.post("/drain", token=token, volume=volume), 403)
+        self.expect(console.get("/drain?volume=" + volume), 404)
+        self.assertNotEqual(self.cluster.admin("/admin/volumes")["volumes"][0]["state"], "draining")
+        link = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}
+        self.expect(console.get("/download?key=a", link), 403)
+        self.assertIn("default-src 'none'", self.expect(console.get("/", link), 200).headers["content-security-policy"])
+        self.expect(console.post("/repair", {"Origin": console.url}), 303)
+
+    def test_events_leave_room_for_pages(self):
+        streams = [self.enterContext(Raw(self.console.port, 60)) for _ in range(25)]
+        self.assertEqual([s.send(request("/events?prefix=/new/")).head()[0] for s in streams], [200] * 24 + [503])
+        self.expect(self.console.get(), 200)
+        self.expect(self.cluster.put("/new/a", "x"), 201)
+        with streams[0].sock.makefile("rb") as lines:
+            self.assertIn(b"event: put\n", lines)
+        for stream in streams[:10]:
+            stream.close()
+        poll("streams without a reader end", 30 * SLOW, lambda: self.cluster.put("/new" + self.key(), "x") and
+             fetch("HEAD", self.console.url + "/events").status == 200)
+        self.console.stop()
+
+    def test_a_port_that_is_taken(self):
+        self.assertIn(self.console.url + "/\n", self.console.log_text())
+        done = self.cluster.larder("console", "--port", str(self.console.port))
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(b"in use; give another port with --port", done.stderr)
+
+    def test_a_browser_is_opened_on_a_terminal_with_a_display(self):
+        opener, opened = (pathlib.Path(self.cluster.path(name)) for name in ("xdg-open", "opened"))
+        opener.write_text(f"#!/bin/sh\necho \"$1\" >>'{opened}'\n")
+        opener.chmod(0o700)
+        opened.touch()
+        for pair, display, options in ((os.pipe, "x", []), (os.openpty, "", []), (os.openpty, "x", ["--no-open"]),
+                                       (os.openpty, "x", [])):
+            ours, theirs = pair()
+            with open(ours) as lines, subprocess.Popen(
+                    [BIN + "/larder", "console", "-m", self.cluster.url, "--port", "0", *options], stdout=theirs,
+                    stderr=theirs, env={"PATH": self.cluster.dir + ":" + os.defpath, "DISPLAY": display}) as process:
+                os.close(theirs)
+                url = lines.readline()
+                process.terminate()
+        self.assertEqual(poll("it is opened", 20 * SLOW, opened.read_text), url)
+
+
+class StoreTest(ClusterTest):
+
+    def test_upkeep_and_failures(self):
+        c = self.new_cluster(volumes=2, subvolumes=1)
+        console = self.enterContext(Console(c))
+        console.shows("Store a first value")
+        for i in range(5):
+            self.expect(c.put(f"/k{i}", "x"), 201)
+        console.shows("Your data is safe")
+        self.expect(console.post("/scrub"), 303)
+        poll("a volume has read all", 30 * SLOW, lambda: c.admin("/admin/scrub", c.volumes[1])["values"] == 5)
+        console.shows("Values last checked")
+        name = c.volumes[0].address
+        self.expect(console.post("/drain", volume="127.0.0.1:%d" % free_port()), 404)
+        self.expect(console.post("/drain", volume=name), 303)
+        console.shows("5 keys left on " + name)
+        self.assertEqual(c.larder("add-volume", c.new_volume().address).returncode, 0)
+        console.shows("larder remove-volume " + name)
+        self.expect(console.post("/stop-drain", volume=name), 303)
+        console.shows(name + " up")
+        c.volumes[0].kill()
+        console.shows(name + " down")
+        console.shows("Start it again")
+        c.master.stop()
+        console.shows("The master does not answer")
+        c.start_master()
+        console.shows("needs attention")
+
+    def test_a_frozen_master_holds_up_nothing_else(self):
+        c = self.new_cluster(volumes=1)
+        c.master.pause()
+        console = self.enterContext(Console(c))
+        with Raw(console.port, 60) as waiting:
+            waiting.send(request("/"))
+            self.expect(console.get("/console.js"), 200)
+            self.assertIn(b"in time", self.expect(waiting.answer(), 502).body)
+
+    def test_downloads_go_at_the_pace_of_their_readers(self):
+        port = free_port()
+        c = self.new_cluster(volumes=1, master_options=["--s3", str(port)])
+        console = self.enterContext(Console(c))
+        for path in ("bucket", "bucket/empty"):
+            self.expect(fetch("PUT", f"http://127.0.0.1:{port}/{path}", b""), 200)
+        self.assertEqual(self.expect(console.get("/download?key=bucket/empty"), 200).body, b"")
+        value = os.urandom(MIB) * 64
+        self.expect(c.put("/large", value), 201)
+        readers = [self.enterContext(Raw(console.port, 60, rcvbuf=65536)) for _ in range(4)]
+        for reader in readers:
+            self.assertEqual(reader.send(request("/download?key=large")).head()[1]["content-length"], str(len(value)))
+
+        def rest(reader):
+            with reader.sock.makefile("rb") as stream:
+                return reader.buffer + stream.read()
+        readers[0].close()
+        self.assertTrue(rest(readers[1]) == value)
+        if not SANITIZED:
+            self.assertLess(console.peak_memory(), 40 * MIB)
+        c.master.kill()
+        self.assertLess(len(rest(readers[2])), len(value))
+        console.stop()
+
+    def test_credentials_and_tls(self):
+        ca, secret = Authority(), Secret()
+        keys = ["--credentials", file_with("me only-for-this-test admin\n")]
+        both = ca.options() + secret.options
+        c = self.new_cluster(volumes=1, master_options=both + keys, volume_options=both)
+        self.expect(c.put("/a b/c", "value", **basic("me:only-for-this-test")), 201)
+        with Console(c) as console:
+            console.shows("certificate")
+        with Console(c, "--tls-ca", ca.cert) as console:
+            console.shows("The master refuses this console")
+        with Console(c, "--tls-ca", ca.cert, *keys) as console:
+            link, = console.links("/keys?prefix=a+b/", "/download")
+            self.assertEqual(console.get(link).body, b"value")
+            self.assertIn(b"secret", self.expect(console.post("/scrub"), 502).body)
+        with Console(c, "--tls-ca", ca.cert, *keys, *secret.options) as console:
+            self.expect(console.post("/scrub"), 303)
+
+
+@unittest.skipUnless(have_etcd(), "etcd is not installed")
+class SeveralMastersTest(MastersTest):
+
+    def test_the_writer_is_shown(self):
+        c = self.new_masters(masters=2, etcds=1, volumes=1)
+        writer, follower = c.writer(), c.followers()[0]
+        console = self.enterContext(Console(c, "-m", follower.url))
+        console.shows(" at " + writer.url)
+        writer.stop()
+        console.shows(" at " + follower.url)
