@@ -134,8 +134,8 @@ static void add_figures(struct buf *out, const struct json *status)
     add_room(out, room);
     html(out,
          "</div><div><h2>Requests</h2><strong>$n</strong>"
-         "<small>since the master began; $n failed</small></div></section>\n",
-         watch_number(requests, "total"), watch_number(requests, "5xx"));
+         "<small>since the master began</small></div></section>\n",
+         watch_number(requests, "total"));
 }
 
 /* `total` 0: not known. */
