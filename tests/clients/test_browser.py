@@ -15,6 +15,8 @@ FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--d
          "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--window-size=1000,700",
          "--remote-debugging-pipe"]  # by which it ends with its driver
+if os.geteuid() == 0:
+    FLAGS.append("--no-sandbox")
 
 
 class Browser(contextlib.ExitStack):
@@ -25,13 +27,14 @@ class Browser(contextlib.ExitStack):
         if not (shutil.which("chromium") and shutil.which("chromedriver")):
             raise RuntimeError("chromium or chromedriver is missing: run tools/deps.sh test")
         port = free_port()
-        driver = Server("chromedriver", ["env", "-i", "PATH=" + os.environ["PATH"], "HOME=" + home, "chromedriver",
-                                         f"--port={port}"], port, "/status", home + "/driver.log").start()
+        argv = ["env", "-i", "PATH=" + os.environ["PATH"], "HOME=" + home, "TMPDIR=" + tempfile.gettempdir(),
+                "chromedriver", f"--port={port}"]
+        driver = Server("chromedriver", argv, port, "/status", home + "/driver.log").start()
         self.callback(driver.kill)
         self.downloads = pathlib.Path(home, "downloads")
         self.url = driver.url
         options = {"binary": shutil.which("chromium"),
-                   "args": FLAGS + [f"--user-data-dir={home}/profile"] + ["--no-sandbox"] * (os.geteuid() == 0),
+                   "args": FLAGS + [f"--user-data-dir={home}/profile"],
                    "prefs": {"download.default_directory": str(self.downloads)}}
         session = self.do("session", capabilities={"alwaysMatch": {"goog:chromeOptions": options}})
         self.url += "/session/" + session["sessionId"]
@@ -58,7 +61,8 @@ class Browser(contextlib.ExitStack):
         self.do("actions", actions=[{"type": "key", "id": "keyboard", "actions": strokes}])
 
     def focused(self):
-        return self.value("document.activeElement.ariaLabel ?? document.activeElement.innerText").split("\n")[0]
+        label = self.value("document.activeElement.ariaLabel ?? document.activeElement.innerText")
+        return label.split("\n")[0]
 
     def tab_to(self, label):
         for _ in range(60):

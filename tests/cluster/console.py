@@ -11,8 +11,8 @@ class Console(Server):
 
     def __init__(self, cluster, *options):
         port = free_port()
-        super().__init__("console", [BIN + "/larder", "console", "-m", cluster.url, "--port", str(port), *options],
-                         port, "/console.css", cluster.path("console%d.log" % port))
+        argv = [BIN + "/larder", "console", "-m", cluster.url, "--port", str(port), *options]
+        super().__init__("console", argv, port, "/console.css", cluster.path("console%d.log" % port))
 
     def __enter__(self):
         return self.start()

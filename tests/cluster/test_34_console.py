@@ -40,7 +40,8 @@ class PagesTest(ClusterTest):
             answer = self.expect(self.console.get(link), 200)
             self.assertEqual(answer.body, b"<p>" + name)
             self.assertEqual(answer.headers["content-type"], "application/octet-stream")
-            self.assertRegex(answer.headers["content-disposition"], r"^attachment(; filename\*=UTF-8''[\w%.]+)?$")
+            self.assertRegex(answer.headers["content-disposition"],
+                             r"^attachment(; filename\*=UTF-8''[\w%.]+)?$")
 
     def test_pages_of_a_folder(self):
         keys = [f"/many/{i:03}" for i in range(205)]
@@ -59,8 +60,9 @@ class PagesTest(ClusterTest):
 
     def test_other_sites_are_refused(self):
         console, volume = self.console, self.cluster.volumes[0].address
-        for host, status in (("localhost:8", 200), ("other.test", 403), ("localhost.other.test", 403), ("", 403)):
-            self.expect(raw(console.port, request("/", host)), status)
+        self.expect(raw(console.port, request("/", "localhost:8")), 200)
+        for host in ("other.test", "localhost.other.test", ""):
+            self.expect(raw(console.port, request("/", host)), 403)
         for origin in ("null", "http://other.test", self.cluster.url):
             self.expect(console.post("/drain", {"Origin": origin}, volume=volume), 403)
         for token in ("", "0" * 64, "0" * 65):
@@ -69,19 +71,22 @@ class PagesTest(ClusterTest):
         self.assertNotEqual(self.cluster.admin("/admin/volumes")["volumes"][0]["state"], "draining")
         link = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}
         self.expect(console.get("/download?key=a", link), 403)
-        self.assertIn("default-src 'none'", self.expect(console.get("/", link), 200).headers["content-security-policy"])
+        self.assertIn("default-src 'none'",
+                      self.expect(console.get("/", link), 200).headers["content-security-policy"])
         self.expect(console.post("/repair", {"Origin": console.url}), 303)
 
     def test_events_leave_room_for_pages(self):
         streams = [self.enterContext(Raw(self.console.port, 60)) for _ in range(25)]
-        self.assertEqual([s.send(request("/events?prefix=/new/")).head()[0] for s in streams], [200] * 24 + [503])
+        self.assertEqual([s.send(request("/events?prefix=/new/")).head()[0] for s in streams],
+                         [200] * 24 + [503])
         self.expect(self.console.get(), 200)
         self.expect(self.cluster.put("/new/a", "x"), 201)
         with streams[0].sock.makefile("rb") as lines:
             self.assertIn(b"event: put\n", lines)
         for stream in streams[:10]:
             stream.close()
-        poll("streams without a reader end", 30 * SLOW, lambda: self.cluster.put("/new" + self.key(), "x") and
+        poll("streams without a reader end", 30 * SLOW,
+             lambda: self.cluster.put("/new" + self.key(), "x") and
              fetch("HEAD", self.console.url + "/events").status == 200)
         self.console.stop()
 
@@ -96,12 +101,13 @@ class PagesTest(ClusterTest):
         opener.write_text(f"#!/bin/sh\necho \"$1\" >>'{opened}'\n")
         opener.chmod(0o700)
         opened.touch()
-        for pair, display, options in ((os.pipe, "x", []), (os.openpty, "", []), (os.openpty, "x", ["--no-open"]),
-                                       (os.openpty, "x", [])):
+        for pair, display, options in ((os.pipe, "x", []), (os.openpty, "", []),
+                                       (os.openpty, "x", ["--no-open"]), (os.openpty, "x", [])):
             ours, theirs = pair()
-            with open(ours) as lines, subprocess.Popen(
-                    [BIN + "/larder", "console", "-m", self.cluster.url, "--port", "0", *options], stdout=theirs,
-                    stderr=theirs, env={"PATH": self.cluster.dir + ":" + os.defpath, "DISPLAY": display}) as process:
+            argv = [BIN + "/larder", "console", "-m", self.cluster.url, "--port", "0", *options]
+            env = {"PATH": self.cluster.dir + ":" + os.defpath, "DISPLAY": display}
+            with (open(ours) as lines,
+                  subprocess.Popen(argv, stdout=theirs, stderr=theirs, env=env) as process):
                 os.close(theirs)
                 url = lines.readline()
                 process.terminate()
@@ -156,7 +162,8 @@ class StoreTest(ClusterTest):
         self.expect(c.put("/large", value), 201)
         readers = [self.enterContext(Raw(console.port, 60, rcvbuf=65536)) for _ in range(4)]
         for reader in readers:
-            self.assertEqual(reader.send(request("/download?key=large")).head()[1]["content-length"], str(len(value)))
+            _, headers = reader.send(request("/download?key=large")).head()
+            self.assertEqual(headers["content-length"], str(len(value)))
 
         def rest(reader):
             with reader.sock.makefile("rb") as stream:
