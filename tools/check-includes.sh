@@ -34,7 +34,7 @@ rooms()
 found=$(
     rooms master "s3 requests cluster repair copies volumes index"
     rooms volume "requests scrub masters values disk"
-    rooms tools/larder "commands console recovery bench api terminal"
+    rooms tools/larder "commands console recovery bench api terminal files"
     rooms common "checkpoint access http format base"
 )
 [ -z "$found" ] || { echo "$found"; bad=1; }

@@ -31,6 +31,7 @@ static const struct command commands[] = {
     {"du", "larder du", "adds up sizes, by folder", du_run},
     {"stat", "larder stat", "shows where a key's copies are, and whether they are there", stat_run},
     {"status", "larder status", "shows the state of the master and its volumes", status_run},
+    {"console", "larder console", "shows the store in a browser", console_run},
     {"add-volume", "larder add-volume", "gives the master another volume", addvolume_run},
     {"drain", "larder drain", "moves everything off a volume", drain_run},
     {"remove-volume", "larder remove-volume", "takes a volume out of the store", removevolume_run},

@@ -451,12 +451,38 @@ bool client_reason(const struct client *client, struct buf *out)
 
 /* One message for everything that may go wrong with a request, so that all of them say what was
  * being done, who answered what, and what can be done about it. */
+void client_why(const struct client *client, enum status st, struct buf *out)
+{
+    struct buf reason = BUF_INIT;
+    const char *master = client->masters[client->current];
+    if (st == ST_UNAVAILABLE) {
+        buf_addf(out, ": no master answers at");
+        for (size_t i = 0; i < client->count; i++)
+            buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->why[i]);
+        buf_adds(out, ". Start it, or give its address with -m URL, or in LARDER_MASTER");
+    } else if (st == ST_PEER_TIMEOUT) {
+        buf_addf(out, ": %s did not answer in time", master);
+    } else if (st == ST_PEER) {
+        buf_addf(out, ": the connection to %s broke off; try again", master);
+    } else if (st) {
+        buf_addf(out, ": %s", status_text(st));
+    } else {
+        int http = client_status(client);
+        buf_addf(out, ": %s answered %d (%s)", master, http, status_reason(http));
+        if (client_reason(client, &reason))
+            buf_addf(out, ": %s", buf_text(&reason));
+        if (http == 409) /* what the reader can do; the master says what went wrong */
+            buf_adds(out, "; try again in a moment");
+        else if (http == 503)
+            buf_adds(out, "; 'larder status' shows the volumes");
+    }
+    buf_free(&reason);
+}
+
 void client_explain(const struct client *client, enum status st, const char *doing,
                     const struct key *key)
 {
     struct buf text = BUF_INIT;
-    struct buf reason = BUF_INIT;
-    const char *master = client->masters[client->current];
     if (st == ST_CLOSED && interrupt_seen())
         return; /* by who asked for it; the command says what became of its work */
     buf_adds(&text, doing);
@@ -464,28 +490,7 @@ void client_explain(const struct client *client, enum status st, const char *doi
         buf_addc(&text, ' ');
         key_encode(&text, key->bytes, key->len);
     }
-    if (st == ST_UNAVAILABLE) {
-        buf_addf(&text, ": no master answers at");
-        for (size_t i = 0; i < client->count; i++)
-            buf_addf(&text, "%s %s: %s", i ? "," : "", client->masters[i], client->why[i]);
-        buf_adds(&text, ". Start it, or give its address with -m URL, or in LARDER_MASTER");
-    } else if (st == ST_PEER_TIMEOUT) {
-        buf_addf(&text, ": %s did not answer in time", master);
-    } else if (st == ST_PEER) {
-        buf_addf(&text, ": the connection to %s broke off; try again", master);
-    } else if (st) {
-        buf_addf(&text, ": %s", status_text(st));
-    } else {
-        int http = client_status(client);
-        buf_addf(&text, ": %s answered %d (%s)", master, http, status_reason(http));
-        if (client_reason(client, &reason))
-            buf_addf(&text, ": %s", buf_text(&reason));
-        if (http == 409) /* what the reader can do; the master says what went wrong */
-            buf_adds(&text, "; try again in a moment");
-        else if (http == 503)
-            buf_adds(&text, "; 'larder status' shows the volumes");
-    }
+    client_why(client, st, &text);
     say_error("could not %s", buf_text(&text));
-    buf_free(&reason);
     buf_free(&text);
 }

@@ -71,6 +71,9 @@ struct json *client_json(const struct client *client) MUST_CHECK;
  * none. */
 bool client_reason(const struct client *client, struct buf *out);
 
+/* Appends why the last request did not do what it should: ": HOST answered 403 …". */
+void client_why(const struct client *client, enum status st, struct buf *out);
+
 /* Says why the last request did not do what it should: "could not put /a: HOST answered 403 …".
  * `key` may be NULL. */
 void client_explain(const struct client *client, enum status st, const char *doing,

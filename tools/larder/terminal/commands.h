@@ -27,6 +27,7 @@ int unlink_run(int argc, char **argv);
 int ls_run(int argc, char **argv);
 int stat_run(int argc, char **argv);
 int status_run(int argc, char **argv);
+int console_run(int argc, char **argv);
 int addvolume_run(int argc, char **argv);
 int drain_run(int argc, char **argv);
 int removevolume_run(int argc, char **argv);
