@@ -278,7 +278,7 @@ END_TEST
 START_TEST(an_older_volume_is_passed_over)
 {
     answer("POST", "http://a:1/admin/scrub", 404, "");
-    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait"), EXIT_TROUBLE); /* none was read */
+    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait"), EXIT_WELL);
     ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 1);
 }
 END_TEST

@@ -32,7 +32,6 @@ struct healing {
     unsigned patience_ms;
     bool only_volumes, only_master; /* parts of a scrub */
     struct client *client;
-    bool none_read;   /* every volume was passed over */
     uint64_t damaged; /* values that volumes laid aside, and keys that lack a copy */
     uint64_t untold;  /* of those, values that no volume could tell its master of */
 };
@@ -234,7 +233,6 @@ static enum watch_end scrub_volumes(struct healing *scrub)
     for (size_t i = 0; i < count && end == WATCH_DONE; i++)
         if (begin_reading(readings.fetcher, inventory_volume(volumes, i)))
             readings.list[readings.count++].volume = inventory_volume(volumes, i);
-    scrub->none_read = !readings.count;
     if (readings.count && scrub->waits)
         end = wait_for_volumes(scrub, &readings);
     free(readings.list);
@@ -307,10 +305,6 @@ static enum watch_end scrub(struct healing *scrub)
         end = wait_for_repairs(scrub);
     if (end == WATCH_INTERRUPTED)
         say_error("interrupted; what was begun goes on in the volumes and the master");
-    if (end == WATCH_DONE && scrub->waits && scrub->none_read) {
-        say_error("no volume was scrubbed, so no value was read; --master-only does without that");
-        end = WATCH_FAILED;
-    }
     if (end == WATCH_DONE && !scrub->waits)
         say("the scrub has begun\n");
     return end;
@@ -381,8 +375,7 @@ static const char scrub_summary[] =
     "waiting,\n"
     "not the scrub.\n"
     "Exit status: 0 nothing was found, or all is repaired (without --wait: it has begun), 1 not "
-    "all\nis repaired, or it was interrupted, 2 wrong usage, the master cannot be reached, or\nno "
-    "volume could be scrubbed.";
+    "all\nis repaired, or it was interrupted, 2 wrong usage, or the master cannot be reached.";
 
 int scrub_run(int argc, char **argv)
 {

@@ -9,7 +9,6 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
@@ -169,31 +168,14 @@ static void add_audit(struct buf *out, const struct json *audit)
                                      watch_number(audit, "files"), watch_number(audit, "orphans")});
 }
 
-/* Unix milliseconds; 0: there is none. */
-static void add_date(struct buf *out, const struct json *ms)
-{
-    time_t when = (time_t)(json_int(ms, 0) / 1000);
-    struct tm parts;
-    char date[64];
-    bool known =
-        when > 0 && localtime_r(&when, &parts) && strftime(date, sizeof date, "%F %T %Z", &parts);
-    buf_adds(out, known ? date : "-");
-}
-
 static const struct {
     const char *name; /* the master's */
     const char *label;
     void (*add)(struct buf *out, const struct json *value);
 } sentences[] = {
-    {"census", "keys", add_census},
-    {"room", "room", add_room},
-    {"repair", "repair", add_repair},
-    {"sweep", "sweep", add_sweep},
-    {"audit", "audit", add_audit},
-    {"restored_made", "restored_made", add_date},
-    {"ready", NULL, NULL},
-    {"verdict", NULL, NULL},
-    {"problems", NULL, NULL}, /* said before */
+    {"census", "keys", add_census}, {"room", "room", add_room},    {"repair", "repair", add_repair},
+    {"sweep", "sweep", add_sweep},  {"audit", "audit", add_audit}, {"ready", NULL, NULL},
+    {"verdict", NULL, NULL},        {"problems", NULL, NULL}, /* said before */
 };
 
 /* Whatever the master tells, in its order: some in a sentence of their own, other groups below
