@@ -18,6 +18,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
+#include "common/base/notify.h"
 #include "common/format/scheme.h"
 #include "master/config.h"
 #include "master/server.h"
@@ -183,12 +184,14 @@ static int serve(const struct config *config, const char *self, bool rebalance)
         return EXIT_FAILURE;
     log_event(LOG_INFO, "master", "event=listening address=%s port=%u db=\"%s\" replicas=%u",
               config->listen, server_port(server), config->db, config->replicas);
+    notify_manager("READY=1");
     pid_t child = -1;
     int result = EXIT_FAILURE;
     if (rebalance)
         child = fork_rebalance(config, self, server_port(server));
     if (!rebalance || child > 0)
         result = wait_for_end(server, &wanted, child);
+    notify_manager("STOPPING=1");
     if (!server_stop(server)) {
         log_finish();
         _exit(result); /* threads still work on what was cut off */

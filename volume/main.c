@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/base/notify.h"
 #include "volume/config.h"
 #include "volume/disk/disk.h"
 #include "volume/server.h"
@@ -73,7 +74,9 @@ static int run(const struct config *config, const sigset_t *wanted)
     const struct disk *disk = config->sync == CONFIG_SYNC_FULL ? &disk_real : &disk_unsynced;
     if (server_start(&server, config, disk))
         return EXIT_FAILED;
+    notify_manager("READY=1");
     int number = wait_for_stop(config, wanted);
+    notify_manager("STOPPING=1");
     log_event(LOG_INFO, "volume", "signal=%d doing=\"finish what is under way\"", number);
     /* A second signal to stop ends it at once. */
     (void)signal(SIGHUP, SIG_IGN);
