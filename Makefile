@@ -24,7 +24,9 @@ LDFLAGS += -pie -Wl,-z,relro,-z,now $(SANFLAGS) -pthread
 LDLIBS := $(shell pkg-config --libs $(PKGS) 2>/dev/null) -l:libleveldb.a -l:libsnappy.so.1 -l:libstdc++.so.6 -lm
 
 PREFIX ?= /usr/local
+SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:/=)),,$(PREFIX))/etc
 DESTDIR ?=
+DEBDIR ?= .
 
 sources = $(sort $(shell find $(1) -name '*.[ch]'))
 lib_sources = $(filter-out $(1)/main.c,$(filter %.c,$(call sources,$(1))))
@@ -40,7 +42,7 @@ PROGRAMS := $(BIN)/larder-master $(BIN)/larder-volume $(BIN)/larder
 UNIT := $(patsubst tests/%.c,$(OUT)/tests/%,$(wildcard tests/unit/*.c tests/flow/*.c))
 FUZZERS := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/*.c))
 
-.PHONY: all help check unit unit-threads model programs cluster faults lint format format-check includes scripts pages tidy man asan ubsan tsan fuzz fuzz-build bench install clean
+.PHONY: all help check unit unit-threads model programs cluster faults lint format format-check includes scripts pages tidy man asan ubsan tsan fuzz fuzz-build bench install uninstall deb clean
 .SECONDARY:
 
 all: $(PROGRAMS)
@@ -58,7 +60,8 @@ help:
 	@echo "make format          formats the sources"
 	@echo "make bench           larder beside its limits, into build/bench.md (FULL=1: the large rows; PEER=URL; BASE=COMMIT)"
 	@echo "make man             the manual pages, for man -M build/man"
-	@echo "make install         into DESTDIR PREFIX ($(PREFIX))"
+	@echo "make install         into DESTDIR PREFIX ($(PREFIX)) and SYSCONFDIR ($(SYSCONFDIR)); make uninstall"
+	@echo "make deb             a Debian package, into DEBDIR ($(DEBDIR))"
 
 $(BIN)/larder-master: $(OUT)/master/main.o $(MASTER_LIB) $(COMMON_LIB)
 $(BIN)/larder-volume: $(OUT)/volume/main.o $(VOLUME_LIB) $(COMMON_LIB)
@@ -201,15 +204,21 @@ pages: all
 	@LARDER_BIN=$(BIN) tools/check-pages.sh
 lint: format-check includes scripts pages tidy
 
-PAGES := $(wildcard common/*.[1-8].md master/*.[1-8].md volume/*.[1-8].md tools/larder/*.[1-8].md)
+# --- installing ---
+
+PAGES := $(sort $(shell find common master volume tools -name '*.[1-8].md'))
 man:
 	@tools/man.sh build/man $(PAGES)
 
+# A shell does not always expand the ~ of PREFIX=~/x.
+place = "$(patsubst ~/%,$(HOME)/%,$(1))"
 install: all
-	install -d $(DESTDIR)$(PREFIX)/bin
-	install -m 755 $(PROGRAMS) $(DESTDIR)$(PREFIX)/bin
-	@if command -v lowdown >/dev/null; then tools/man.sh $(DESTDIR)$(PREFIX)/share/man $(PAGES); \
-		else echo "The manual pages are left out, since lowdown is missing (apt-get install lowdown)"; fi
+install uninstall:
+	$(Q)BIN=$(BIN) PAGES="$(PAGES)" DESTDIR=$(call place,$(DESTDIR)) PREFIX=$(call place,$(PREFIX)) \
+		SYSCONFDIR=$(call place,$(SYSCONFDIR)) tools/package/install.sh $@
+
+deb: all
+	$(Q)BIN=$(BIN) PAGES="$(PAGES)" tools/package/deb.sh $(call place,$(DEBDIR))
 
 clean:
-	rm -rf build bin
+	rm -rf build bin larder_*.deb

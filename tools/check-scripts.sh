@@ -5,7 +5,8 @@ cd "$(dirname "$0")/.." && mkdir -p build || exit 1
 failed=0
 # SC1007: `CDPATH= cd` is meant so. Notes are matters of taste.
 if command -v shellcheck >/dev/null; then
-    shellcheck --severity=warning --exclude=SC1007 tools/*.sh .ci/run || failed=1
+    shellcheck --severity=warning --exclude=SC1007 tools/*.sh tools/package/*.sh tools/package/*.bash \
+        tools/package/debian/* .ci/run || failed=1
 else
     echo "check-scripts.sh: skipped shellcheck, which is not here (tools/deps.sh test)"
 fi

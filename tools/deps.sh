@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs the Debian packages that are missing. Usage: deps.sh [build|masters|test|bench]
-#   build   what `make` and tools/demo.sh need
+#   build   what `make`, `make install`, `make deb` and tools/demo.sh need
 #   masters that, and what tools/demo.sh --masters needs
 #   test    that, and what tools/test.sh needs (the default)
 #   bench   what `make bench` needs
@@ -9,10 +9,10 @@
 set -eu
 
 BUILD="gcc libc6-dev make pkg-config libevent-dev libleveldb-dev
-    libjansson-dev libssl-dev libexpat1-dev zlib1g-dev curl"
+    libjansson-dev libssl-dev libexpat1-dev zlib1g-dev curl lowdown dpkg-dev"
 TEST="$BUILD git check python3 nginx-light clang clang-format clang-tidy libclang-rt-dev procps
     strace xfsprogs e2fsprogs iproute2 nftables mount util-linux etcd-server nbdkit libnbd-bin fuse3
-    shellcheck python3-venv lowdown openssl rclone restic s3cmd"
+    shellcheck python3-venv openssl rclone restic s3cmd zsh chromium chromium-driver prometheus"
 MASTERS="$BUILD etcd-server"
 BENCH="$BUILD check python3 nginx-light gnuplot-nox etcd-server"
 
@@ -61,8 +61,8 @@ if [ "$(id -u)" -ne 0 ]; then
     as_root="sudo"
 fi
 
-# A policy that forbids it keeps Debian's nginx and etcd from being started: the tests start their
-# own, on loopback. Where the machine has a policy of its own, that one stays.
+# A policy that forbids it keeps Debian's nginx, etcd and Prometheus from being started: the tests start
+# their own, on loopback. Where the machine has a policy of its own, that one stays.
 policy=/usr/sbin/policy-rc.d
 made_policy=
 forget_policy()
@@ -82,16 +82,25 @@ fi
 apt()
 {
     $as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y -o Dpkg::Use-Pty=0 \
-        -o DPkg::Lock::Timeout=120 -o Acquire::Retries=3 "$@" </dev/null
+        -o DPkg::Lock::Timeout=300 -o Acquire::Retries=3 "$@" </dev/null
 }
 have_lists()
 {
     ls /var/lib/apt/lists/*_Packages* >/dev/null 2>&1
 }
+new_services=
+for service in nginx etcd prometheus; do
+    [ -e "/lib/systemd/system/$service.service" ] || new_services="$new_services $service"
+done
 have_lists || apt update
 if ! apt install --no-install-recommends $missing; then
     echo "deps.sh: trying once more, with fresh lists of packages"
     apt update
     apt install --no-install-recommends $missing
 fi
+# Nor are they started by the next boot, where they came only now.
+for service in $new_services; do
+    [ ! -L "/etc/systemd/system/multi-user.target.wants/$service.service" ] ||
+        $as_root systemctl --quiet disable "$service" 2>/dev/null || true
+done
 finish "${1:-test}"

@@ -1,0 +1,57 @@
+#!/bin/bash
+# `make deb`: what `make install` brings, as a package for the Debian that it is built on.
+# Usage: deb.sh DIR, with BIN and PAGES from the Makefile. DEBFULLNAME and DEBEMAIL name the maintainer.
+set -euo pipefail
+umask 022
+for tool in dpkg-shlibdeps lowdown; do
+    command -v $tool >/dev/null || { echo "deb.sh: $tool is missing (tools/deps.sh build)" >&2; exit 1; }
+done
+version=$("$BIN/larder" --version | cut -d ' ' -f 2)
+architecture=$(dpkg --print-architecture)
+maintainer="${DEBFULLNAME:-The larder authors} <${DEBEMAIL:-larder@example.org}>"
+package=$1/larder_${version}_$architecture.deb
+: "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct 2>/dev/null || date +%s)}"
+export SOURCE_DATE_EPOCH
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+root=$work/debian/larder # where dpkg-shlibdeps expects it
+doc=$root/usr/share/doc/larder
+DESTDIR=$root PREFIX=/usr SYSCONFDIR=/etc tools/package/install.sh install
+install -D -m 755 -t "$root/DEBIAN" tools/package/debian/{postinst,prerm,postrm}
+strip --remove-section=.comment --remove-section=.note "$root"/usr/bin/*
+{
+    printf '\nThe programs contain LevelDB:\n\n'
+    cat /usr/share/doc/libleveldb-dev/copyright
+} >>"$doc/copyright"
+printf 'larder (%s) unstable; urgency=medium\n\n  * Built from the source.\n\n -- %s  %s\n' \
+    "$version" "$maintainer" "$(date -uR -d "@$SOURCE_DATE_EPOCH")" >"$doc/changelog"
+gzip -9n "$doc/changelog" "$root"/usr/share/man/*/*
+
+touch "$work/debian/control"
+libraries=$(cd "$work" && dpkg-shlibdeps --warnings=0 -O debian/larder/usr/bin/*)
+(
+    cd "$root"
+    find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles
+    find usr -type f -exec md5sum {} + | sort -k 2 >DEBIAN/md5sums
+)
+cat >"$root/DEBIAN/control" <<END
+Package: larder
+Version: $version
+Architecture: $architecture
+Maintainer: $maintainer
+Installed-Size: $(du -sk --apparent-size --exclude=DEBIAN "$root" | cut -f 1)
+Depends: ${libraries#shlibs:Depends=}, passwd
+Recommends: ca-certificates
+Suggests: bash-completion, etcd-server
+Section: net
+Priority: optional
+Description: replicated blob store that speaks HTTP and S3
+ A master keeps an index of keys; volumes keep each value as one plain file,
+ in as many copies as are wanted. Lost and damaged copies are made anew.
+ .
+ This package has both servers and the command-line tool.
+END
+mkdir -p "$1"
+dpkg-deb --root-owner-group --build "$root" "$package" >/dev/null
+echo "  DEB  $package"

@@ -1,0 +1,69 @@
+#!/bin/bash
+# `make install` and `make uninstall`: both go through the one list of files at the end.
+# Usage: install.sh install|uninstall, with BIN, PAGES, DESTDIR, PREFIX and SYSCONFDIR from the Makefile
+set -euo pipefail
+shopt -s nullglob
+umask 022
+action=$1
+here=tools/package
+top=$DESTDIR$PREFIX
+etc=$DESTDIR$SYSCONFDIR/larder
+doc=$top/share/doc/larder
+
+# place TARGET MODE COMMAND...: a file with what the command prints.
+place()
+{
+    if [ "$action" = install ]; then
+        "${@:3}" | install -D -m "$2" /dev/stdin "$1"
+    else
+        rm -f "$1"
+    fi
+}
+
+# configuration NAME: one that was changed is neither replaced nor removed.
+configuration()
+{
+    if [ -L "$etc/$1" ] || { [ -e "$etc/$1" ] && ! cmp -s "$etc/$1" "$here/$1"; }; then
+        echo "$etc/$1 is not the example, and stays as it is."
+    elif [ "$action" = uninstall ] || [ ! -e "$etc/$1" ]; then
+        place "$etc/$1" 644 cat "$here/$1"
+    fi
+}
+
+# unit PART TITLE CONFIG. Lines of the template that begin with "PART: " are for that part alone.
+unit()
+{
+    sed -e "s/^$1: //; /^[a-z]*: /d; s/@PART@/$1/; s/@TITLE@/$2/; s/@CONFIG@/$3/" \
+        -e "s|@PREFIX@|${PREFIX// /\\\\x20}|; s|@SYSCONFDIR@|${SYSCONFDIR// /\\\\x20}|" $here/larder.service.in
+}
+
+for program in larder larder-master larder-volume; do
+    place "$top/bin/$program" 755 cat "$BIN/$program"
+    place "$top/share/bash-completion/completions/$program" 644 cat $here/completion.bash
+done
+zsh=site-functions
+[ "$PREFIX" != /usr ] || zsh=vendor-completions
+place "$top/share/zsh/$zsh/_larder" 644 cat $here/completion.zsh
+place "$top/lib/systemd/system/larder-master.service" 644 unit master master master
+place "$top/lib/systemd/system/larder-volume.service" 644 unit volume volume volume
+place "$top/lib/systemd/system/larder-volume@.service" 644 unit volume "volume %i" volume-%i
+place "$top/lib/sysusers.d/larder.conf" 644 cat $here/sysusers.conf
+place "$doc/README.md" 644 cat README.md
+place "$doc/copyright" 644 cat LICENSE
+for example in "$here"/{master,volume}.conf tools/monitoring/*; do
+    [[ -d $example || $example == *.[1-8].md ]] || place "$doc/examples/${example##*/}" 644 cat "$example"
+done
+configuration master.conf
+configuration volume.conf
+
+if [ "$action" = uninstall ]; then
+    for page in $PAGES; do
+        page=$(basename "$page" .md)
+        rm -f "$top/share/man/man${page##*.}/$page"
+    done
+    rmdir "$doc/examples" "$doc" "$etc" 2>/dev/null || true
+elif command -v lowdown >/dev/null; then
+    tools/man.sh "$top/share/man" $PAGES
+else
+    echo "The manual pages are left out, since lowdown is missing (apt-get install lowdown)"
+fi
