@@ -1,11 +1,14 @@
 #!/bin/bash
-# Builds larder, starts a master and three volumes in a temporary directory, stores a file and reads
-# it back, then says what to type next and runs until Ctrl-C. Usage: demo.sh [--once] [--masters N]
+# Builds larder, starts a master with S3, three volumes and the console in a temporary directory, on the
+# README's ports where they are free; stores a file and reads it back, then says what to type next and
+# runs until Ctrl-C. Usage: demo.sh [--once] [--masters N]
 #   --once       stops after the check; exit status 0 where everything worked
 #   --masters N  N masters of one store, over three nodes of etcd
 # Nothing is left behind: neither processes nor files.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
+# These would be those of another store.
+unset "${!LARDER_@}"
 
 once=
 masters=
@@ -58,16 +61,19 @@ finish()
 trap finish EXIT
 trap 'echo; echo "Stopping."; exit 0' INT TERM HUP
 
-# A port on which nobody answers now. Should somebody take it before our server does, that server
-# ends at once, and start() tries another.
+# listeners PORT: the sockets that listen there, named as in /proc/PID/fd.
+listeners()
+{
+    cat /proc/net/tcp{,6} 2>/dev/null |
+        awk -v port="$(printf ':%04X$' "$1")" '$2 ~ port && $4 == "0A" {print "socket:[" $10 "]"}'
+}
+
+# free_port [WANTED]: sets $port to one on which nobody listens now. Should somebody take it before our
+# server does, that server ends at once, and start() tries another.
 free_port()
 {
-    local p
-    for ((p = 0; p < 200; p++)); do
-        port=$((10000 + RANDOM % 20000))
-        (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null || return 0
-    done
-    fail "no free port was found between 10000 and 30000"
+    port=${1:-}
+    until [[ $port && ! $(listeners "$port") ]]; do port=$((10000 + RANDOM % 20000)); done
 }
 
 # With setpriv the servers end even when this script is killed in a way that no trap sees.
@@ -84,6 +90,15 @@ launch()
     launched+=("$!")
 }
 
+# Ends what was launched, and fails.
+abandon()
+{
+    kill -KILL "${launched[@]}" 2>/dev/null
+    wait "${launched[@]}" 2>/dev/null
+    launched=()
+    return 1
+}
+
 # answers URL [TEXT]: waits until it does (with TEXT in the answer), then what was launched goes into
 # `pids`. Fails where a part of that ends meanwhile, or half a minute is over: then all of it is ended.
 answers()
@@ -98,21 +113,44 @@ answers()
         fi
         sleep 0.1
     done
-    kill -KILL "${launched[@]}" 2>/dev/null
-    wait "${launched[@]}" 2>/dev/null
-    launched=()
-    return 1
+    abandon
 }
 
-# start NAME READY-PATH PROGRAM ARGUMENT...: sets $port; adds --port to the arguments.
+# listens: waits until what was launched has $port, so that nobody else's server is taken for it.
+listens()
+{
+    local i
+    for ((i = 0; i < 300; i++)); do
+        kill -0 "${launched[0]}" 2>/dev/null || break
+        readlink "/proc/${launched[0]}"/fd/* | grep -qxFf <(listeners "$port") && return 0
+        sleep 0.1
+    done
+    abandon
+}
+
+# moved NAME WANTED PORT
+moved()
+{
+    [[ ! $2 || $2 == "$3" ]] || echo "Port $2 is taken: $1 is on $3 instead."
+}
+
+# start NAME PORT[,S3-PORT] READY-PATH PROGRAM ARGUMENT...: adds --port and --s3 to the arguments, and sets
+# $port and $s3_port. A port that is left empty is any.
 start()
 {
-    local name=$1 ready=$2 tries
-    shift 2
+    local name=$1 ports=$2 ready=$3 tries s3=()
+    shift 3
     for ((tries = 0; tries < 5; tries++)); do
-        free_port
-        launch "$name" "$@" --port "$port"
-        answers "http://127.0.0.1:$port$ready" && return 0
+        if [[ $ports == *,* ]]; then
+            free_port "${ports#*,}"
+            s3_port=$port s3=(--s3 "$port")
+        fi
+        free_port "${ports%,*}"
+        launch "$name" "$@" --port "$port" "${s3[@]}"
+        listens && answers "http://127.0.0.1:$port$ready" || continue
+        moved "$name" "${ports%,*}" "$port"
+        [[ $ports != *,* ]] || moved S3 "${ports#*,}" "$s3_port"
+        return 0
     done
     fail "$name does not start"
 }
@@ -162,24 +200,24 @@ rm -f "$build_log"
 dir=$(mktemp -d "${TMPDIR:-/tmp}/larder-demo.XXXXXX") || exit 1
 volumes=
 for n in 1 2 3; do
-    start "volume$n" /admin/health bin/larder-volume --dir "$dir/volume$n"
+    start "volume$n" "300$n" /admin/health bin/larder-volume --dir "$dir/volume$n"
     volumes="$volumes${volumes:+,}127.0.0.1:$port"
 done
-urls=
+master=(/admin/ready bin/larder-master --volumes "$volumes" --replicas 3)
 if [ -n "$masters" ]; then
     start_etcds
-    for ((n = 1; n <= masters; n++)); do
-        start "master$n" /admin/ready bin/larder-master --db "$dir/index$n" --volumes "$volumes" \
-            --replicas 3 --cluster "$etcds"
-        urls="$urls${urls:+,}http://127.0.0.1:$port"
-    done
-else
-    start master /admin/ready bin/larder-master --db "$dir/index" --volumes "$volumes" \
-        --replicas 3
-    urls=http://127.0.0.1:$port
+    master+=(--cluster "$etcds")
 fi
-url=${urls%%,*}  # where it is written; the last one is read from
-last=${urls##*,}
+start master 3000,9000 "${master[@]}" --db "$dir/index"
+url=http://127.0.0.1:$port s3_url=http://127.0.0.1:$s3_port
+urls=$url
+for ((n = 2; n <= ${masters:-1}; n++)); do
+    start "master$n" , "${master[@]}" --db "$dir/index$n"
+    urls=$urls,http://127.0.0.1:$port
+done
+last=${urls##*,} # the first one is written to, this one is read from
+start console 3080 / bin/larder console --no-open -m "$urls"
+console=http://127.0.0.1:$port
 
 head -c 3000000 /dev/urandom >"$dir/sent" || fail "cannot write to $dir"
 curl -sSf --noproxy '*' -m 60 -L -T "$dir/sent" "$url/demo/file" || fail "the PUT failed"
@@ -193,16 +231,20 @@ fi
 
 cat <<END
 
-Masters: $urls; three volumes: $volumes, files below
-$dir/volume1 and so on. Try, in another terminal:
+  console  $console   <- open this in a browser
+  master   $urls
+  S3       $s3_url   (any access key and secret)
+  volumes  $volumes
+  files    $dir
 
-  curl -L -X PUT -d 'hello world' $url/greeting     # store a value
-  curl -L $url/greeting                             # read it
-  curl -L -T /etc/hostname $url/files/hostname      # store a file
-  curl -L '$url/files/?list'                        # list keys
-  curl -L -X DELETE $url/greeting                   # delete it
-  curl $url/admin/volumes                           # how the volumes are
-  find $dir/volume1 -type f                         # the values are plain files
+Try these in another terminal, and the README's lines under "Use it":
+
+  cd $(printf %q "$PWD")
+  export PATH="\$PWD/bin:\$PATH" LARDER_MASTER=$urls
+  echo hello | larder put greeting
+  curl -L $url/greeting
+  larder stat greeting
+  larder status
 
 Ctrl-C stops everything and removes the files.
 END
