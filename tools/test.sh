@@ -1,6 +1,6 @@
 #!/bin/bash
 # Everything that this project tests, from a bare Debian on: installs what is missing, builds without
-# warnings, checks the style, runs the unit, flow, cluster and S3 client tests and the short form of the fault
+# warnings, checks the style, runs the unit, flow, cluster, client and package tests and the short form of the fault
 # suite, and fuzzes each parser for some seconds. The last line is "N passed, N failed"; a check of the
 # style or a run under ThreadSanitizer counts as one test. The logs stay in build/logs.
 # Usage: test.sh [STEP]...

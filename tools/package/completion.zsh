@@ -28,7 +28,7 @@ for row in ${(f)help}; do
     case $match[5] in
     '') action= ;;
     FILE) action=':FILE:_files' ;;
-    DIR) action=':DIR:_files -/' ;;
+    DIR) action=':DIR:_path_files -/' ;;
     *'|'*) action=":value:(${match[5]//|/ })" ;;
     *) action=":${match[5]//:/\\:}: " ;;
     esac

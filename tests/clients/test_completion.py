@@ -1,0 +1,63 @@
+"""The Tab key in real shells on a terminal, with the completion as it is installed."""
+import os
+import re
+import select
+import subprocess
+
+from clone import CloneTest
+from harness import patience
+
+# What is typed, and what Tab adds to it.
+CASES = [
+    ("larder rebal", "ance"),
+    ("larder help add-", "volume"),
+    ("larder -m http://store:3000 veri", "fy"),
+    ("larder --master=http://store:3000 status --js", "on"),
+    ("larder --credentials LIC", "ENSE"),
+    ("larder --vers", "ion"),
+    ("larder put key READ", "ME.md"),
+    ("larder put --no-md", "5"),
+    ("larder put --type READ", ""),
+    ("larder-master --min-r", "eplicas"),
+    ("larder-master --fallb", "ack"),
+    ("larder-master --sync n", "one"),
+    ("larder-master --sync=f", "ull"),
+    ("larder-master --relay --config LIC", "ENSE"),
+    ("larder-volume -d comm", "on"),
+    ("larder-volume --dir LIC", ""),
+    ("~/bin/larder-volume --scr", "ub-days"),
+]
+
+
+class CompletionTest(CloneTest):
+    def type(self, keys):
+        """What appears until the next prompt."""
+        os.write(self.terminal, keys.encode())
+        seen = b""
+        while not re.search(b"<done>.*<prompt>", seen, re.S):
+            self.assertTrue(select.select([self.terminal], [], [], 60 * patience())[0], seen)
+            seen += os.read(self.terminal, 65536)
+        return seen.decode()
+
+    def complete(self, shell, setup):
+        self.shell("make install PREFIX=$HOME")
+        commands = re.findall(r"^  ([a-z-]+) ", self.shell("bin/larder help").split("\n  help ")[0], re.M)
+        self.terminal, other = os.openpty()
+        self.addCleanup(os.close, self.terminal)
+        process = self.enterContext(subprocess.Popen(
+            ["setsid", "--ctty", *shell], stdin=other, stdout=other, stderr=other, cwd=self.clone,
+            env=dict(self.env, TERM="vt100", PS1="<prompt>")))
+        self.addCleanup(process.kill)
+        os.close(other)
+        self.type(setup + r"""; PATH=~/bin:$PATH; show() { echo "$*" >~/line; echo \<done\>; }; show""" "\n")
+        for typed, added in CASES + [("larder %s --hel" % command, "p") for command in commands]:
+            seen = self.type(typed + "\t\x01show \n")
+            line = (self.home / "line").read_text().replace(str(self.home), "~")
+            self.assertEqual(line.rstrip("=/\n"), typed + added, seen)
+
+    def test_bash(self):
+        self.complete(["bash", "--norc"], ". ~/share/bash-completion/completions/larder")
+
+    def test_zsh(self):
+        self.complete(["zsh", "-f"],
+                      "bindkey -e; fpath=(~/share/zsh/site-functions $fpath); autoload compinit; compinit -u")

@@ -1,0 +1,95 @@
+"""make install, uninstall and deb; what the servers tell a service manager."""
+import os
+import signal
+import socket
+from unittest import mock
+
+from clone import CloneTest
+from harness import ClusterTest, fetch, patience
+
+
+class InstallTest(CloneTest):
+    def files(self, folder):
+        top = self.home / folder
+        return {str(p.relative_to(top)).removesuffix(".gz") for p in top.rglob("*") if not p.is_dir()}
+
+    def test_uninstall_takes_away_what_install_brought(self):
+        self.shell("mkdir -p tools/monitoring; touch tools/monitoring/new.yml; make install DESTDIR='~/a b'")
+        pages = {"share/man/man%s/%s" % (p.stem[-1], p.stem) for p in self.clone.rglob("*.[1-8].md")}
+        self.assertLess(pages | {"bin/larder", "share/doc/larder/examples/new.yml"},
+                        self.files("a b/usr/local"))
+        self.assertIn("\nExecStart=/usr/local/bin/larder-volume --config /etc/larder/volume-%i.conf\n",
+                      (self.home / "a b/usr/local/lib/systemd/system/larder-volume@.service").read_text())
+        self.shell("rm -r bin; touch ~/'a b/usr/local/bin/other'; make uninstall DESTDIR='~/a b'")
+        self.assertEqual(self.files("a b"), {"usr/local/bin/other"})
+
+    def test_a_changed_configuration_stays(self):
+        self.shell("""mkdir -p ~/root/etc/larder; echo 'db = mine' >~/root/etc/larder/master.conf
+                      make install DESTDIR=~/root; make uninstall DESTDIR=~/root""")
+        self.assertEqual(self.files("root"), {"etc/larder/master.conf"})
+        self.assertEqual((self.home / "root/etc/larder/master.conf").read_text(), "db = mine\n")
+
+    def test_the_package_has_the_same_files(self):
+        listed = self.shell("""umask 077; make deb install DESTDIR=~/root PREFIX=/usr >&2
+                               dpkg-deb -x larder_*_*.deb ~/deb; dpkg-deb -e larder_*.deb ~/control
+                               dpkg-deb -c larder_*.deb; cd ~/deb; md5sum --quiet -c ~/control/md5sums""")
+        self.assertEqual(self.files("deb"), self.files("root") | {"usr/share/doc/larder/changelog"})
+        for line in listed.splitlines():
+            self.assertRegex(line, "^([d-]rwxr-xr-x|-rw-r--r--) root/root ")
+        self.assertLess({"postinst", "prerm", "postrm"}, self.files("control"))
+        self.assertEqual((self.home / "control/conffiles").read_text().split(),
+                         ["/etc/larder/master.conf", "/etc/larder/volume.conf"])
+        self.assertRegex((self.home / "control/control").read_text(), r"\nDepends: libc6 \(>=.*libevent.*ssl")
+
+    def test_the_example_configuration_is_a_store_on_loopback(self):
+        said = self.apart("""
+            bin/larder-volume --config tools/package/volume.conf --dir data 2>volume.log &
+            bin/larder-master --config tools/package/master.conf --db index 2>master.log &
+            curl -fs --retry 120 --retry-delay 1 --retry-all-errors localhost:3000/admin/ready
+            echo hello | bin/larder put greeting; bin/larder get greeting; bin/larder status
+            ss -Hltn | awk '{print $4}' | sort -u >ports""")
+        self.assertRegex(said, "^ready\nhello\nready\nnote: one copy of each value.*\n.*--replicas")
+        self.assertEqual((self.clone / "ports").read_text().split(),
+                         ["127.0.0.1:3000", "127.0.0.1:3001", "127.0.0.1:9000"])
+
+
+class NotifyTest(ClusterTest):
+    def setUp(self):
+        self.c = self.new_cluster(volumes=1, start=False)
+
+    def start(self, server, name):
+        with mock.patch.dict(os.environ, NOTIFY_SOCKET=name):
+            server.start(wait=False)
+
+    def manager(self, name):
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind(name.replace("@", "\0"))
+        manager.settimeout(60 * patience())
+        return manager
+
+    def test_ready_when_it_listens_and_stopping_at_the_end(self):
+        for server, name in zip(self.c.servers(), (self.c.path("notify"), "@" + self.c.dir)):
+            manager = self.manager(name)
+            self.start(server, name)
+            self.assertEqual(manager.recv(100), b"READY=1")
+            server.process.send_signal(signal.SIGHUP)
+            self.expect(fetch("GET", server.url + "/admin/health"), 200)
+            server.stop()
+            self.assertEqual(manager.recv(100), b"STOPPING=1")
+
+    def test_not_ready_where_the_start_fails(self):
+        manager = self.manager(self.c.path("notify"))
+        manager.setblocking(False)
+        for server in self.c.servers():
+            with socket.create_server(("127.0.0.1", server.port)):
+                self.start(server, self.c.path("notify"))
+                self.assertEqual(server.process.wait(60 * patience()), 1)
+            server.process = None
+            self.assertRaises(BlockingIOError, manager.recv, 100)
+
+    def test_a_manager_that_is_not_there_is_only_logged(self):
+        for server, name in zip(self.c.servers(), ("missing", "long" * 50)):
+            self.start(server, self.c.path(name))
+            server.wait_ready()
+            server.stop()
+            self.assertIn("unset NOTIFY_SOCKET", server.log_text())
