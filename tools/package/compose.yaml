@@ -7,7 +7,6 @@ x-server: &server
     dockerfile: tools/package/Containerfile
   restart: unless-stopped
   stop_grace_period: 30s
-  read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
