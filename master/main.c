@@ -23,7 +23,7 @@
 #include "master/config.h"
 #include "master/server.h"
 
-enum { EXIT_USAGE = 2 };
+enum { EXIT_USAGE = 2, READY_MS = 5000 };
 
 /* Every client and every copy under way needs a descriptor. */
 static void raise_descriptor_limit(void)
@@ -184,6 +184,9 @@ static int serve(const struct config *config, const char *self, bool rebalance)
         return EXIT_FAILURE;
     log_event(LOG_INFO, "master", "event=listening address=%s port=%u db=\"%s\" replicas=%u",
               config->listen, server_port(server), config->db, config->replicas);
+    /* What follows `systemctl start` wants to write; but absent volumes must not hold up a boot. */
+    if (getenv("NOTIFY_SOCKET"))
+        server_wait_ready(server, READY_MS);
     notify_manager("READY=1");
     pid_t child = -1;
     int result = EXIT_FAILURE;

@@ -41,6 +41,7 @@
 #include "master/requests/input.h"
 #include "master/requests/routes.h"
 #include "master/requests/snapshots.h"
+#include "master/requests/verdict.h"
 #include "master/s3/door.h"
 #include "master/s3/expiry.h"
 #include "master/volumes/health.h"
@@ -69,6 +70,7 @@ struct server {
     size_t thread_count;
     sem_t visited; /* all loops, by on_all_loops() */
     bool rests;    /* … and none of them had anything to do */
+    bool ready;    /* the verdict, for server_wait_ready() */
 };
 
 /* --- volumes: those of the index, then those of the command line --- */
@@ -452,6 +454,27 @@ static void on_all_loops(struct server *server, void (*fn)(void *arg, struct wor
     visit_loops(&server->master, &visit);
     while (sem_wait(&server->visited))
         continue;
+}
+
+static void look_for_ready(void *arg, struct worker *worker)
+{
+    struct server *server = arg;
+    struct verdict verdict;
+    if (worker != server->master.workers)
+        return;
+    verdict_look(&server->master, &verdict);
+    server->ready = verdict_is_ready(&verdict);
+}
+
+void server_wait_ready(struct server *server, unsigned most_ms)
+{
+    uint64_t deadline = loop_now_ms() + most_ms;
+    for (;;) {
+        on_all_loops(server, look_for_ready);
+        if (server->ready || loop_now_ms() > deadline)
+            return;
+        (void)usleep(20000);
+    }
 }
 
 static void drain(void *arg, struct worker *worker)

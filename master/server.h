@@ -14,6 +14,8 @@ struct server;
 /* Opens the index, starts loops and threads, listens. What fails is logged. */
 enum status server_start(struct server **to, const struct config *config) MUST_CHECK;
 uint16_t server_port(const struct server *server);
+/* Blocks until /admin/ready would say 200, or `most_ms` are over. */
+void server_wait_ready(struct server *server, unsigned most_ms);
 /* For SIGHUP: reads certificates and credentials anew, and logs what came of it. It blocks. */
 void server_reload(struct server *server);
 /* Takes no new connections, lets requests under way finish (10 s at most), makes everything

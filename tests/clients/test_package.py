@@ -2,6 +2,7 @@
 import os
 import signal
 import socket
+import time
 from unittest import mock
 
 from clone import CloneTest
@@ -52,6 +53,16 @@ class InstallTest(CloneTest):
         self.assertEqual((self.clone / "ports").read_text().split(),
                          ["127.0.0.1:3000", "127.0.0.1:3001", "127.0.0.1:9000"])
 
+    def test_get_where_only_the_master_knows_the_volume_as_with_compose(self):
+        self.apart("""
+            echo '127.0.0.1 volume1' >hosts; echo 'me for-this-test admin' >keys
+            bin/larder-volume --dir data 2>volume.log &
+            unshare --mount sh -ec 'mount --bind hosts /etc/hosts
+                bin/larder-master --db index -r 1 -v volume1:3001 --relay --credentials keys' 2>master.log &
+            curl -fs --retry 120 --retry-delay 1 --retry-all-errors localhost:3000/admin/ready
+            export LARDER_CREDENTIALS=keys
+            bin/larder put 'a b' bin/larder; bin/larder get 'a b' | cmp - bin/larder""")
+
 
 class NotifyTest(ClusterTest):
     def setUp(self):
@@ -76,6 +87,15 @@ class NotifyTest(ClusterTest):
             self.expect(fetch("GET", server.url + "/admin/health"), 200)
             server.stop()
             self.assertEqual(manager.recv(100), b"STOPPING=1")
+
+    def test_a_master_waits_for_a_volume_that_starts_after_it(self):
+        manager, began = self.manager(self.c.path("notify")), time.monotonic()
+        self.start(self.c.master, self.c.path("notify"))
+        self.c.master.wait_ready()
+        self.c.volumes[0].start(wait=False)
+        self.assertEqual(manager.recv(100), b"READY=1")
+        if time.monotonic() - began < 5:  # else it has given up
+            self.expect(self.c.put("/k", "x"), 201)
 
     def test_not_ready_where_the_start_fails(self):
         manager = self.manager(self.c.path("notify"))

@@ -325,6 +325,25 @@ static void keep_tag(struct get *get)
         memcpy(get->tag, tag, strlen(tag) + 1);
 }
 
+/* For a volume that only the master reaches, as in a network of containers. Where this fails too,
+ * what the volume's failure was is told. */
+static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
+{
+    struct buf url = BUF_INIT;
+    buf_adds(&url, client_masters(get->client)[0]);
+    key_encode(&url, get->key.bytes, get->key.len);
+    buf_adds(&url, "?relay");
+    spec.url = buf_text(&url);
+    spec.foreign = false;
+    enum status st = buf_ok(&url) ? http_fetch(get->fetcher, &spec) : ST_NO_MEMORY;
+    buf_free(&url);
+    if (get->output_failed || interrupt_seen())
+        return GET_FAILED;
+    keep_tag(get);
+    int http = st ? 0 : http_fetch_status(get->fetcher);
+    return http == 200 || http == 206 ? GET_DONE : GET_AGAIN;
+}
+
 /* Goes on behind what is there. */
 static enum get_outcome get_fetch(struct get *get)
 {
@@ -361,7 +380,7 @@ static enum get_outcome get_fetch(struct get *get)
     else
         (void)snprintf(get->why, sizeof get->why, "%.200s answered %d (%s)",
                        buf_text(&get->location), http, status_reason(http));
-    return GET_AGAIN;
+    return st == ST_UNAVAILABLE ? get_relayed(get, spec) : GET_AGAIN;
 }
 
 /* A damaged copy is told to the operator only when no other does; the volume finds out itself when

@@ -46,6 +46,10 @@ static bool print_verdict(const struct json *master)
         if (advice && *advice)
             say("  %s.\n", advice);
     }
+    if (json_int(json_member(master, "replicas"), 0) == 1)
+        say("note: one copy of each value is kept: what a lost disk held is gone.\n"
+            "  For more, add volumes, raise the master's --replicas (as a service: in\n"
+            "  /etc/larder/master.conf), and run 'larder repair'; see larder-install(7).\n");
     say("\n");
     return good;
 }
