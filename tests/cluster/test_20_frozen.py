@@ -2,6 +2,7 @@
 import os
 import signal
 import subprocess
+import threading
 import time
 import unittest
 
@@ -32,10 +33,19 @@ class MasterTest(ClusterTest):
                                   (["status"], None), (["backup", c.path("backup")], None)):
                 done = c.larder(command[0], "-m", masters, *command[1:], data=data, timeout=SOON)
                 self.assertEqual((done.returncode, done.stderr), (0, b""), command)
-        done = c.larder("status", "-m", frozen.url, timeout=SOON)
+        done = c.larder("status", "-m", frozen.url + "," + dead, timeout=SOON)
         self.assertEqual(done.returncode, 1)
         self.assertIn(b"%s: no answer in time" % frozen.url.encode(), done.stderr)
         self.assertIn(b"-m URL", done.stderr)
+
+    def test_the_only_master_is_waited_for(self):
+        c = self.new_cluster(volumes=1)
+        c.master.pause()
+        thaw = threading.Timer(3, c.master.resume)
+        thaw.start()
+        self.addCleanup(thaw.join)
+        done = c.larder("ls", "-m", c.url, timeout=SOON)
+        self.assertEqual((done.returncode, done.stderr), (0, b""))
 
     def test_a_signal_ends_the_tool(self):
         """Also in the middle of a value that does not come."""

@@ -144,8 +144,8 @@ class StoreTest(ClusterTest):
 
     def test_a_frozen_master_holds_up_nothing_else(self):
         c = self.new_cluster(volumes=1)
-        c.master.pause()
         console = self.enterContext(Console(c))
+        c.master.pause()
         with Raw(console.port, 60) as waiting:
             waiting.send(request("/"))
             self.expect(console.get("/console.js"), 200)

@@ -35,14 +35,16 @@ enum {
     CONNECT_MS = 3000,
     ANSWER_MS = 300 * 1000,
     LOOK_NAME_MS = 2000, /* for a master to say that it lives: its name, where there are others, */
-    LOOK_CONNECT_MS = 1000,  /* the connection */
-    LOOK_MS = 2000,          /* and the answer */
-    LIVES_MS = 3000,         /* who has answered is believed to live for so long */
-    SILENT_MS = 250,         /* and where nobody did, nobody is asked for so long */
-    ELECTION_MS = 30 * 1000, /* masters take --session-ttl to replace one that writes (10 s) */
+    LOOK_CONNECT_MS = 1000,    /* the connection */
+    LOOK_MS = 2000,            /* and the answer */
+    LOOK_ALONE_MS = 10 * 1000, /* where there is no other to try */
+    LIVES_MS = 3000,           /* who has answered is believed to live for so long */
+    SILENT_MS = 250,           /* and where nobody did, nobody is asked for so long */
+    ELECTION_MS = 30 * 1000,   /* masters take --session-ttl to replace one that writes (10 s) */
     ELECTION_PAUSE_MS = 250,
     RETRIES = 9,
     RETRY_PAUSE_MS = 50, /* before the first; doubled each time */
+    GONE_MS = 25 * 1000, /* of silence, after which nothing is tried again */
     WHY = 300
 };
 
@@ -54,6 +56,7 @@ struct client {
     char why[MASTERS_MAX][WHY]; /* each did not do, when it was last tried */
     uint64_t lives_until;       /* loop_now_ms() up to which `current` is believed to live */
     uint64_t silent_until;      /* up to which all are believed not to */
+    uint64_t silent_since;      /* 0: the last search found one */
     const char *post_fields[2];
 };
 
@@ -156,17 +159,18 @@ static enum found judge(struct client *client, char why[WHY])
     return found;
 }
 
-/* A master answers this at once, whatever it is at; so its silence costs two seconds, and not as
+/* A master answers this at once, whatever it is at; so its silence costs seconds, and not as
  * long as a request may take. */
 static enum found look(struct client *client, size_t i)
 {
     struct buf url = BUF_INIT;
+    bool alone = client->count == 1;
     buf_addf(&url, "%s/admin/health", client->masters[i]);
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&url),
-                                        .name_timeout_ms = client->count > 1 ? LOOK_NAME_MS : 0,
-                                        .connect_timeout_ms = LOOK_CONNECT_MS,
-                                        .timeout_ms = LOOK_MS};
+                                        .name_timeout_ms = alone ? 0 : LOOK_NAME_MS,
+                                        .connect_timeout_ms = alone ? CONNECT_MS : LOOK_CONNECT_MS,
+                                        .timeout_ms = alone ? LOOK_ALONE_MS : LOOK_MS};
     char *why = client->why[i];
     enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
     buf_free(&url);
@@ -179,6 +183,7 @@ static enum found look(struct client *client, size_t i)
     enum found found = judge(client, why);
     if (found == FOUND_MASTER) {
         client->current = i;
+        client->silent_since = 0;
         client->lives_until = loop_now_ms() + LIVES_MS;
     }
     return found;
@@ -201,6 +206,8 @@ static enum found find_master(struct client *client)
         if (found == FOUND_NOBODY)
             all = found;
     }
+    if (!client->silent_since)
+        client->silent_since = loop_now_ms();
     client->silent_until = loop_now_ms() + SILENT_MS;
     return all;
 }
@@ -316,7 +323,8 @@ bool client_again(const struct client *client, enum status st, unsigned *tries)
 {
     int http = st ? status_http(st) : client_status(client);
     bool passes = http == 307 || http == 409 || http == 502 || http == 503;
-    if (!passes || *tries == RETRIES)
+    bool gone = client->silent_since && loop_now_ms() - client->silent_since >= GONE_MS;
+    if (!passes || gone || *tries == RETRIES)
         return false;
     interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);
     return !interrupt_seen();
