@@ -170,6 +170,24 @@ class FoldersTest(Tool, ClusterTest):
         self.tool("rm", "-r", p)
         self.assertIn("no key begins", self.tool("get", "-r", p, top / "in", status=1))
 
+    def test_a_replaced_file_keeps_its_permissions(self):
+        modes = {"private": 0o600, "script": 0o775}
+        p, top = self.stored(dict.fromkeys(modes, b"new")), self.folder(dict.fromkeys(modes, b"old"))
+        for name, mode in modes.items():
+            (top / name).chmod(mode)
+        self.tool("get", "-r", p, top)
+        self.tool("get", p + "private", top / "private")
+        self.assertEqual({f.name: f.stat().st_mode & 0o777 for f in top.iterdir()}, modes)
+
+    def test_get_gives_up_on_a_full_disk(self):
+        p, top = self.stored({str(i): bytes(100000) for i in range(15)}), self.folder()
+        small = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs -o size=4k none "$0" && "$@"', top]
+        if subprocess.call([*small, "true"], stderr=subprocess.DEVNULL):
+            self.skipTest("cannot mount a small disk")
+        done = subprocess.run(small + self.command("get", "-r", "--jobs", "1", p, top),
+                              capture_output=True, timeout=60 * SLOW, check=False)
+        self.assertEqual((done.returncode, done.stderr.count(b"No space")), (1, 10))
+
     def test_rm_and_du(self):
         p = self.stored({"photos/a": b"1", "photos/b/c": b"22", "photos2/a": b"333", "z": b"4444"})
         self.assertEqual(self.tool("rm", "-r", "-n", p + "photos"), f"{p}photos/a\n{p}photos/b/c\n")

@@ -49,17 +49,20 @@ struct output {
     char *file;        /* the name in the end, links followed */
     char *temp;        /* the name until then; NULL: written directly */
     uint64_t written;
+    bool full; /* its disk is */
 };
 
 /* Always false, so that a caller can return it. errno must still be that of the failure. */
-static bool complain(const struct output *output, const char *what)
+static bool complain(struct output *output, const char *what)
 {
+    output->full = errno == ENOSPC || errno == EDQUOT;
     say_of_file(what, output->shown, strerror(errno));
     return false;
 }
 
 /* The temp file stands in the same directory, so that the rename cannot fail for another disk. Its
- * name begins with the file's, where there is room for that. */
+ * name begins with the file's, where there is room for that. It has the permissions of the file
+ * that it replaces, so that what was private stays so. */
 static bool open_temp(struct output *output)
 {
     uint32_t chance;
@@ -70,12 +73,19 @@ static bool open_temp(struct output *output)
         asprintf(&temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, chance) < 0)
         return complain(output, "could not write");
     output->temp = temp;
-    output->fd = openat(output->dir, output->temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    struct stat old;
+    bool replaces =
+        fstatat(output->dir, output->file, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode);
+    mode_t mode = replaces ? old.st_mode & 0777 : 0666;
+    output->fd = openat(output->dir, output->temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (output->fd < 0) {
         free(output->temp);
         output->temp = NULL;
         return complain(output, "could not write a file beside");
     }
+    /* Where owner and group cannot be kept, the umask has its say. */
+    if (replaces && fchown(output->fd, old.st_uid, old.st_gid) == 0)
+        (void)fchmod(output->fd, mode);
     return true;
 }
 
@@ -227,7 +237,8 @@ static enum get_outcome get_locate(struct get *get)
     do
         st = buf_ok(&query) ? client_key_request(get->client, "GET", &get->key, buf_text(&query))
                             : ST_NO_MEMORY;
-    while (get->order->name && !get->why[0] && client_again(get->client, st, &tries));
+    while (get->order->name && !get->why[0] && (st || !get->order->hurried) &&
+           client_again(get->client, st, &tries));
     buf_free(&query);
     int http = st ? 0 : client_status(get->client);
     const char *location = http == 302 ? client_field(get->client, "Location") : NULL;
@@ -456,7 +467,7 @@ static bool get_all(struct get *get)
     return outcome == GET_DONE && !interrupt_seen();
 }
 
-bool download_run(const struct download *order)
+enum download_result download_run(const struct download *order)
 {
     struct get get = {
         .order = order, .key = *order->key, .client = order->client, .fetcher = order->fetcher};
@@ -465,5 +476,5 @@ bool download_run(const struct download *order)
     md5_free(get.md5);
     buf_free(&get.location);
     buf_free(&get.avoid);
-    return good;
+    return good ? DOWNLOAD_DONE : get.output.full ? DOWNLOAD_NO_ROOM : DOWNLOAD_FAILED;
 }

@@ -16,11 +16,14 @@ struct download {
      * that is busy is asked again, and an interruption is not said. */
     const char *name;
     int dir;
+    bool hurried;   /* only a master that does not answer at all is asked again */
     bool text_only; /* it fails where the value is no text */
     struct progress_share *share;
 };
 
-/* Signals must be watched for (interrupt.h). False: said. */
-bool download_run(const struct download *order) MUST_CHECK;
+enum download_result { DOWNLOAD_DONE, DOWNLOAD_FAILED, DOWNLOAD_NO_ROOM };
+
+/* Signals must be watched for (interrupt.h). Failures are said. */
+enum download_result download_run(const struct download *order) MUST_CHECK;
 
 #endif

@@ -2,6 +2,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -20,7 +21,8 @@ struct get {
     bool recursive;
     struct buf prefix;
     const char *directory;
-    int top; /* that, open */
+    int top;                    /* that, open */
+    atomic_bool waited_in_vain; /* for the volumes of one key; the other keys do not wait */
 };
 
 /* --- one value --- */
@@ -54,7 +56,7 @@ static int get_one(const struct get *get, const char *text, const char *file)
                                    .share = &share};
     if (order.client && order.fetcher) {
         share.progress = progress_for(&order);
-        result = download_run(&order) ? EXIT_WELL : EXIT_FAILED;
+        result = download_run(&order) == DOWNLOAD_DONE ? EXIT_WELL : EXIT_FAILED;
     }
     progress_free(share.progress);
     http_fetcher_free(order.fetcher);
@@ -73,8 +75,7 @@ static bool has_md5(int dir, const char *name, const char *md5)
     return same;
 }
 
-static enum batch_result get_file(const struct get *get, struct batch_job *job, int dir,
-                                  const char *name)
+static enum batch_result get_file(struct get *get, struct batch_job *job, int dir, const char *name)
 {
     const struct listed *value = job->value;
     struct stat is;
@@ -95,12 +96,17 @@ static enum batch_result get_file(const struct get *get, struct batch_job *job, 
                                    .file = buf_text(&path),
                                    .name = name,
                                    .dir = dir,
+                                   .hurried = get->waited_in_vain,
                                    .share = &job->share};
-    bool got = download_run(&order);
+    enum download_result got = download_run(&order);
     buf_free(&path);
+    if (got == DOWNLOAD_DONE)
+        return BATCH_DONE;
     /* While the master answers, other keys may well be read. */
     int http = client_status(job->client);
-    return got ? BATCH_DONE : http ? BATCH_FAILED : BATCH_TROUBLE;
+    if (http == 503)
+        get->waited_in_vain = true;
+    return http && got != DOWNLOAD_NO_ROOM ? BATCH_FAILED : BATCH_TROUBLE;
 }
 
 /* An empty value whose key ends in '/' is how S3's clients keep a folder. */
@@ -108,7 +114,7 @@ static enum batch_result get_item(void *arg, struct batch_job *job)
 {
     static const char no_path[] = "with '.', '..', '//' or a '/' at its end it is no path; read it "
                                   "with 'larder get KEY FILE'";
-    const struct get *get = arg;
+    struct get *get = arg;
     const struct key *key = &job->value->key;
     const char *name;
     if (key->bytes[key->len - 1] == '/' && job->value->size)
