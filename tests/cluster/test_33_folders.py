@@ -188,6 +188,12 @@ class FoldersTest(Tool, ClusterTest):
                               capture_output=True, timeout=60 * SLOW, check=False)
         self.assertEqual((done.returncode, done.stderr.count(b"No space")), (1, 10))
 
+    def test_mv_keeps_the_only_readable_value(self):
+        p = self.stored({"a": b"same", "b": b"same"})
+        url = self.proxy(lambda _, path: 500 if path == p + "b?relay" else None)
+        self.assertIn("unreadable", self.tool("mv", "-m", url, p + "a", p + "b", status=1))
+        self.expect(self.cluster.get(p + "a"), 200)
+
     def test_rm_and_du(self):
         p = self.stored({"photos/a": b"1", "photos/b/c": b"22", "photos2/a": b"333", "z": b"4444"})
         self.assertEqual(self.tool("rm", "-r", "-n", p + "photos"), f"{p}photos/a\n{p}photos/b/c\n")

@@ -104,6 +104,16 @@ static enum batch_result duplicate(struct batch_job *job, const struct key *to,
     return made ? BATCH_DONE : batch_not_stored(job, st, to, md5);
 }
 
+/* Of a key that had the same value already, only the index has said so. */
+static enum batch_result check_present(struct batch_job *job, const struct key *to)
+{
+    const struct http_call_spec spec = {.method = "HEAD", .timeout_ms = ANSWER_MS};
+    enum status st = client_insist(job->client, &spec, to, "?relay");
+    if (!st && client_status(job->client) == 200)
+        return BATCH_DONE;
+    return batch_explain(job, st, "move a value onto the unreadable", to);
+}
+
 /* A 412 is also the answer where the key is gone, as after a try whose answer was lost. */
 static enum batch_result delete_original(struct batch_job *job, const char *condition,
                                          const char *md5)
@@ -137,7 +147,9 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     enum batch_result result = copy->moves ? note_tag(job, condition) : BATCH_DONE;
     if (result == BATCH_DONE)
         result = duplicate(job, &to, md5);
-    if (copy->moves && (result == BATCH_DONE || result == BATCH_SAME))
+    if (copy->moves && result == BATCH_SAME)
+        result = check_present(job, &to);
+    if (copy->moves && result == BATCH_DONE)
         result = delete_original(job, condition, md5);
     return result;
 }
