@@ -194,6 +194,16 @@ class FoldersTest(Tool, ClusterTest):
         self.assertIn("unreadable", self.tool("mv", "-m", url, p + "a", p + "b", status=1))
         self.expect(self.cluster.get(p + "a"), 200)
 
+    def test_slips(self):
+        p, top = self.stored({"a": b"1"}), self.folder({"a": b"1"})
+        for args in (["mv", p + "a", "."], ["cp", "-r", p, "../here"], ["sync", top, "s3://b/"],
+                     ["put", top / "a", "./x/"]):
+            self.assertIn("--raw", self.tool(*args, status=2))
+        self.tool("cp", "--raw", p + "a", p + "./a")
+        self.tool("get", "-r", p, "-", status=2, cwd=top)
+        for command in ("get", "rm"):
+            self.assertIn("needs -r", self.tool(command, p, status=1))
+
     def test_rm_and_du(self):
         p = self.stored({"photos/a": b"1", "photos/b/c": b"22", "photos2/a": b"333", "z": b"4444"})
         self.assertEqual(self.tool("rm", "-r", "-n", p + "photos"), f"{p}photos/a\n{p}photos/b/c\n")

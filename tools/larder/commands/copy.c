@@ -16,7 +16,7 @@
 /* The master says nothing until a copy is whole: it gets minutes, and a second for each MB. */
 enum { ANSWER_MS = 300 * 1000, BYTES_A_MS = 1000, CONDITION = 128 };
 
-static const char no_key[] = "there is no such key; a folder needs -r";
+static const char no_key[] = "there is no such key; a folder needs -r, a local file 'larder put'";
 static const char replaced[] = "it was replaced while it was copied; both keys stay";
 
 struct copy {
@@ -159,6 +159,8 @@ static bool read_arguments(struct copy *copy, const char *last)
 {
     bool raw = copy->options.raw;
     struct key key;
+    if (!arguments_target(last, raw))
+        return false;
     copy->to_folder = arguments_is_folder(last);
     if (copy->count > 1 && (copy->recursive || !copy->to_folder)) {
         say_error("there are too many arguments; %s",

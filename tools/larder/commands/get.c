@@ -57,6 +57,8 @@ static int get_one(const struct get *get, const char *text, const char *file)
     if (order.client && order.fetcher) {
         share.progress = progress_for(&order);
         result = download_run(&order) == DOWNLOAD_DONE ? EXIT_WELL : EXIT_FAILED;
+        if (client_status(order.client) == 404 && arguments_is_folder(key.bytes))
+            say_error("a folder needs -r");
     }
     progress_free(share.progress);
     http_fetcher_free(order.fetcher);
@@ -138,6 +140,10 @@ static int get_values(void *arg, char *const *texts, int count)
     if (!arguments_fit("larder get", count, 2, 2) ||
         !arguments_folder(texts[0], get->options.raw, &get->prefix))
         return EXIT_TROUBLE;
+    if (strcmp(texts[1], "-") == 0) {
+        say_error("get: a folder cannot go to standard output; give a directory");
+        return EXIT_TROUBLE;
+    }
     get->directory = texts[1];
     get->top = tree_make(get->directory);
     if (get->top < 0) {

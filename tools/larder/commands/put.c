@@ -186,7 +186,8 @@ static int put_many(void *arg, char *const *texts, int count)
                                     .arg = put};
     put->paths = texts;
     put->count = (size_t)count - 1;
-    bool good = arguments_folder(texts[count - 1], put->options.raw, &put->prefix) &&
+    bool good = arguments_target(texts[count - 1], put->options.raw) &&
+                arguments_folder(texts[count - 1], put->options.raw, &put->prefix) &&
                 arguments_names_differ(texts, put->count, true);
     int result = good ? batch_run(&plan) : EXIT_TROUBLE;
     buf_free(&put->prefix);

@@ -43,6 +43,8 @@ static int delete_keys(const struct deleting *deleting, char *const *texts, int 
         if (!st && client_status(client) == 204) /* a 202 or a 200 would be another server's */
             continue;
         client_explain(client, st, deleting->verb->plain, &key);
+        if (client_status(client) == 404 && arguments_is_folder(key.bytes))
+            say_error("a folder needs -r");
         if (result == EXIT_WELL)
             result = EXIT_FAILED;
     }

@@ -99,18 +99,22 @@ int tree_make(const char *path)
     return *path ? descend(AT_FDCWD, path, strchr(path, 0), 0) : -1;
 }
 
+bool tree_is_plain(const char *path)
+{
+    while (*path) {
+        size_t len = strcspn(path, "/");
+        if (len == 0 || is_dots(path, len))
+            return false;
+        path += len + (path[len] == '/');
+    }
+    return true;
+}
+
 int tree_enter(int top, const char *path, const char **name)
 {
     *name = tree_name(path);
-    for (const char *at = path; *at;) {
-        size_t len = strcspn(at, "/");
-        if (len == 0 || is_dots(at, len)) {
-            errno = EINVAL;
-            return -1;
-        }
-        at += len + (at[len] == '/');
-    }
-    return descend(top, path, *name, O_NOFOLLOW);
+    errno = EINVAL;
+    return tree_is_plain(path) ? descend(top, path, *name, O_NOFOLLOW) : -1;
 }
 
 const char *tree_name(const char *path)

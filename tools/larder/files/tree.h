@@ -31,4 +31,7 @@ int tree_enter(int top, const char *path, const char **name) MUST_CHECK;
 /* What stands behind the last '/', or all of it. */
 const char *tree_name(const char *path);
 
+/* Whether it is relative, and without ".", ".." and "//". */
+bool tree_is_plain(const char *path);
+
 #endif

@@ -89,6 +89,16 @@ bool arguments_is_folder(const char *text)
     return *text && !*tree_name(text);
 }
 
+bool arguments_target(const char *text, bool raw)
+{
+    if (raw || tree_is_plain(text + (*text == '/')))
+        return true;
+    say_of_file("nothing is stored at", text,
+                "'.', '..' and '//' would become part of the keys. Name a place in the store, like "
+                "photos/ or /, or insist with --raw; 'larder get' writes local files");
+    return false;
+}
+
 const char *arguments_join(const struct buf *prefix, const char *rest, struct key *key)
 {
     struct buf bytes = BUF_INIT;

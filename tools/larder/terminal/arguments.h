@@ -46,6 +46,10 @@ bool arguments_folder(const char *text, bool raw, struct buf *out) MUST_CHECK;
 /* Whether it was typed with that '/'. */
 bool arguments_is_folder(const char *text);
 
+/* Of where values are to go. False (said) where it is written like a local path or a URL, and not
+ * `raw`: browsers, curl and get -r could not read such keys. */
+bool arguments_target(const char *text, bool raw) MUST_CHECK;
+
 /* Makes a key of a prefix and more bytes. NULL, or why that is none to store a value at. */
 const char *arguments_join(const struct buf *prefix, const char *rest, struct key *key) MUST_CHECK;
 
