@@ -15,9 +15,11 @@ static atomic_bool hold_next;
 static atomic_bool is_held;
 static atomic_bool let_go;
 
+/* Only what is of the key, by its "aa/bb": the volume opens others by itself, at any time. */
 static int holding_open(int dir, const char *name, int flags, mode_t mode)
 {
-    if (atomic_exchange(&hold_next, false)) {
+    if (memmem(name, strlen(name), path + strlen("/sv00/"), strlen("aa/bb")) &&
+        atomic_exchange(&hold_next, false)) {
         atomic_store(&is_held, true);
         wait_until_set(&let_go);
     }
