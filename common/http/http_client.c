@@ -419,8 +419,13 @@ static void call_stop(struct http_call *call)
     loop_later_clear(call->client->loop, &call->turn);
 }
 
+/* A request that is given up ends with a reset. After a plain close the kernel would go on sending
+ * it for minutes, and it would be carried out when a network is back: long after its undoing. */
 static void close_connection(struct http_call *call)
 {
+    const struct linger at_once = {.l_onoff = 1, .l_linger = 0};
+    if (call->connection && call->answer.state != HTTP_ANSWER_DONE)
+        (void)setsockopt(call->connection->fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
     if (call->connection)
         connection_close(call->connection);
     call->connection = NULL;

@@ -1,6 +1,7 @@
 /* The HTTP client on a loop, against a small server with scripted answers. */
 #include "common/http/http_client.h"
 
+#include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -530,6 +531,39 @@ START_TEST(cancelled_calls_are_silent)
 }
 END_TEST
 
+/* A listener that takes nothing for a while stands for a network that is away. */
+START_TEST(what_is_given_up_is_not_sent_later)
+{
+    static char body[1024 * 1024];
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof at;
+    struct outcome of = {0};
+    char to[64];
+    int listening = socket(AF_INET, SOCK_STREAM, 0);
+    ck_assert(!bind(listening, (struct sockaddr *)&at, len) && !listen(listening, 1) &&
+              !getsockname(listening, (struct sockaddr *)&at, &len));
+    (void)snprintf(to, sizeof to, "http://127.0.0.1:%d/", ntohs(at.sin_port));
+    const struct http_call_spec spec = {.method = "PUT",
+                                        .url = to,
+                                        .has_body = true,
+                                        .body = body,
+                                        .body_length = sizeof body,
+                                        .done = call_over,
+                                        .arg = &of,
+                                        .stall_ms = 100};
+    ck_assert_ptr_nonnull(http_call_start(client, &spec));
+    loop_run(loop);
+    int fd = accept(listening, NULL, NULL);
+    ssize_t got;
+    while ((got = read(fd, body, sizeof body)) > 0)
+        continue;
+    bool reset = got < 0 && errno == ECONNRESET;
+    ck_assert(reset);
+    (void)close(fd);
+    (void)close(listening);
+}
+END_TEST
+
 /* From its end a call may start the next. */
 static int links;
 
@@ -580,6 +614,7 @@ int main(void)
                                   kept_connections_give_way,
                                   a_loop_that_stood_still,
                                   cancelled_calls_are_silent,
+                                  what_is_given_up_is_not_sent_later,
                                   calls_start_others,
                                   NULL};
     Suite *suite = suite_create("http_client");
