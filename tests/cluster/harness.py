@@ -148,8 +148,13 @@ class Server:
             self.process.wait()
             self.process = None
 
-    def pause(self):
+    def pause(self, wait=True):
+        """Returns when it stands: on a busy machine its threads go on for a while."""
         self.process.send_signal(signal.SIGSTOP)
+        flags = os.WSTOPPED | os.WEXITED | os.WNOWAIT | os.WNOHANG
+        if wait:
+            poll("%s stands" % self.name, 60, lambda: os.waitid(os.P_PID, self.pid, flags),
+                 every=0.001)
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)

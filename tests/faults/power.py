@@ -100,7 +100,7 @@ class Disks:
         would be left to hear it."""
         alive = [s for s in servers if s.process is not None]
         for server in alive:
-            server.pause()
+            server.pause(wait=False)
         for server in alive:
             poll("%s stands still" % server.name, 10, lambda s=server: stands_still(s.pid), 0.001)
         disks = [d for name, d in self.disks.items() if names is None or name in names]

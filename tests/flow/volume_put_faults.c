@@ -61,11 +61,16 @@ static void check_next(const struct scenario *scenario)
     ck_assert(value_is(path, scenario->value, scenario->len));
 }
 
+/* After the rename a directory is opened only to be synced. */
+static bool has_sync_failed(void)
+{
+    return !strcmp(faults.failed, "sync") || (faults.renamed && !strcmp(faults.failed, "open"));
+}
+
 static void check_refused(const struct scenario *scenario, int status, int err)
 {
     const char *failed = faults.failed;
-    /* After the rename a directory is opened only to be synced. */
-    bool sync_failed = !strcmp(failed, "sync") || (faults.renamed && !strcmp(failed, "open"));
+    bool sync_failed = has_sync_failed();
     ck_assert_msg(status == (err == ENOSPC ? 507 : 500), "%s: status %d", failed, status);
     /* Only a failed sync of a directory may leave the new value, and that whole. */
     if (faults.renamed)
@@ -96,7 +101,9 @@ static bool try_fault(const struct scenario *scenario, int err, unsigned k)
         faults_arm(FAULT_ERROR, err, k);
         status = ask("PUT", path, scenario->value, scenario->len, scenario->field);
         faults_disarm();
-        if (status >= 300 || !passed_over())
+        /* A look that took the failure has made the disk read-only under the PUT's hands. */
+        bool odd = status != (err == ENOSPC ? 507 : 500) || (faults.renamed && !has_sync_failed());
+        if (status >= 300 ? !odd : !passed_over())
             break;
     }
     bool fired = faults.failed[0] != 0;
