@@ -7,13 +7,13 @@
 #include "common/format/kept_fields.h"
 #include "tests/fuzz/fuzz.h"
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct buf text = BUF_INIT, again = BUF_INIT, kept = BUF_INIT;
     struct meta meta, read;
     char etag[META_ETAG];
     buf_adds(&text, "I1 0 ");
-    buf_add(&text, data, size);
+    buf_add(&text, bytes, len);
     if (meta_look(&meta, text.data, 0, "")) {
         meta_encode(&again, &meta, 0, "");
         check(meta_look(&read, again.data, 0, "") && read.size == meta.size &&
