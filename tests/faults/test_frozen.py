@@ -7,12 +7,13 @@ import time
 import unittest
 
 import means
+import secure
 from store import FaultTest, poll
 
 LIMIT = 1.0  # seconds that a reader waits for one answer before it begins anew at the master
 GOAL = 2.0  # seconds; 99 of 100 reads take no longer, from their first try on
 REPLICAS = 3
-RATE = 80  # reads a second
+RATE = 30 if secure.ON else 80  # reads a second; with TLS each costs these threads two handshakes
 FROZEN = 4.0  # seconds; a read is counted that began in this time
 
 

@@ -5,6 +5,7 @@ import unittest
 
 import means  # first: it says where the harness is
 import harness
+import secure
 import table
 from test_away import AwayTest
 from test_kill import KillTest
@@ -48,6 +49,8 @@ class PlantedTest(unittest.TestCase):
         return "".join(text for _, text in result.failures)
 
     def watch(self, fault):
+        if secure.ON and fault == "skip-md5":
+            means.skip("TLS refuses a flipped byte before any MD5 is compared")
         for watcher, name in WATCHERS[fault]:
             with self.subTest(watcher=name):
                 caught = any(self.play(watcher, name, fault) for _ in range(TRIES))
