@@ -220,7 +220,7 @@ static void teardown(void)
 /* A round has begun within `ms`, and not before. */
 #define ck_begins_after(ms)                                                                        \
     do {                                                                                           \
-        time_passes((ms)-1);                                                                       \
+        time_passes(-1 + (ms));                                                                    \
         ck_assert_ptr_null(fake_pool.job);                                                         \
         time_passes(1);                                                                            \
         ck_assert_ptr_nonnull(fake_pool.job);                                                      \

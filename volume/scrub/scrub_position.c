@@ -23,10 +23,9 @@ bool scrub_position_due(const struct scrub_position *position, uint64_t period_m
 
 /* --- The text --- */
 
-#define FIELD(name)                                                                                \
-    {                                                                                              \
-#name " ", offsetof(struct scrub_position, name)                                           \
-    }
+/* clang-format off */
+#define FIELD(name) {#name " ", offsetof(struct scrub_position, name)}
+/* clang-format on */
 /* The lines between the first and the last. */
 static const struct {
     const char *name;

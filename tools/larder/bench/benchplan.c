@@ -84,7 +84,7 @@ static bool take_part(struct benchsize_part *part, const char **text, const char
     }
     if (**text == ':') {
         *why = "a weight is a number from 1 to 1000000";
-        char *end = (char *)(uintptr_t)++ * text;
+        char *end = (char *)(uintptr_t)(*text + 1);
         part->weight = *end >= '0' && *end <= '9' ? strtoull(end, &end, 10) : 0;
         *text = end;
     }

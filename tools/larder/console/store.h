@@ -37,15 +37,17 @@ struct drain_count {
     int64_t most; /* that were counted during this drain */
 };
 
+struct surveyed {
+    const struct json *volume;
+    struct json *scrub; /* NULL: it does not tell */
+    struct drain_count drain;
+};
+
 /* The store at one moment. */
 struct survey {
     struct json *status, *page; /* /admin/status, of the writer; /admin/volumes */
     size_t count;
-    struct surveyed {
-        const struct json *volume;
-        struct json *scrub; /* NULL: it does not tell */
-        struct drain_count drain;
-    } * volumes;
+    struct surveyed *volumes;
 };
 
 /* survey_free() is due also where it fails. */
