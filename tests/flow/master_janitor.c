@@ -220,7 +220,8 @@ static void teardown(void)
 /* A round has begun within `ms`, and not before. */
 #define ck_begins_after(ms)                                                                        \
     do {                                                                                           \
-        time_passes(-1 + (ms));                                                                    \
+        uint64_t all = (ms);                                                                       \
+        time_passes(all - 1);                                                                      \
         ck_assert_ptr_null(fake_pool.job);                                                         \
         time_passes(1);                                                                            \
         ck_assert_ptr_nonnull(fake_pool.job);                                                      \
