@@ -103,12 +103,7 @@ bool crypto_equal(const void *a, const void *b, size_t len)
 
 void crypto_hex(const unsigned char digest[SHA256_SIZE], char hex[SHA256_HEX + 1])
 {
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < SHA256_SIZE; i++) {
-        hex[2 * i] = digits[digest[i] >> 4];
-        hex[2 * i + 1] = digits[digest[i] & 15];
-    }
-    hex[SHA256_HEX] = 0;
+    hex_encode(hex, digest, SHA256_SIZE);
 }
 
 bool crypto_unhex(const char *text, unsigned char digest[SHA256_SIZE])

@@ -219,12 +219,7 @@ enum status md5_pair(const void *a, size_t a_len, const void *b, size_t b_len,
 
 void md5_hex(const unsigned char digest[MD5_SIZE], char hex[MD5_HEX + 1])
 {
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < MD5_SIZE; i++) {
-        hex[2 * i] = digits[digest[i] >> 4];
-        hex[2 * i + 1] = digits[digest[i] & 15];
-    }
-    hex[MD5_HEX] = 0;
+    hex_encode(hex, digest, MD5_SIZE);
 }
 
 int md5_parse(const char *text, char hex[MD5_HEX + 1])

@@ -20,6 +20,17 @@ static inline int hex_value(char c)
     return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
 }
 
+/* Two lower-case digits a byte, and a NUL. */
+static inline void hex_encode(char *to, const unsigned char *bytes, size_t len)
+{
+    static const char digits[] = "0123456789abcdef";
+    for (size_t i = 0; i < len; i++) {
+        to[2 * i] = digits[bytes[i] >> 4];
+        to[2 * i + 1] = digits[bytes[i] & 15];
+    }
+    to[2 * len] = 0;
+}
+
 /* Base64 (RFC 4648, section 4), with padding. The characters that `len` bytes take, without a NUL.
  */
 #define BASE64_LENGTH(len) (((len) + 2) / 3 * 4)

@@ -54,17 +54,11 @@ enum status stored_read(struct index *index, struct stored *value)
     return st == ST_NOT_FOUND ? ST_UNKNOWN : st;
 }
 
-static bool is_version(const struct record *rec, const struct stored *value)
-{
-    return rec->state == KEY_LIVE && rec->generation == value->rec.generation &&
-           strcmp(rec->md5, value->rec.md5) == 0;
-}
-
 bool stored_is_outdated(struct index *index, const struct stored *value)
 {
     struct record now;
     enum status st = index_get(index, &value->key, &now);
-    bool outdated = st == ST_NOT_FOUND || (!st && !is_version(&now, value));
+    bool outdated = st == ST_NOT_FOUND || (!st && !stored_is_in(value, &now));
     record_free(&now);
     return outdated;
 }
@@ -131,7 +125,7 @@ static void keep(struct search *search)
         finish(search, ST_OK);
         return;
     }
-    if (!index_get_all(master->index, &value->key, &now) && is_version(&now, value) &&
+    if (!index_get_all(master->index, &value->key, &now) && stored_is_in(value, &now) &&
         index_get_meta(master->index, &value->key, &now, &text, &meta) == ST_NOT_FOUND) {
         index_change_begin(&search->change, search->worker->loop, kept, search);
         index_change_meta(&search->change, &value->key, &now, &value->meta);

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/format/meta.h"
@@ -34,6 +35,12 @@ void stored_find(struct worker *worker, struct stored *value,
                  void (*found)(void *arg, enum status st), void *arg);
 /* It can be filled again. */
 void stored_free(struct stored *value);
+/* True where a record of its key shows readers this very version. */
+static inline bool stored_is_in(const struct stored *value, const struct record *rec)
+{
+    return rec->state == KEY_LIVE && rec->generation == value->rec.generation &&
+           strcmp(rec->md5, value->rec.md5) == 0;
+}
 /* True where the key has another value by now, or none. */
 bool stored_is_outdated(struct index *index, const struct stored *value);
 

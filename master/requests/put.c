@@ -116,10 +116,7 @@ static enum status read_head(struct put *put)
 static bool undoes_change(const struct put *put)
 {
     const struct stored *of = put->value.original;
-    const struct record *now = &put->edit.rec;
-    return of && !strcmp(of->key.bytes, put->edit.key.bytes) &&
-           (now->state != KEY_LIVE || now->generation != of->rec.generation ||
-            strcmp(now->md5, of->rec.md5) != 0);
+    return of && !strcmp(of->key.bytes, put->edit.key.bytes) && !stored_is_in(of, &put->edit.rec);
 }
 
 static enum status put_check(void *arg)
