@@ -12,6 +12,7 @@
 
 #include "common/access/secret.h"
 #include "common/format/placement.h"
+#include "common/format/scheme.h"
 
 /* The table needs the addresses of the config's members; there is one in a process. */
 static struct config the;
@@ -86,6 +87,8 @@ static const struct option_spec specs[] = {
      "changes kept in etcd for masters that are away (256MiB)"},
     {"stale-reads", 0, OPTION_FLAG, &the.stale_reads, 0, 0, NULL, NULL,
      "answer reads from what this master has, without asking etcd"},
+    {"join", 0, OPTION_TEXT, &the.join, 0, 0, NULL, "URL",
+     "any master of a store: this one becomes another shard of it"},
     {"s3", 0, OPTION_TEXT, &the.s3, 0, 0, NULL, "[ADDRESS:]PORT",
      "where it speaks S3 (nowhere; the address: as --listen)"},
     {"s3-domain", 0, OPTION_TEXT, &the.s3_domain, 0, 0, NULL, "DOMAIN",
@@ -155,17 +158,38 @@ static bool read_s3_address(struct config *config)
            config->s3_port <= 65535 && !strchr(host, '/');
 }
 
+/* A port that is left out is the usual one. */
+static bool read_join(struct config *config)
+{
+    char text[sizeof config->join_address];
+    const char *scheme = strstr(config->join, "://");
+    const char *host = scheme ? scheme + 3 : config->join;
+    int len = (int)strcspn(host, "/");
+    if (scheme && strncasecmp(config->join, url_scheme(), strlen(url_scheme())) != 0)
+        return complain("--join takes http:// without --tls-cert, and https:// with it");
+    bool has_port = len && memchr(host, ':', (size_t)len) && host[len - 1] != ']';
+    (void)snprintf(text, sizeof text, "%.*s%s", len, host, has_port ? "" : ":3000");
+    return !placement_volume_name(text, strlen(text), config->join_address) ||
+           complain("--join takes the URL of one master, as http://HOST:3000");
+}
+
+static bool complete_settings(struct config *config)
+{
+    config->overwrite = overwrite == OPTION_ON;
+    config->s3_overwrite = overwrite != OPTION_OFF;
+    if (config->min_replicas == 0)
+        config->min_replicas = config->replicas / 2 + 1;
+    return config->min_replicas <= config->replicas ||
+           complain("--min-replicas may not be more than --replicas");
+}
+
 /* What no single option can tell. */
 static bool complete(struct config *config)
 {
     if (!config->db)
         return complain("--db DIR is required: where the index lives");
-    config->overwrite = overwrite == OPTION_ON;
-    config->s3_overwrite = overwrite != OPTION_OFF;
-    if (config->min_replicas == 0)
-        config->min_replicas = config->replicas / 2 + 1;
-    if (config->min_replicas > config->replicas)
-        return complain("--min-replicas may not be more than --replicas");
+    if (!complete_settings(config))
+        return false;
     if (!config->listen && !(config->listen = strdup("127.0.0.1")))
         return complain("out of memory");
     if (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder")))
@@ -180,7 +204,9 @@ static bool complete(struct config *config)
     if (!secret_setup(config->secret, fault))
         return complain(fault);
     char why[HTTP_TLS_WHY];
-    return http_tls_setup(&config->tls, why) || complain(why);
+    if (!http_tls_setup(&config->tls, why))
+        return complain(why);
+    return !config->join || read_join(config);
 }
 
 enum options_result config_read(struct config *config, int argc, char **argv, int *rest)
@@ -194,6 +220,54 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
         result = OPTIONS_BAD;
     *config = the;
     return result;
+}
+
+/* What is as usual is left out, but for the first two. The file of --credentials is each master's
+ * own; a shard without one would be an open door. */
+void config_settings(const struct config *config, char *text, size_t size)
+{
+    char least[32] = "", largest[40] = "";
+    if (config->min_replicas != config->replicas / 2 + 1)
+        (void)snprintf(least, sizeof least, " --min-replicas=%u", config->min_replicas);
+    if (config->max_value)
+        (void)snprintf(largest, sizeof largest, " --max-value=%llu", config->max_value);
+    (void)snprintf(
+        text, size, "--replicas=%u --subvolumes=%u%s%s%s%s%s%s%s%s%s", config->replicas,
+        config->subvolumes, least, largest, config->overwrite ? " --overwrite" : "",
+        config->s3_overwrite ? "" : " --overwrite=false", config->protect ? " --protect" : "",
+        config->md5sum ? "" : " --md5sum=false", config->credentials ? " --credentials" : "",
+        config->fallback ? " --fallback=" : "", config->fallback ? config->fallback : "");
+}
+
+bool config_adopt(struct config *config, const char *settings)
+{
+    static const char *const names[] = {"replicas",  "subvolumes", "min-replicas", "max-value",
+                                        "overwrite", "protect",    "md5sum",       "fallback"};
+    bool good = true;
+    if (!options_said(&program, "min-replicas"))
+        the.min_replicas = 0;
+    for (const char *at = settings; good && *(at += strspn(at, " -")); at += strcspn(at, " "))
+        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+            if (strlen(names[i]) == strcspn(at, "= ") && !strncmp(at, names[i], strlen(names[i])) &&
+                !options_said(&program, names[i]))
+                good = options_config(&program, at, strcspn(at, " "), "the store's settings");
+    good = good && complete_settings(&the);
+    *config = the;
+    return good;
+}
+
+void config_address(const struct config *config, unsigned port, char *address, size_t size)
+{
+    char name[128] = "localhost";
+    const char *host = config->listen;
+    if (!strcmp(host, "0.0.0.0") || !strcmp(host, "::")) {
+        (void)gethostname(name, sizeof name - 1);
+        host = name;
+    }
+    if (config->advertise)
+        (void)snprintf(address, size, "%s", config->advertise);
+    else
+        (void)snprintf(address, size, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
 }
 
 void config_free(struct config *config)

@@ -44,6 +44,8 @@ struct config {
     unsigned session_ttl_ms;
     unsigned long long log_retain_bytes;
     bool stale_reads;
+    char *join; /* the URL of a master, or NULL; as host:port: */
+    char join_address[256];
     char *s3; /* [ADDRESS:]PORT, or NULL; taken apart: */
     char s3_listen[256];
     unsigned s3_port;
@@ -59,6 +61,15 @@ struct config {
 /* Reads the command line; what is wrong is said on standard error. *rest: the first argument that
  * is no option. Free with config_free() in any case. */
 enum options_result config_read(struct config *config, int argc, char **argv, int *rest) MUST_CHECK;
+
+/* The options in which all shards of a store are alike, as words of a command line. */
+void config_settings(const struct config *config, char *text, size_t size);
+/* Takes those of them that were not given. Once, before there are loops. False: said why. */
+bool config_adopt(struct config *config, const char *settings) MUST_CHECK;
+
+/* Where others find this master, which listens on `port`. */
+void config_address(const struct config *config, unsigned port, char *address, size_t size);
+
 void config_free(struct config *config);
 
 #endif

@@ -29,6 +29,7 @@ struct janitor;
 struct keylock;
 struct pool;
 struct registry;
+struct shards;
 struct snapshots;
 struct volumes;
 struct worker;
@@ -40,7 +41,8 @@ struct master {
     struct cluster *cluster; /* NULL: there is one master only */
     bool (*may_write)(struct cluster *cluster);
     uint64_t (*term)(struct cluster *cluster); /* in which it writes; 0: it does not */
-    struct keylock *locks;                     /* of keys */
+    struct shards *shards;
+    struct keylock *locks; /* of keys */
     struct volumes *volumes;
     struct registry *registry; /* through it what is lasting of the volumes changes */
     struct pool *pool;         /* for what blocks: scans */
@@ -113,6 +115,15 @@ static inline const char *master_term_field(const struct master *master,
         return NULL;
     (void)snprintf(text, MASTER_TERM_FIELD, "Larder-Term: %" PRIu64, term);
     return text;
+}
+
+/* Of clients, on all loops, so far. */
+static inline uint64_t master_requests(const struct master *master)
+{
+    uint64_t requests = 0;
+    for (size_t i = 0; i < master->worker_count; i++)
+        requests += atomic_load(&master->workers[i].requests);
+    return requests;
 }
 
 /* A number below `below`, good enough to spread readers. */

@@ -53,6 +53,7 @@ static void block_signals(sigset_t *wanted)
     (void)sigaddset(wanted, SIGINT);
     (void)sigaddset(wanted, SIGCHLD);
     (void)sigaddset(wanted, SIGHUP);
+    (void)sigaddset(wanted, SIGUSR2); /* from ourselves: --join was refused */
     (void)pthread_sigmask(SIG_BLOCK, wanted, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
 }
@@ -163,7 +164,7 @@ static int wait_for_end(struct server *server, const sigset_t *wanted, pid_t chi
         }
         if (number != SIGCHLD) {
             log_event(LOG_INFO, "master", "event=stopping signal=%s", strsignal(number));
-            return EXIT_SUCCESS;
+            return number == SIGUSR2 ? EXIT_FAILURE : EXIT_SUCCESS;
         }
         int status;
         if (child > 0 && waitpid(child, &status, WNOHANG) == child)
@@ -172,7 +173,7 @@ static int wait_for_end(struct server *server, const sigset_t *wanted, pid_t chi
 }
 
 /* The exit status. */
-static int serve(const struct config *config, const char *self, bool rebalance)
+static int serve(struct config *config, const char *self, bool rebalance)
 {
     sigset_t wanted;
     struct server *server;

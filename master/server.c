@@ -1,9 +1,9 @@
 /*
- * The parts of a master, in the order in which they need each other: locks, table of volumes, pool
- * → the index → the volumes that it has → the registry → the loops, each with its server → janitor
- * and health checks on the first loop → the threads. Stopping is the same backwards, with one
- * addition: before anything is freed all loops come to rest, since a flow has its memory in several
- * parts at once.
+ * The parts of a master, in the order in which they need each other: locks, pool
+ * → the index → its shard → the volumes that it has → the registry → the loops, each with its
+ * server → janitor and health checks on the first loop → the threads. Stopping is the same
+ * backwards, with one addition: before anything is freed all loops come to rest, since a flow has
+ * its memory in several parts at once.
  *
  * Threads: all of this runs on the main thread. What touches a loop after its thread has started
  * goes there (on_all_loops()).
@@ -44,6 +44,7 @@
 #include "master/requests/verdict.h"
 #include "master/s3/door.h"
 #include "master/s3/expiry.h"
+#include "master/shards/start.h"
 #include "master/volumes/health.h"
 #include "master/volumes/registry.h"
 #include "master/volumes/subvolumes.h"
@@ -64,7 +65,7 @@ enum {
 
 struct server {
     struct master master;
-    struct config const *config;
+    struct config *config;
     struct health *health;
     pthread_t *threads;
     size_t thread_count;
@@ -116,6 +117,13 @@ static enum status add_volumes(struct server *server)
 {
     const struct option_list *list = &server->config->volumes;
     enum status st = index_scan_volumes(server->master.index, add_known, server->master.volumes);
+    if (!shards_keep_volumes(server->master.shards)) {
+        if (list->count)
+            log_event(LOG_INFO, "master",
+                      "event=volumes-ignored advice=\"a shard learns the volumes from the first "
+                      "one; add others with 'larder add-volume'\"");
+        return st;
+    }
     struct buf names = BUF_INIT;
     struct buf ours = BUF_INIT;
     for (size_t i = 0; i < list->count; i++)
@@ -267,6 +275,8 @@ static enum status open_index(struct server *server)
         .reserve_bytes = config->reserve_bytes,
         .log = cluster_log(server->master.cluster),
         .changes = server->master.changes,
+        .shards = shards_told,
+        .shards_arg = server->master.shards,
     };
     return index_open(&server->master.index, &options);
 }
@@ -317,10 +327,12 @@ static void warn_if_open(const struct config *config)
                   "of them the same --secret FILE\"");
 }
 
-/* Nothing is written or removed on the word of an index that may be out of date. */
-static bool is_restored(const void *arg)
+/* Nothing is written or removed on the word of an index that may be out of date, or has not the
+ * key. */
+static bool is_closed(const void *arg, const struct key *key)
 {
-    return index_restored(arg);
+    const struct master *master = arg;
+    return index_restored(master->index) || !shards_may_change(master->shards, key);
 }
 
 /* The index before everything that listens: who cannot open it must not answer anybody. */
@@ -330,10 +342,10 @@ static enum status start_parts(struct server *server)
     master->started_ms = loop_now_ms();
     master->config = server->config;
     master->locks = keylock_new();
-    master->volumes = volumes_new(server->config->subvolumes, server->config->down_after_ms);
+    master->shards = shards_new(master);
     master->pool = pool_new(server->config->pool_threads, POOL_QUEUE);
     master->changes = changes_new((size_t)server->config->watch_log_bytes);
-    if (!master->locks || !master->volumes || !master->pool || !master->changes)
+    if (!master->locks || !master->shards || !master->pool || !master->changes)
         return ST_NO_MEMORY;
     enum status st = server->config->credentials ? open_credentials(master) : ST_OK;
     if (!st && server->config->cluster.count) {
@@ -343,9 +355,12 @@ static enum status start_parts(struct server *server)
     }
     if (!st)
         st = open_index(server);
+    if (!st)
+        st = shards_open(master->shards, server->config);
     if (!st) {
-        keylock_guard(master->locks, is_restored, master->index);
-        st = add_volumes(server);
+        keylock_guard(master->locks, is_closed, master);
+        master->volumes = volumes_new(server->config->subvolumes, server->config->down_after_ms);
+        st = master->volumes ? add_volumes(server) : ST_NO_MEMORY;
     }
     if (!st)
         st = subvolumes_check(master->index, master->volumes, server->config->subvolumes);
@@ -354,6 +369,8 @@ static enum status start_parts(struct server *server)
         st = ST_NO_MEMORY;
     if (!st)
         st = start_workers(server);
+    if (!st)
+        st = shards_start(master->shards);
     if (!st && master->cluster)
         st = cluster_start(master->cluster, server_port(server));
     if (!st)
@@ -392,6 +409,7 @@ static void free_parts(struct server *server)
     census_free(master->census);
     expiry_free(master->expiry);
     index_close(master->index);
+    shards_free(master->shards);
     health_free(server->health);
     janitor_free(master->janitor);
     for (size_t i = 0; i < master->worker_count; i++) {
@@ -416,7 +434,7 @@ static void free_parts(struct server *server)
 }
 
 /* Everything that fails has logged why, or does so here. */
-enum status server_start(struct server **to, const struct config *config)
+enum status server_start(struct server **to, struct config *config)
 {
     struct server *server = calloc(1, sizeof *server);
     if (!server)
@@ -488,6 +506,7 @@ static void drain(void *arg, struct worker *worker)
     janitor_stop(server->master.janitor);
     snapshots_stop(server->master.snapshots);
     expiry_stop(server->master.expiry);
+    shards_stop(server->master.shards);
     census_stop(server->master.census);
 }
 
@@ -500,7 +519,7 @@ static void look_for_rest(void *arg, struct worker *worker)
     if (worker == master->workers)
         server->rests = server->rests && janitor_idle(master->janitor) &&
                         census_idle(master->census) && expiry_idle(master->expiry) &&
-                        health_idle(server->health);
+                        health_idle(server->health) && shards_idle(master->shards);
 }
 
 /* Again and again until all loops are idle in one and the same round, as a request of one loop may

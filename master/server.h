@@ -12,7 +12,7 @@ struct config;
 struct server;
 
 /* Opens the index, starts loops and threads, listens. What fails is logged. */
-enum status server_start(struct server **to, const struct config *config) MUST_CHECK;
+enum status server_start(struct server **to, struct config *config) MUST_CHECK;
 uint16_t server_port(const struct server *server);
 /* Blocks until /admin/ready would say 200, or `most_ms` are over. */
 void server_wait_ready(struct server *server, unsigned most_ms);

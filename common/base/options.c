@@ -24,6 +24,10 @@
 #include "common/base/text.h"
 #include "common/base/version.h"
 
+enum { OPTIONS_MAX = 80 };
+
+static bool said[OPTIONS_MAX]; /* by position in the table */
+
 static bool is_flag(const struct option_spec *option)
 {
     return option->kind == OPTION_FLAG || option->kind == OPTION_SWITCH;
@@ -176,6 +180,7 @@ static bool set_option(const struct option_program *program, const struct option
 {
     int choice;
     bool memory = true;
+    said[option - program->options] = true;
     switch (option->kind) {
     case OPTION_FLAG:
     case OPTION_SWITCH:
@@ -386,7 +391,7 @@ static void print_help(const struct option_program *program)
 /* --- command line --- */
 
 /* getopt's tables, made of ours. */
-enum { OPTIONS_MAX = 80, NAME_LENGTH = 40 };
+enum { NAME_LENGTH = 40 };
 struct tables {
     struct option longs[2 * OPTIONS_MAX + 4];
     char names[OPTIONS_MAX][NAME_LENGTH]; /* "no-NAME" */
@@ -495,11 +500,18 @@ enum options_result options_parse(const struct option_program *program, int argc
 {
     struct tables tables = {0};
     make_tables(program, &tables);
+    memset(said, 0, sizeof said);
     enum options_result result = pass(program, &tables, argc, argv, true);
     if (result == OPTIONS_OK)
         result = pass(program, &tables, argc, argv, false);
     *rest = optind;
     return result;
+}
+
+bool options_said(const struct option_program *program, const char *name)
+{
+    const struct option_spec *option = find_option(program, name);
+    return option && said[option - program->options];
 }
 
 /* Only texts and lists own memory. Afterwards they are empty, so twice does no harm. */

@@ -75,6 +75,10 @@ enum options_result options_parse(const struct option_program *program, int argc
 bool options_config(const struct option_program *program, const char *text, size_t len,
                     const char *origin) MUST_CHECK;
 
+/* Whether the last options_parse(), or an options_config() since, has set the option of that name.
+ */
+bool options_said(const struct option_program *program, const char *name) MUST_CHECK;
+
 /* Frees texts and lists. */
 void options_free(const struct option_program *program);
 

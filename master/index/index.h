@@ -49,6 +49,10 @@ struct index_options {
     const struct index_log *log; /* NULL: one master. It must outlive the index */
     struct changes
         *changes; /* where what was applied is told; NULL: nowhere. It outlives the index */
+    /* Gets the map of shards ("": none; NULL: it cannot be read) and index_restored(), at the start
+     * and whenever one may have changed, before the next write. False: it wants them again. */
+    bool (*shards)(void *arg, const char *map, bool restored);
+    void *shards_arg;
 };
 
 /* Opens or makes it. Failures are logged with what the operator can do about them. */
@@ -120,6 +124,12 @@ void index_change_event(struct index_change *change, enum changes_event event,
 /* From now on the index counts as one that was restored, or does not any more. One that does
  * already keeps what it knows of its backup. */
 void index_change_restored(struct index_change *change, bool restored);
+/* The map of shards, as JSON. */
+void index_change_shards(struct index_change *change, const char *map);
+
+/* An empty index becomes one of this store, as if it were that old. */
+void index_change_store(struct index_change *change, const char *store, uint64_t owning_ms);
+
 /* Frees its memory; not while it is under way. */
 void index_change_free(struct index_change *change);
 

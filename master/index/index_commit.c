@@ -22,6 +22,8 @@
 #include "common/base/planted.h"
 #include "common/base/thread.h"
 #include "common/format/entry.h"
+#include "common/format/shard_map.h"
+#include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
 
 enum {
@@ -97,12 +99,32 @@ void index_change_restored(struct index_change *change, bool restored)
     entry_add_op(&change->ops, INDEX_RESTORED, "", 0, restored ? "{}" : NULL, 2);
 }
 
+void index_change_shards(struct index_change *change, const char *map)
+{
+    entry_add_op(&change->ops, SHARD_MAP_ENTRY, "", 0, map, strlen(map));
+    entry_add_op(&change->ops, INDEX_LAST, "", 0, "", 0);
+}
+
+void index_change_store(struct index_change *change, const char *store, uint64_t owning_ms)
+{
+    char time[24];
+    size_t len = (size_t)snprintf(time, sizeof time, "%" PRIu64, owning_ms);
+    entry_add_op(&change->ops, INDEX_STORE, "", 0, store, IDENTITY_SIZE);
+    entry_add_op(&change->ops, INDEX_BORN, "", 0, time, len);
+    entry_add_op(&change->ops, INDEX_OWNING, "", 0, time, len);
+}
+
 void index_change_free(struct index_change *change)
 {
     buf_free(&change->ops);
 }
 
 /* --- the batch --- */
+
+static bool is_on(const struct entry_op *op, const char *key)
+{
+    return op->key_len == strlen(key) && memcmp(op->key, key, op->key_len) == 0;
+}
 
 /* What an operation on one of the index's own keys means beside what it stores. True where it is
  * not to be stored. */
@@ -115,15 +137,19 @@ static bool note_own(struct index *index, const struct entry_op *op)
                           op->value_len);
         return true;
     }
-    if (op->key_len == strlen(INDEX_TURN) && memcmp(op->key, INDEX_TURN, op->key_len) == 0 &&
-        op->value && op->value_len == IDENTITY_SIZE) {
+    char *id = is_on(op, INDEX_TURN) ? index->turn : is_on(op, INDEX_STORE) ? index->store : NULL;
+    if (id && op->value && op->value_len == IDENTITY_SIZE) {
         (void)pthread_mutex_lock(&index->lock);
-        memcpy(index->turn, op->value, IDENTITY_SIZE);
-        index->turn[IDENTITY_SIZE] = '\0';
+        *(char *)mempcpy(id, op->value, IDENTITY_SIZE) = '\0';
         (void)pthread_mutex_unlock(&index->lock);
     }
-    if (op->key_len == strlen(INDEX_RESTORED) &&
-        memcmp(op->key, INDEX_RESTORED, op->key_len) == 0) {
+    if (op->value && (is_on(op, INDEX_BORN) || is_on(op, INDEX_OWNING))) {
+        char time[24];
+        (void)snprintf(time, sizeof time, "%.*s", (int)op->value_len, op->value);
+        *(is_on(op, INDEX_BORN) ? &index->born_ms : &index->owning_ms) = strtoull(time, NULL, 10);
+    }
+    index->untold |= is_on(op, SHARD_MAP_ENTRY) || is_on(op, INDEX_RESTORED);
+    if (is_on(op, INDEX_RESTORED)) {
         /* A value that is there says of when the backup is: it is kept. */
         bool kept = index->restored_next && op->value;
         index->restored_next = op->value != NULL;
@@ -169,6 +195,19 @@ static bool has_room(struct index *index)
         return false;
     index->room_until_ms = now + ROOM_MS;
     return true;
+}
+
+/* From the database, since that is what counts after a write that failed. */
+static void tell_shards(struct index *index)
+{
+    struct buf map = BUF_INIT;
+    if (!index->options.shards)
+        return;
+    enum status st = ldb_get(index->db, SHARD_MAP_ENTRY, strlen(SHARD_MAP_ENTRY), &map);
+    index->untold =
+        !index->options.shards(index->options.shards_arg,
+                               st && st != ST_NOT_FOUND ? NULL : buf_text(&map), index->restored);
+    buf_free(&map);
 }
 
 /* Opens the database anew after a failed write. Readers wait meanwhile, a few milliseconds. */
@@ -225,6 +264,8 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
         index->restored = index->restored_next;
     if (!index->restored)
         index->restored_made_ms = 0;
+    if (index->db && (index->untold || index->reopened))
+        tell_shards(index);
     /* Opened anew, the database may show what a failed write has left in its log: changes of which
      * nobody was told. With the first numbers behind them everyone begins anew. */
     if (changes && (st || index->reopened))
@@ -387,6 +428,8 @@ enum status index_open_db(struct index *index)
         st = index_load(index);
     if (st)
         explain(st, index->path, error);
+    else
+        tell_shards(index);
     free(error);
     return st;
 }

@@ -12,7 +12,6 @@
 #include "master/index/record_cache.h"
 
 /* Prefixes of LevelDB's keys that are no keys of clients', which begin with '/'. */
-#define INDEX_VOLUME   "!v"         /* … NAME: the JSON of a volume */
 #define INDEX_SEQUENCE "!msequence" /* number of the last batch */
 #define INDEX_CLOSED   "!mclosed"   /* the same: it was closed after that, and all is on the disk */
 #define INDEX_ID       "!mid"       /* identity of this index */
@@ -25,7 +24,9 @@
 #define INDEX_STORE    "!mstore"    /* identity of the store, where it is not that of this index */
 #define INDEX_LISTED   "!mlisted" /* … of its --volumes, where the index had keys: they are ours */
 #define INDEX_OWNING   "!mowning" /* unix milliseconds of the first turn */
-#define INDEX_EVENT    "!e"       /* … KEY: in changes only; told to watchers, and not stored */
+#define INDEX_LAST                                                                                 \
+    "!z" /* empty: ends scans of INDEX_WORK before keys that a shard has given away */
+#define INDEX_EVENT "!e" /* … KEY: in changes only; told to watchers, and not stored */
 
 enum { INDEX_DAMAGE_TOLD = 64 };
 
@@ -80,6 +81,7 @@ struct index {
     pthread_mutex_t write_lock;     /* one writes to the database at a time; guards what follows */
     bool broken;                    /* the last write failed */
     bool reopened;                  /* after that; watchers were not told yet */
+    bool untold;                    /* options.shards is to be called */
     bool restored_next;             /* `restored`, once what is in the batch is written */
     _Atomic uint64_t room_until_ms; /* until then the disk has room, loop_now_ms() */
     struct ldb_batch *batch;        /* empty between two writes */

@@ -26,7 +26,7 @@ struct held {
 
 struct keylock {
     uint64_t seed;
-    bool (*closed)(const void *arg); /* NULL: never */
+    bool (*closed)(const void *arg, const struct key *key); /* NULL: never */
     const void *closed_arg;
     pthread_mutex_t lock; /* over all below; held for some hundred nanoseconds a write */
     size_t count;
@@ -43,7 +43,8 @@ struct keylock *keylock_new(void)
     return locks;
 }
 
-void keylock_guard(struct keylock *locks, bool (*closed)(const void *arg), const void *arg)
+void keylock_guard(struct keylock *locks, bool (*closed)(const void *arg, const struct key *key),
+                   const void *arg)
 {
     locks->closed = closed;
     locks->closed_arg = arg;
@@ -81,7 +82,7 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool quiet)
     memcpy(held->bytes, key->bytes, key->len);
     struct held **at = lock_and_find(locks, key);
     /* Asked in here: whoever closes it and then counts the locks sees all that got through. */
-    bool taken = !*at && !(locks->closed && locks->closed(locks->closed_arg));
+    bool taken = !*at && !(locks->closed && locks->closed(locks->closed_arg, key));
     if (taken) {
         *at = held;
         locks->count++;
@@ -120,6 +121,16 @@ void keylock_release(struct keylock *locks, const struct key *key)
     }
     (void)pthread_mutex_unlock(&locks->lock);
     free(held);
+}
+
+void keylock_each(struct keylock *locks, void (*fn)(void *arg, const char *key, size_t len),
+                  void *arg)
+{
+    (void)pthread_mutex_lock(&locks->lock);
+    for (size_t i = 0; i < BUCKETS; i++)
+        for (const struct held *held = locks->buckets[i]; held; held = held->next)
+            fn(arg, held->bytes, held->len);
+    (void)pthread_mutex_unlock(&locks->lock);
 }
 
 size_t keylock_count(struct keylock *locks)

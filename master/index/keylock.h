@@ -16,9 +16,10 @@ struct keylock;
 struct keylock *keylock_new(void) MUST_CHECK;
 void keylock_free(struct keylock *locks);
 
-/* From now on no lock is given while closed(arg) says so; those that are held stay. Before the
+/* From now on no lock is given while closed(arg, key) says so; those that are held stay. Before the
  * first lock. */
-void keylock_guard(struct keylock *locks, bool (*closed)(const void *arg), const void *arg);
+void keylock_guard(struct keylock *locks, bool (*closed)(const void *arg, const struct key *key),
+                   const void *arg);
 
 /* False where another has it, or memory is short. From any thread. */
 bool keylock_try(struct keylock *locks, const struct key *key) MUST_CHECK;
@@ -28,6 +29,10 @@ bool keylock_try_quietly(struct keylock *locks, const struct key *key) MUST_CHEC
 bool keylock_is_quiet(struct keylock *locks, const struct key *key);
 /* By whoever holds it, on any thread. */
 void keylock_release(struct keylock *locks, const struct key *key);
+/* Calls fn for each key that is held; it must not come here. */
+void keylock_each(struct keylock *locks, void (*fn)(void *arg, const char *key, size_t len),
+                  void *arg);
+
 /* How many are held. */
 size_t keylock_count(struct keylock *locks);
 

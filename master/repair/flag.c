@@ -17,6 +17,7 @@
 #include "master/index/index.h"
 #include "master/index/keylock.h"
 #include "master/repair/janitor.h"
+#include "master/shards/shards.h"
 
 enum { TRIES = 40, PAUSE_MS = 50 }; /* two seconds in all */
 
@@ -88,9 +89,10 @@ static void flag_turned(void *arg)
     struct flag *flag = arg;
     struct master *master = flag->worker->master;
     flag->locked = keylock_try_quietly(master->locks, &flag->key);
-    if (!flag->locked && try_again(flag))
+    bool gone = !flag->locked && shards_other(master->shards, &flag->key);
+    if (!flag->locked && !gone && try_again(flag))
         return;
-    enum status st = ST_BUSY;
+    enum status st = gone ? ST_SHARD : ST_BUSY;
     if (flag->locked)
         st = index_get_all(master->index, &flag->key, &flag->rec);
     if (st || !set_flag(flag)) {

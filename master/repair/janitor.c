@@ -330,9 +330,7 @@ void janitor_wake(struct janitor *janitor)
 static void watch_clients(struct janitor *janitor)
 {
     const struct master *master = janitor->worker->master;
-    uint64_t requests = 0;
-    for (size_t i = 0; i < master->worker_count; i++)
-        requests += atomic_load(&master->workers[i].requests);
+    uint64_t requests = master_requests(master);
     bool busy = (requests - janitor->requests) * 1000 >= (uint64_t)BUSY_RATE * WATCH_MS;
     janitor->requests = requests;
     janitor->walk.at_once =

@@ -27,6 +27,7 @@
 #include "master/copies/fanout.h"
 #include "master/index/index.h"
 #include "master/index/keylock.h"
+#include "master/shards/shards.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -90,6 +91,7 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
     return created && !json_bool(json_member(entry, "loose"), false) &&
            volumes_kind(master->volumes, orphans->place) == VOLUME_LARDER &&
            created >= index_owning_ms(master->index) &&
+           created >= shards_since_ms(master->shards) &&
            created + master->config->orphan_after_ms <= loop_wall_ms();
 }
 
@@ -188,7 +190,7 @@ static bool look_at(struct orphans *orphans, const struct json *entry)
         push(orphans, name);
         return false;
     }
-    if (!find_key(orphans, name))
+    if (!find_key(orphans, name) || !shards_is_here(orphans->worker->master->shards, &orphans->key))
         return false;
     orphans->counts.files++;
     return may_be_orphan(orphans, entry) && remove_orphan(orphans);

@@ -25,6 +25,8 @@
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
 #include "master/requests/verdict.h"
+#include "master/shards/members.h"
+#include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
 static void health(struct worker *worker, struct http_request *req)
@@ -137,6 +139,12 @@ static void damage_flagged(void *arg, enum status st)
         http_reply(req, 204, NULL, 0);
 }
 
+static void damage_flag(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    if (!flag_start(worker, key, FLAG_SUSPECT, damage_flagged, req))
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+}
+
 static void damage_read(struct worker *worker, struct http_request *req, enum status st,
                         const struct buf *text, int what UNUSED)
 {
@@ -149,10 +157,10 @@ static void damage_read(struct worker *worker, struct http_request *req, enum st
         (!st && (!path || name_parse(path, strlen(path), &key, &generation, &naming))))
         st = ST_BAD_REQUEST;
     json_free(json);
-    if (!st && !flag_start(worker, &key, FLAG_SUSPECT, damage_flagged, req))
-        st = ST_NO_MEMORY;
     if (st)
         http_reply_status(req, st, st == ST_BAD_REQUEST ? DAMAGE_BODY : NULL);
+    else
+        route_by_key(worker, req, &key, damage_flag);
 }
 
 static void damage_start(struct worker *worker, struct http_request *req)
@@ -161,6 +169,19 @@ static void damage_start(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_BUSY, "nothing is repaired yet; tell it later");
     else
         input_body(worker, req, 4096, damage_read, 0, DAMAGE_BODY);
+}
+
+/* --- of shards --- */
+
+static void post_shards(struct worker *worker, struct http_request *req)
+{
+    input_body(worker, req, SHARDS_BODY_MAX, shards_posted, 0,
+               "send the URL of a shard's master, with ?remove");
+}
+
+static void take(struct worker *worker, struct http_request *req)
+{
+    input_body(worker, req, SHARDS_BODY_MAX, shards_take, 0, "only shards send batches");
 }
 
 /* --- which page it is --- */
@@ -186,6 +207,9 @@ static const struct {
     {"/admin/digest", false, digest_start},
     {"/admin/reconcile", true, reconcile_start},
     {"/admin/checkpoint", false, checkpoint_start},
+    {"/admin/shards", false, shards_show},
+    {"/admin/shards", true, post_shards},
+    {"/admin/take", true, take},
 };
 
 /* Allow is a must with 405 (RFC 9110, 15.5.6). */
@@ -200,16 +224,20 @@ void admin_start(struct worker *worker, struct http_request *req)
     size_t len;
     const char *path = http_request_path(req, &len);
     enum http_method method = http_request_method(req);
+    bool reads = method == HTTP_GET || method == HTTP_HEAD;
+    bool writes = method == HTTP_POST || method == HTTP_PUT;
+    const bool *posted = NULL; /* of a page that is there for other methods */
     for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++) {
         if (strlen(pages[i].path) != len || memcmp(pages[i].path, path, len) != 0)
             continue;
-        bool reads = method == HTTP_GET || method == HTTP_HEAD;
-        bool writes = method == HTTP_POST || method == HTTP_PUT;
-        if (pages[i].post ? writes : reads)
+        if (pages[i].post ? writes : reads) {
             pages[i].start(worker, req);
-        else
-            refuse_method(req, pages[i].post);
-        return;
+            return;
+        }
+        posted = &pages[i].post;
     }
-    http_reply_status(req, ST_NOT_FOUND, NULL);
+    if (posted)
+        refuse_method(req, *posted);
+    else
+        http_reply_status(req, ST_NOT_FOUND, NULL);
 }

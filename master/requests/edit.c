@@ -27,6 +27,7 @@
 #include "master/copies/fanout.h"
 #include "master/index/keylock.h"
 #include "master/requests/verdict.h"
+#include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
 /* LOCKED_MS, CLAIMED_MS: what a write waits at most, for a key and for disks: of a volume with very
@@ -120,10 +121,21 @@ static void edit_look(void *arg)
         edit_lock(edit);
 }
 
+/* The key has left this shard, or is about to: the client follows it when it has arrived. */
+static void edit_elsewhere(struct edit *edit)
+{
+    if (shards_other(edit->worker->master->shards, &edit->key) || !waits(edit, SHARDS_WAIT_MS))
+        edit_end(edit, ST_SHARD, status_text(ST_SHARD));
+}
+
 static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
     edit->locked = keylock_try(master->locks, &edit->key);
+    if (!edit->locked && !shards_may_change(master->shards, &edit->key)) {
+        edit_elsewhere(edit);
+        return;
+    }
     if (!edit->locked && !edit->req && waits(edit, ORDERED_MS))
         return;
     enum status st = edit->locked ? ST_OK : ST_CONFLICT;
@@ -304,6 +316,8 @@ void edit_end(struct edit *edit, enum status st, const char *why)
         why = verdict_why(master, st, text);
     if (edit->order.done)
         edit->order.done(edit->order.arg, st, why, edit->rec.md5);
+    else if (st == ST_SHARD)
+        route_to_shard(edit->worker, edit->req, shards_other(master->shards, &edit->key));
     else if (st)
         http_reply_status(edit->req, st, why);
     else

@@ -6,9 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/secret.h"
 #include "common/base/buf.h"
-#include "common/format/scheme.h"
 #include "common/http/http_server.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
@@ -17,6 +15,7 @@
 #include "master/index/index.h"
 #include "master/requests/input.h"
 #include "master/requests/verdict.h"
+#include "master/shards/route.h"
 
 /* A read that waits. Nobody touches its request meanwhile; should the client go away, the
  * answer is dropped. */
@@ -43,31 +42,34 @@ static bool is_own_page(const struct http_request *req)
            !(len == 18 && memcmp(path, "/admin/volume-keys", 18) == 0);
 }
 
-/* True where there is another master that writes: the client is sent to the same URI there, encoded
- * as it came. The body has not been read: a client that waits for 100 Continue sends it there only.
- */
+/* True where there is another master that writes, and the client was sent there. */
 static bool redirect(struct worker *worker, struct http_request *req)
 {
     char writer[CLUSTER_ADDRESS_MAX];
-    size_t path_len;
-    size_t query_len;
-    const char *path = http_request_path(req, &path_len);
-    const char *query = http_request_query(req, &query_len);
     if (!cluster_writer(worker->master->cluster, writer))
         return false;
-    struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s%.*s%s%.*s", url_scheme(), writer, (int)path_len, path,
-             query_len ? "?" : "", (int)query_len, query);
-    if (worker->master->credentials) /* which clients do not take along to another host */
-        secret_add_ticket(&url, TICKET_FOR_MASTER, http_request_head(req));
-    if (buf_ok(&url)) {
-        http_reply_field(req, "Location", buf_text(&url));
-        http_reply(req, 307, NULL, 0);
-    } else {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-    }
-    buf_free(&url);
+    route_to_master(worker, req, writer);
     return true;
+}
+
+/* Each shard counts for itself: its numbers are "SHARD:N", those of shard 1 just "N". */
+static void add_sequence(const struct master *master, struct http_request *req, uint64_t sequence)
+{
+    unsigned self = shards_self(master->shards);
+    if (self == 1)
+        http_reply_fieldf(req, "Larder-Sequence", "%" PRIu64, sequence);
+    else
+        http_reply_fieldf(req, "Larder-Sequence", "%u:%" PRIu64, self, sequence);
+}
+
+/* 0 for one of another shard. False: it is none. */
+static bool read_sequence(const struct master *master, const char *text, uint64_t *sequence)
+{
+    const char *colon = strchr(text, ':');
+    bool sound = input_is_number(colon ? colon + 1 : text, sequence);
+    if ((colon ? strtoul(text, NULL, 10) : 1) != shards_self(master->shards))
+        *sequence = 0;
+    return sound;
 }
 
 /* Answers of reads have the field already: what they have seen may be older than what is there
@@ -76,7 +78,7 @@ void gate_answering(struct http_request *req, void *arg)
 {
     const struct worker *worker = arg;
     if (worker->master->cluster && !reads(req))
-        http_reply_fieldf(req, "Larder-Sequence", "%" PRIu64, index_logged(worker->master->index));
+        add_sequence(worker->master, req, index_logged(worker->master->index));
 }
 
 /* --- reads --- */
@@ -91,7 +93,7 @@ static void refuse(struct http_request *req, enum status st, const char *otherwi
 /* The field before the reading: what that sees is at least as new. */
 static void read_now(struct worker *worker, struct http_request *req, gate_route *route)
 {
-    http_reply_fieldf(req, "Larder-Sequence", "%" PRIu64, index_sequence(worker->master->index));
+    add_sequence(worker->master, req, index_sequence(worker->master->index));
     route(worker, req);
 }
 
@@ -135,7 +137,7 @@ static void pass_read(struct worker *worker, struct http_request *req, gate_rout
     const char *empty = cluster_why_void(master->cluster);
     bool stale = master->config->stale_reads || http_request_has(req, "stale");
     uint64_t least = 0;
-    if (seen && !input_is_number(seen, &least))
+    if (seen && !read_sequence(master, seen, &least))
         http_reply_status(req, ST_BAD_REQUEST, "Larder-Sequence takes a number");
     else if (empty)
         http_reply_status(req, ST_LAGGING, empty);

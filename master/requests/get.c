@@ -18,6 +18,7 @@
 #include "master/repair/flag.h"
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
+#include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
 enum { AVOID_MAX = 2048 };
@@ -70,6 +71,8 @@ static bool avoids_copy(const struct found *found)
 static void reply_missing(struct worker *worker, struct http_request *req, const struct key *key)
 {
     const char *fallback = worker->master->config->fallback;
+    if (route_if_gone(worker, req, key))
+        return;
     if (!fallback) {
         http_reply_status(req, ST_NOT_FOUND, NULL);
         return;

@@ -19,6 +19,7 @@
 #include "master/index/index.h"
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
+#include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
 enum { LIMIT = 1000, LIMIT_MAX = 10000 }; /* records of a page; it is held in memory */
@@ -227,6 +228,10 @@ void keys_record(struct worker *worker, struct http_request *req, const struct k
     struct record rec;
     struct buf text = BUF_INIT;
     enum status st = index_get_all(worker->master->index, key, &rec);
+    if (route_if_gone(worker, req, key)) {
+        record_free(&rec);
+        return;
+    }
     if (!st && rec.state == KEY_ABSENT)
         st = ST_NOT_FOUND;
     if (!st) {

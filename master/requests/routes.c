@@ -22,6 +22,7 @@
 #include "master/requests/input.h"
 #include "master/requests/permit.h"
 #include "master/requests/welcome.h"
+#include "master/shards/route.h"
 
 /* --- what larder does not do ---
  *
@@ -123,6 +124,19 @@ static void route_change(struct worker *worker, struct http_request *req, const 
     edit_start(worker, req, key, flow);
 }
 
+static void route_key(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    enum http_method method = http_request_method(req);
+    if (method != HTTP_GET && method != HTTP_HEAD)
+        route_change(worker, req, key);
+    else if (http_request_has(req, "record"))
+        keys_record(worker, req, key);
+    else if (is_relayed(worker->master->config, req))
+        get_relayed(worker, req, key);
+    else
+        get_start(worker, req, key);
+}
+
 static bool asks_for_list(const struct http_request *req)
 {
     return http_request_has(req, "list") || http_request_has(req, "unlinked");
@@ -162,14 +176,8 @@ static void route(struct worker *worker, struct http_request *req)
                           st == ST_BAD_REQUEST
                               ? "a key has 2 to 1024 bytes, no NUL, and no broken escapes"
                               : NULL);
-    else if (!reads)
-        route_change(worker, req, &key);
-    else if (http_request_has(req, "record"))
-        keys_record(worker, req, &key);
-    else if (is_relayed(worker->master->config, req))
-        get_relayed(worker, req, &key);
     else
-        get_start(worker, req, &key);
+        route_by_key(worker, req, &key, route_key);
 }
 
 void routes_handle(struct http_request *req, void *arg)
@@ -202,5 +210,6 @@ void routes_answering(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
     gate_answering(req, worker);
+    route_answering(worker->master->shards, req);
     http_latency_note(worker->latency, kind_of(req), req);
 }

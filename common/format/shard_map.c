@@ -1,0 +1,208 @@
+#include "common/format/shard_map.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/md5.h"
+
+enum { GROUP_MAX = 7 }; /* masters of a shard whose addresses are kept */
+
+struct shard_map *shard_map_new(size_t room)
+{
+    struct shard_map *map = malloc(sizeof *map + room * sizeof map->shards[0]);
+    if (map)
+        memset(map, 0, sizeof *map);
+    return map;
+}
+
+struct shard_map *shard_map_copy(const struct shard_map *map, size_t room)
+{
+    struct shard_map *copy = shard_map_new(room);
+    return copy ? memcpy(copy, map, sizeof *map + map->count * sizeof map->shards[0]) : NULL;
+}
+
+struct shard *shard_map_find(const struct shard_map *map, unsigned name)
+{
+    for (size_t i = 0; i < map->count; i++)
+        if (map->shards[i].name == name)
+            return (struct shard *)&map->shards[i];
+    return NULL;
+}
+
+unsigned shard_map_first(const struct shard_map *map)
+{
+    return map->shards[map->shards[0].name == map->leaves].name;
+}
+
+bool shard_map_has_given(const struct shard_map *map)
+{
+    for (size_t i = 0; i < map->count; i++)
+        if (shard_map_gives(map, map->self, map->shards[i].name))
+            return !strcmp(map->given, SHARD_END) || !shard_map_find(map, map->self);
+    return true;
+}
+
+bool shard_map_has_taken(const struct shard_map *map)
+{
+    for (const struct shard *at = map->shards; at < map->shards + map->count; at++)
+        if (shard_map_gives(map, at->name, map->self) && strcmp(at->taken, SHARD_END) != 0)
+            return false;
+    return true;
+}
+
+void shard_map_begin(struct shard_map *map, uint64_t number, unsigned joins, unsigned leaves)
+{
+    map->number = number;
+    map->joins = joins;
+    map->leaves = leaves;
+    map->given[0] = map->sent[0] = 0;
+    map->passed = map->moved = 0;
+    for (size_t i = 0; i < map->count; i++)
+        map->shards[i].taken[0] = 0;
+}
+
+/* What is known here of those who stay is kept: each tells that of itself. */
+void shard_map_follow(struct shard_map *map, const struct shard_map *later)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < map->count; i++)
+        if (shard_map_find(later, map->shards[i].name))
+            map->shards[kept++] = map->shards[i];
+    for (size_t i = later->count; i--;) {
+        bool known = kept && map->shards[kept - 1].name == later->shards[i].name;
+        map->shards[i] = known ? map->shards[--kept] : later->shards[i];
+    }
+    map->count = later->count;
+    map->last = later->last;
+    map->since_ms = later->since_ms;
+    shard_map_begin(map, later->number, later->joins, later->leaves);
+}
+
+/* --- keys --- */
+
+bool shard_is_before(const char *key, size_t len, const char *position)
+{
+    size_t position_len = strlen(position);
+    int order = memcmp(key, position, len < position_len ? len : position_len);
+    return order < 0 || (order == 0 && len < position_len);
+}
+
+static void score_of(const char *key, size_t len, unsigned name, unsigned char score[MD5_SIZE])
+{
+    char digits[10];
+    size_t at = sizeof digits;
+    for (; name; name /= 10)
+        digits[--at] = (char)('0' + name % 10);
+    (void)!md5_pair(key, len, digits + at, sizeof digits - at, score);
+}
+
+struct shard_way shard_map_way(const struct shard_map *map, const char *key, size_t len)
+{
+    struct shard_way way = {0, 0};
+    unsigned char score[MD5_SIZE], from[MD5_SIZE] = {0}, to[MD5_SIZE] = {0};
+    for (const struct shard *at = map->shards; at < map->shards + map->count; at++) {
+        score_of(key, len, at->name, score);
+        if (at->name != map->joins && memcmp(score, from, MD5_SIZE) >= 0) {
+            memcpy(from, score, MD5_SIZE);
+            way.from = at->name;
+        }
+        if (at->name != map->leaves && memcmp(score, to, MD5_SIZE) >= 0) {
+            memcpy(to, score, MD5_SIZE);
+            way.to = at->name;
+        }
+    }
+    return way;
+}
+
+unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t len)
+{
+    struct shard_way way = shard_map_way(map, key, len);
+    if (way.from == way.to)
+        return way.to;
+    if (map->self == way.to) {
+        const struct shard *giver = shard_map_find(map, way.from);
+        return giver && shard_is_before(key, len, giver->taken) ? way.to : way.from;
+    }
+    if (map->self != way.from || shard_is_before(key, len, map->given))
+        return way.to;
+    return shard_is_before(key, len, map->sent) ? 0 : way.from;
+}
+
+/* --- addresses --- */
+
+bool shard_master(const struct shard *shard, size_t i, char address[SHARD_ADDRESS])
+{
+    const char *at = shard->masters;
+    for (; *at && i; at++)
+        i -= *at == ',';
+    (void)snprintf(address, SHARD_ADDRESS, "%.*s", (int)strcspn(at, ","), at);
+    return *at;
+}
+
+bool shard_has_master(const struct shard *shard, const char *address)
+{
+    char known[SHARD_ADDRESS];
+    for (size_t i = 0; shard_master(shard, i, known); i++)
+        if (!strcmp(known, address))
+            return true;
+    return false;
+}
+
+void shard_add_master(struct shard *shard, const char *address, bool group)
+{
+    char masters[SHARD_MASTERS] = "", known[SHARD_ADDRESS];
+    if (!*address || (group && shard_has_master(shard, address)))
+        return;
+    char *end = stpcpy(masters, address);
+    for (size_t i = 0; group && i < GROUP_MAX - 1 && shard_master(shard, i, known); i++)
+        if ((size_t)(end - masters) + 1 + strlen(known) < sizeof masters)
+            end = stpcpy(stpcpy(end, ","), known);
+    memcpy(shard->masters, masters, sizeof masters);
+}
+
+/* --- an index that was lost --- */
+
+void shard_news_of(struct shard_news *news, const struct shard_report *report, unsigned self)
+{
+    const struct shard *us = shard_map_find(report->map, self);
+    *news = (struct shard_news){.number = report->map->number,
+                                .roll = report->roll,
+                                .owning_ms = report->owning_ms,
+                                .our_life = us ? us->life : 0,
+                                .astray = report->astray,
+                                .ready = report->ready,
+                                .has_given = !report->astray && shard_map_has_given(report->map)};
+    memcpy(news->sent, report->map->sent, SHARD_POSITION);
+    if (us)
+        memcpy(news->taken, us->taken, SHARD_POSITION);
+}
+
+/* A taker counts the batch in flight as taken: the lost index may have changed its keys. A giver
+ * has in flight what some takers have and others lack. Of two that are both lost the giver is
+ * placed first. */
+unsigned shard_map_place(struct shard_map *map, const struct shard_news *news)
+{
+    const struct shard *self = shard_map_find(map, map->self);
+    const char *lowest = NULL, *highest = "";
+    for (size_t i = 0; self && i < map->count; i++) {
+        struct shard *other = &map->shards[i];
+        bool gives = shard_map_gives(map, other->name, map->self);
+        if (other == self)
+            continue;
+        if (news[i].number != map->number || news[i].our_life != self->life ||
+            (gives && news[i].astray))
+            return other->name;
+        if (gives)
+            memcpy(other->taken, news[i].sent, SHARD_POSITION);
+        if (!shard_map_gives(map, map->self, other->name) || news[i].astray)
+            continue;
+        if (!lowest || strcmp(news[i].taken, lowest) < 0)
+            lowest = news[i].taken;
+        if (strcmp(news[i].taken, highest) > 0)
+            highest = news[i].taken;
+    }
+    (void)snprintf(map->given, SHARD_POSITION, "%s", lowest ? lowest : "");
+    (void)snprintf(map->sent, SHARD_POSITION, "%s", highest);
+    return 0;
+}

@@ -1,0 +1,169 @@
+/* Maps and reports of shard_map.h as JSON. Positions are percent-encoded. */
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/shard_map.h"
+
+enum { FORMAT = 1 };
+
+#define HEX     "0123456789abcdef"
+#define ADDRESS "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.:-_[]%"
+
+static void add_text(struct buf *out, const char *name, const char *text)
+{
+    buf_addf(out, ",\"%s\":", name);
+    json_add_string(out, text, strlen(text));
+}
+
+static void add_position(struct buf *out, const char *name, const char *position)
+{
+    buf_addf(out, ",\"%s\":\"", name);
+    key_encode(out, position, strlen(position));
+    buf_addc(out, '"');
+}
+
+static void add_flag(struct buf *out, const char *name, bool flag)
+{
+    buf_addf(out, ",\"%s\":%s", name, flag ? "true" : "false");
+}
+
+void shard_map_write(const struct shard_map *map, struct buf *out)
+{
+    buf_addf(out,
+             "{\"format\":%d,\"number\":%" PRIu64
+             ",\"last\":%u,\"joins\":%u,\"leaves\":%u,\"since\":%" PRIu64
+             ",\"self\":%u,\"standing\":%d,\"passed\":%" PRIu64 ",\"moved\":%" PRIu64,
+             FORMAT, map->number, map->last, map->joins, map->leaves, map->since_ms, map->self,
+             (int)map->standing, map->passed, map->moved);
+    add_position(out, "given", map->given);
+    add_position(out, "sent", map->sent);
+    add_text(out, "settings", map->settings);
+    buf_adds(out, ",\"shards\":[");
+    for (size_t i = 0; i < map->count; i++) {
+        const struct shard *shard = &map->shards[i];
+        buf_addf(out, "%s\n{\"name\":%u,\"life\":%" PRIu64, i ? "," : "", shard->name, shard->life);
+        add_text(out, "id", shard->id);
+        add_text(out, "masters", shard->masters);
+        add_position(out, "taken", shard->taken);
+        buf_addc(out, '}');
+    }
+    buf_adds(out, "]}");
+}
+
+void shard_report_write(const struct shard_report *report, struct buf *out)
+{
+    buf_addf(out, "\"roll\":%" PRIu64 ",\"owning\":%" PRIu64, report->roll, report->owning_ms);
+    add_text(out, "store", report->store);
+    add_text(out, "id", report->id);
+    add_text(out, "address", report->address);
+    add_text(out, "settings", report->settings);
+    add_flag(out, "group", report->group);
+    add_flag(out, "writes", report->writes);
+    add_flag(out, "astray", report->astray);
+    add_flag(out, "ready", report->ready);
+    buf_adds(out, ",\n\"map\":");
+    shard_map_write(report->map, out);
+}
+
+/* --- reading --- */
+
+struct reading {
+    const struct json *object;
+    bool bad; /* a member is missing, or is not what it must be */
+};
+
+static uint64_t number_of(struct reading *in, const char *name, int64_t most)
+{
+    int64_t number = json_int(json_member(in->object, name), -1);
+    in->bad |= number < 0 || number > most;
+    return in->bad ? 0 : (uint64_t)number;
+}
+
+/* `letters`: all that it may have; NULL: any. */
+static void read_text(struct reading *in, const char *name, const char *letters, char *to,
+                      size_t size)
+{
+    const char *text = json_text(json_member(in->object, name));
+    if (text && strlen(text) < size && (!letters || !text[strspn(text, letters)]))
+        memcpy(to, text, strlen(text) + 1);
+    else
+        in->bad = true;
+}
+
+static void read_position(struct reading *in, const char *name, char to[SHARD_POSITION])
+{
+    const char *text = json_text(json_member(in->object, name));
+    long len = text ? key_decode(to, SHARD_POSITION - 1, text, strlen(text)) : -1;
+    to[len < 0 ? 0 : len] = 0;
+    in->bad |= (long)strlen(to) != len || strcmp(to, SHARD_END) > 0;
+}
+
+static bool is_sound(const struct shard_map *map)
+{
+    for (size_t i = 0; i < map->count; i++)
+        if (map->shards[i].name <= (i ? map->shards[i - 1].name : 0))
+            return false;
+    if (strcmp(map->given, map->sent) > 0 || (map->joins && map->leaves))
+        return false;
+    return !shard_map_moves(map) ||
+           (map->count > 1 && shard_map_find(map, map->joins + map->leaves));
+}
+
+struct shard_map *shard_map_read(const struct json *json)
+{
+    const struct json *shards = json_member(json, "shards");
+    size_t count = json_count(shards);
+    struct reading in = {json, false};
+    if (number_of(&in, "format", FORMAT) != FORMAT || !count || count > SHARDS_MAX)
+        return NULL;
+    struct shard_map *map = shard_map_new(count);
+    if (!map)
+        return NULL;
+    map->number = number_of(&in, "number", INT64_MAX);
+    map->last = (unsigned)number_of(&in, "last", INT_MAX);
+    map->joins = (unsigned)number_of(&in, "joins", map->last);
+    map->leaves = (unsigned)number_of(&in, "leaves", map->last);
+    map->since_ms = number_of(&in, "since", INT64_MAX);
+    map->self = (unsigned)number_of(&in, "self", INT_MAX);
+    map->standing = (enum shard_standing)number_of(&in, "standing", SHARD_PLACED);
+    map->passed = number_of(&in, "passed", INT64_MAX);
+    map->moved = number_of(&in, "moved", INT64_MAX);
+    read_position(&in, "given", map->given);
+    read_position(&in, "sent", map->sent);
+    read_text(&in, "settings", NULL, map->settings, SHARD_SETTINGS);
+    for (; map->count < count; map->count++) {
+        struct shard *shard = &map->shards[map->count];
+        in.object = json_item(shards, map->count);
+        *shard = (struct shard){.name = (unsigned)number_of(&in, "name", map->last)};
+        shard->life = number_of(&in, "life", INT64_MAX);
+        read_text(&in, "id", HEX, shard->id, sizeof shard->id);
+        read_text(&in, "masters", ADDRESS ",", shard->masters, SHARD_MASTERS);
+        read_position(&in, "taken", shard->taken);
+    }
+    if (!in.bad && is_sound(map))
+        return map;
+    free(map);
+    return NULL;
+}
+
+bool shard_report_read(struct shard_report *report, const struct json *json)
+{
+    struct reading in = {json, false};
+    *report = (struct shard_report){.group = json_bool(json_member(json, "group"), false),
+                                    .writes = json_bool(json_member(json, "writes"), false),
+                                    .astray = json_bool(json_member(json, "astray"), true),
+                                    .ready = json_bool(json_member(json, "ready"), false)};
+    report->roll = number_of(&in, "roll", INT64_MAX);
+    report->owning_ms = number_of(&in, "owning", INT64_MAX);
+    read_text(&in, "store", HEX, report->store, sizeof report->store);
+    read_text(&in, "id", HEX, report->id, sizeof report->id);
+    read_text(&in, "address", ADDRESS, report->address, SHARD_ADDRESS);
+    read_text(&in, "settings", NULL, report->settings, SHARD_SETTINGS);
+    if (!in.bad && strlen(report->store) == IDENTITY_SIZE && strlen(report->id) == IDENTITY_SIZE)
+        report->map = shard_map_read(json_member(json, "map"));
+    return report->map != NULL;
+}

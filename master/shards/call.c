@@ -1,0 +1,31 @@
+#include <stdlib.h>
+
+#include "common/base/buf.h"
+#include "common/format/scheme.h"
+#include "common/http/http_client.h"
+#include "master/context.h"
+#include "master/shards/shards.h"
+
+struct http_call *shards_call(struct worker *worker, unsigned shard,
+                              const struct http_call_spec *spec, enum status *st)
+{
+    char address[SHARD_ADDRESS];
+    struct buf url = BUF_INIT;
+    struct http_call_spec whole = *spec;
+    *st = ST_SHARD;
+    if (!shards_address(worker->master->shards, shard, address))
+        return NULL;
+    buf_addf(&url, "%s%s%s", url_scheme(), address, spec->url);
+    whole.url = buf_text(&url);
+    struct http_call *call = buf_ok(&url) ? http_call_start(worker->client, &whole) : NULL;
+    buf_free(&url);
+    *st = call ? ST_OK : ST_NO_MEMORY;
+    return call;
+}
+
+uint64_t shards_answered(const struct http_call *call, unsigned shard)
+{
+    char *rest;
+    const char *field = http_call_field(call, "Larder-Shard");
+    return field && strtoul(field, &rest, 10) == shard ? strtoull(rest, NULL, 10) : 0;
+}

@@ -1,0 +1,115 @@
+/*
+ * The path: map_change → take_turn (decided on a copy of the map, and handed to the index, unless
+ * nothing has changed) → committed: the index has told shards.c, and it is the next one's turn.
+ *
+ * What waits here is a batch and two greetings for each shard, and requests of operators.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "master/shards/state.h"
+
+static void go_on(struct shards *shards);
+
+static void finish(void *arg)
+{
+    struct map_change *change = arg;
+    index_change_free(&change->change);
+    change->done(change->arg, change->st);
+}
+
+static void committed(void *arg, enum status st)
+{
+    struct map_change *change = arg;
+    change->st = st;
+    go_on(change->shards);
+    finish(change);
+}
+
+/* What the map says of this shard follows what the index says of itself. */
+static void refresh(const struct shards *shards, struct shard_map *map, bool restored)
+{
+    char id[IDENTITY_SIZE + 1];
+    struct shard *self = shard_map_find(map, map->self);
+    if (!self)
+        return;
+    index_id(shards->master->index, id);
+    if (restored && (map->standing == SHARD_WHOLE || strcmp(id, self->id) != 0))
+        map->standing = SHARD_ASTRAY;
+    if (!restored && map->standing == SHARD_PLACED)
+        map->standing = SHARD_WHOLE;
+    memcpy(self->id, id, sizeof id);
+    shard_add_master(self, shards->address, shards->master->cluster != NULL);
+    if (shard_map_first(map) == map->self)
+        memcpy(map->settings, shards->settings, SHARD_SETTINGS);
+}
+
+/* Fills change->change. What a failed write has left may still come to light, so the map in memory
+ * is nothing to build on until the index has written again. */
+static enum status decide(struct shards *shards, struct map_change *change)
+{
+    struct index *index = shards->master->index;
+    struct buf before = BUF_INIT, after = BUF_INIT;
+    enum status st = master_may_write(shards->master) ? index_health(index) : ST_NOT_WRITER;
+    change->change.term = index_reading_term(index);
+    const struct shard_map *now = shards_hold(shards);
+    struct shard_map *map = st || shards->unread ? NULL : shard_map_copy(now, SHARDS_MAX);
+    bool restored = shards->restored;
+    shards_release(shards);
+    if (!map)
+        return st ? st : ST_NO_MEMORY;
+    shard_map_write(map, &before);
+    refresh(shards, map, restored);
+    st = change->decide(change->arg, map, &change->change);
+    shard_map_write(map, &after);
+    if (!st && (!buf_ok(&before) || !buf_ok(&after) || !buf_ok(&change->change.ops)))
+        st = ST_NO_MEMORY;
+    if (!st && map->number && strcmp(before.data, after.data) != 0)
+        index_change_shards(&change->change, after.data);
+    free(map);
+    buf_free(&before);
+    buf_free(&after);
+    return st;
+}
+
+/* True where the index has it now. */
+static bool take_turn(struct shards *shards, struct map_change *change)
+{
+    index_change_begin(&change->change, change->loop, committed, change);
+    change->st = decide(shards, change);
+    if (!change->st && (change->change.ops.len || !buf_ok(&change->change.ops))) {
+        index_commit(shards->master->index, &change->change);
+        return true;
+    }
+    change->message = (struct loop_message){.fn = finish, .arg = change};
+    loop_post(change->loop, &change->message);
+    return false;
+}
+
+static void go_on(struct shards *shards)
+{
+    struct map_change *change;
+    do {
+        (void)pthread_mutex_lock(&shards->queue_lock);
+        change = shards->queue;
+        shards->queue = change ? change->next : NULL;
+        shards->changing = change != NULL;
+        (void)pthread_mutex_unlock(&shards->queue_lock);
+    } while (change && !take_turn(shards, change));
+}
+
+void map_change(struct shards *shards, struct map_change *change)
+{
+    change->shards = shards;
+    (void)pthread_mutex_lock(&shards->queue_lock);
+    struct map_change **at = &shards->queue;
+    while (*at && (!change->urgent || (*at)->urgent))
+        at = &(*at)->next;
+    change->next = *at;
+    *at = change;
+    bool waits = shards->changing;
+    shards->changing = true;
+    (void)pthread_mutex_unlock(&shards->queue_lock);
+    if (!waits)
+        go_on(shards);
+}

@@ -1,0 +1,315 @@
+/*
+ * POST /admin/shards, and the lists that the first shard decides.
+ *   a greeting   shards_posted → greeted
+ *   ?join        shards_posted → call_back: the new master is where it says → decide_join → decided
+ *   ?remove      shards_posted → decide_removal → decided
+ *   a move ends  members_go_on
+ *
+ * A list is decided only when all shards have the one before. So nobody ever skips a number.
+ */
+#include "master/shards/members.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/base/text.h"
+#include "common/format/placement.h"
+#include "common/format/scheme.h"
+#include "common/http/http_client.h"
+#include "common/http/http_request.h"
+#include "master/shards/route.h"
+#include "master/shards/state.h"
+
+enum { CALL_BACK_MS = 2000 };
+
+struct posted {
+    struct worker *worker;
+    struct shards *shards;
+    struct http_request *req;
+    struct hearing hearing;
+    char leaver[SHARD_ADDRESS]; /* its name, or the address of one of its masters */
+    struct map_change change;
+    char why[2 * SHARD_SETTINGS + 256];
+};
+
+PRINTF_LIKE(3, 4)
+static enum status refuse(struct posted *posted, enum status st, const char *format, ...)
+{
+    va_list values;
+    va_start(values, format);
+    (void)vsnprintf(posted->why, sizeof posted->why, format, values);
+    va_end(values);
+    return st;
+}
+
+static void decided(void *arg, enum status st)
+{
+    struct posted *posted = arg;
+    const struct shard_report *asker = &posted->hearing.report;
+    if (st)
+        http_reply_status(posted->req, st, posted->why[0] ? posted->why : NULL);
+    else
+        report_reply(posted->shards, posted->req, asker->map ? asker : NULL);
+    free(asker->map);
+    free(posted);
+}
+
+static void greeted(void *posted, bool believed UNUSED)
+{
+    decided(posted, ST_OK);
+}
+
+/* --- a move begins --- */
+
+unsigned shards_awaited(struct shards *shards)
+{
+    bool ready = report_is_ready(shards);
+    const struct shard_map *map = shards_hold(shards);
+    unsigned laggard = shards_laggard(shards);
+    if (!laggard && !ready)
+        laggard = map->self;
+    shards_release(shards);
+    return laggard;
+}
+
+static enum status begin_move(struct posted *posted, struct shard_map *map, unsigned joins,
+                              unsigned leaves)
+{
+    struct shards *shards = posted->shards;
+    char why[SHARDS_WHY];
+    if (shard_map_moves(map) || shard_map_first(map) != map->self)
+        return refuse(posted, ST_SHARD,
+                      "keys are moving, and shards come and go one at a time; try again when "
+                      "'larder status' shows the end");
+    unsigned awaited = shards_awaited(shards);
+    if (awaited || (awaited = shards_unaware(shards, true)))
+        return refuse(posted, ST_SHARD, "all shards must be up for that, and %s",
+                      shards_why(shards, awaited, why));
+    /* A file that one shard's audit would have spared is spared wherever its key goes. */
+    uint64_t since_ms = index_owning_ms(shards->master->index);
+    for (size_t i = 0, count = shards_hold(shards)->count; i < count; i++)
+        if (shards->peers[i].news.owning_ms > since_ms)
+            since_ms = shards->peers[i].news.owning_ms;
+    shards_release(shards);
+    map->since_ms = since_ms > map->since_ms ? since_ms : map->since_ms;
+    shard_map_begin(map, map->number + 1, joins, leaves);
+    return ST_OK;
+}
+
+static enum status decide_join(void *arg, struct shard_map *map, struct index_change *change UNUSED)
+{
+    struct posted *posted = arg;
+    const struct shard_report *report = &posted->hearing.report;
+    for (const struct shard *at = map->shards; at < map->shards + map->count; at++) {
+        bool same = !strcmp(at->id, report->id);
+        if (same && at->name == map->joins)
+            return ST_OK; /* our answer was lost */
+        if (same || shard_has_master(at, report->address))
+            return refuse(posted, ST_CONFLICT,
+                          "%s is shard %u of the store, but has not its index: is --db right? If "
+                          "that is lost, "
+                          "'larder rebuild --join URL --shard %u' makes it anew",
+                          report->address, at->name, at->name);
+    }
+    if (strcmp(report->settings, posted->shards->settings) != 0)
+        return refuse(posted, ST_CONFLICT,
+                      "the store runs with '%s', this master with '%s': they must be the same",
+                      posted->shards->settings, report->settings);
+    if (map->count == SHARDS_MAX)
+        return refuse(posted, ST_CONFLICT, "a store has %d shards at most", SHARDS_MAX);
+    enum status st = begin_move(posted, map, map->last + 1, 0);
+    if (st)
+        return st;
+    struct shard *shard = &map->shards[map->count++];
+    *shard = (struct shard){.name = ++map->last, .life = loop_wall_ms()};
+    memcpy(shard->id, report->id, sizeof shard->id);
+    shard_add_master(shard, report->address, false);
+    return ST_OK;
+}
+
+static void called_back(void *arg, struct http_call *call, enum status st)
+{
+    struct posted *posted = arg;
+    const struct shard_report *report = &posted->hearing.report;
+    size_t len;
+    const char *body = st ? http_call_why(call) : http_call_body(call, &len);
+    if (!st && http_call_status(call) == 200 && strstr(body, report->id)) {
+        posted->change.decide = decide_join;
+        map_change(posted->shards, &posted->change);
+        return;
+    }
+    if (!st && http_call_status(call) == 200)
+        body = "another server answers there";
+    decided(posted, refuse(posted, ST_SHARD,
+                           "the store does not reach the new master at %s (%.*s): are --listen and "
+                           "--advertise right?",
+                           report->address, (int)strcspn(body, "\r\n"), body));
+}
+
+/* A shard that nobody reaches would keep the store's lists from being answered. */
+static enum status call_back(struct posted *posted)
+{
+    char url[SHARD_ADDRESS + 32];
+    (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(),
+                   posted->hearing.report.address);
+    const struct http_call_spec spec = {.method = "GET",
+                                        .url = url,
+                                        .done = called_back,
+                                        .arg = posted,
+                                        .timeout_ms = CALL_BACK_MS};
+    return http_call_start(posted->worker->client, &spec) ? ST_OK : ST_NO_MEMORY;
+}
+
+static enum status decide_removal(void *arg, struct shard_map *map,
+                                  struct index_change *change UNUSED)
+{
+    struct posted *posted = arg;
+    for (const struct shard *at = map->shards; at < map->shards + map->count; at++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "%u", at->name);
+        if (strcmp(name, posted->leaver) != 0 && !shard_has_master(at, posted->leaver))
+            continue;
+        if (map->count == 1)
+            return refuse(posted, ST_CONFLICT,
+                          "that is the only shard: its keys have nowhere to go");
+        return at->name == map->leaves ? ST_OK : begin_move(posted, map, 0, at->name);
+    }
+    return refuse(posted, ST_NOT_FOUND, "the store has no such shard; 'larder status' names them");
+}
+
+static enum status begin_removal(struct posted *posted, const struct buf *body)
+{
+    char text[SHARD_ADDRESS];
+    (void)snprintf(text, sizeof text, "%s", buf_text(body));
+    const char *name = text_trim(text);
+    if (placement_volume_name(name, strlen(name), posted->leaver))
+        memcpy(posted->leaver, name, strlen(name) + 1);
+    posted->change.decide = decide_removal;
+    map_change(posted->shards, &posted->change);
+    return ST_OK;
+}
+
+static enum status read_report(struct posted *posted, const struct buf *body)
+{
+    struct json *json = json_parse(buf_text(body), body->len, NULL);
+    bool sound = shard_report_read(&posted->hearing.report, json);
+    json_free(json);
+    if (!sound)
+        return refuse(
+            posted, ST_BAD_REQUEST,
+            "that is no report of a master; a shard is added by 'larder-master --join URL'");
+    if (http_request_has(posted->req, "join"))
+        return call_back(posted);
+    report_hear(posted->worker, &posted->hearing);
+    return ST_OK;
+}
+
+void shards_posted(struct worker *worker, struct http_request *req, enum status st,
+                   const struct buf *body, int what UNUSED)
+{
+    bool removes = http_request_has(req, "remove");
+    if (!st && (removes || http_request_has(req, "join")) && route_to_first(worker, req))
+        return;
+    struct posted *posted = st ? NULL : malloc(sizeof *posted);
+    if (!posted) {
+        http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
+        return;
+    }
+    *posted = (struct posted){.worker = worker,
+                              .shards = worker->master->shards,
+                              .req = req,
+                              .hearing = {.heard = greeted, .arg = posted},
+                              .change = {.done = decided, .arg = posted, .loop = worker->loop}};
+    st = removes ? begin_removal(posted, body) : read_report(posted, body);
+    if (st)
+        decided(posted, st);
+}
+
+void shards_show(struct worker *worker, struct http_request *req)
+{
+    report_reply(worker->master->shards, req, NULL);
+}
+
+/* --- what follows from the news of the others --- */
+
+static void end_move(struct shard_map *map, const struct shard_news *news)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < map->count; i++)
+        if (map->shards[i].name == map->self
+                ? !shard_map_has_given(map) || !shard_map_has_taken(map)
+                : news[i].number != map->number || !news[i].has_given)
+            return;
+    for (size_t i = 0; i < map->count; i++)
+        if (map->shards[i].name != map->leaves)
+            map->shards[kept++] = map->shards[i];
+    map->count = kept;
+    shard_map_begin(map, map->number + 1, 0, 0);
+}
+
+enum status members_go_on(struct shards *shards, struct shard_map *map)
+{
+    bool ends =
+        map->standing == SHARD_WHOLE && shard_map_moves(map) && shard_map_first(map) == map->self;
+    if (!ends && map->standing != SHARD_SEEKING)
+        return ST_OK;
+    struct shard_news *news = calloc(map->count, sizeof *news);
+    if (!news)
+        return ST_NO_MEMORY;
+    (void)shards_hold(shards);
+    for (size_t i = 0; i < map->count; i++) {
+        const struct peer *peer = shards_peer(shards, map->shards[i].name);
+        if (peer)
+            news[i] = peer->news;
+    }
+    shards_release(shards);
+    if (ends)
+        end_move(map, news);
+    else if (!shard_map_place(map, news))
+        map->standing = SHARD_PLACED;
+    free(news);
+    return ST_OK;
+}
+
+/* --- a restored index --- */
+
+struct seeking {
+    struct map_change change;
+    void (*done)(void *arg, enum status st);
+    void *arg;
+};
+
+static enum status decide_seeking(void *arg UNUSED, struct shard_map *map,
+                                  struct index_change *change UNUSED)
+{
+    struct shard *self = shard_map_find(map, map->self);
+    uint64_t now = loop_wall_ms();
+    if (!self || !map->number)
+        return ST_SHARD;
+    if (map->standing == SHARD_ASTRAY) {
+        map->standing = SHARD_SEEKING;
+        self->life = now > self->life ? now : self->life + 1;
+    }
+    return ST_OK;
+}
+
+static void seeks(void *arg, enum status st)
+{
+    struct seeking *seeking = arg;
+    seeking->done(seeking->arg, st);
+    free(seeking);
+}
+
+void shards_seek(struct worker *worker, void (*done)(void *arg, enum status st), void *arg)
+{
+    struct seeking *seeking = malloc(sizeof *seeking);
+    if (!seeking) {
+        done(arg, ST_NO_MEMORY);
+        return;
+    }
+    *seeking = (struct seeking){
+        {.decide = decide_seeking, .done = seeks, .arg = seeking, .loop = worker->loop}, done, arg};
+    map_change(worker->master->shards, &seeking->change);
+}

@@ -1,0 +1,231 @@
+/*
+ * What this master says of itself, and what it makes of another's report:
+ *   report_hear → learn: what is lasting goes into the map → learnt: the rest to the peer.
+ *
+ * Reports come late and out of order. So only what never goes back is concluded from them: the
+ * number of a list, a life, and the positions within both.
+ */
+#include <string.h>
+
+#include "common/base/log.h"
+#include "common/http/http_text.h"
+#include "master/config.h"
+#include "master/shards/state.h"
+#include "master/volumes/volumes.h"
+
+/* Disks are claimed first: that ends what a killed run has left under way there. A new shard that
+ * reaches too few volumes would take keys that it cannot serve. */
+bool report_is_ready(struct shards *shards)
+{
+    struct master *master = shards->master;
+    size_t writable, checked, full;
+    const struct shard_map *map = shards_hold(shards);
+    bool knows =
+        map->number ? shards_serves(shards) && shards->roll : map->self && !shards->restored;
+    bool joins = map->joins == map->self;
+    shards_release(shards);
+    volumes_tally(master->volumes, &writable, &checked, &full);
+    if (joins && writable + full < master->config->min_replicas &&
+        writable + full < volumes_members(master->volumes))
+        return false;
+    return knows && master_may_write(master) && !index_health(master->index) &&
+           !volumes_settling(master->volumes, master->config->replicas);
+}
+
+void report_write(struct shards *shards, const struct shard_report *asker, struct buf *out)
+{
+    struct master *master = shards->master;
+    struct shard_report report = {.group = master->cluster != NULL,
+                                  .writes = master_may_write(master),
+                                  .ready = report_is_ready(shards),
+                                  .roll = shards->roll,
+                                  .owning_ms = index_owning_ms(master->index)};
+    index_store(master->index, report.store);
+    index_id(master->index, report.id);
+    memcpy(report.address, shards->address, SHARD_ADDRESS);
+    memcpy(report.settings, shards->settings, SHARD_SETTINGS);
+    const struct shard_map *map = shards_hold(shards);
+    const struct shard *self = shard_map_find(map, map->self);
+    unsigned first = shard_map_first(map);
+    bool is_first = first == map->self;
+    bool placed = map->standing == SHARD_PLACED && self && !strcmp(self->id, report.id);
+    report.astray = !placed && (shards->restored || map->standing != SHARD_WHOLE);
+    report.map = shards->map;
+    buf_addc(out, '{');
+    shard_report_write(&report, out);
+    shards_release(shards);
+    /* A first shard whose index was lost has them from any other. */
+    if (asker && !report.astray &&
+        (is_first ? asker->roll != report.roll : asker->astray && asker->map->self == first))
+        roll_write(master->volumes, out);
+    buf_adds(out, "}\n");
+}
+
+void report_reply(struct shards *shards, struct http_request *req, const struct shard_report *asker)
+{
+    struct buf text = BUF_INIT;
+    report_write(shards, asker, &text);
+    http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
+    buf_free(&text);
+}
+
+/* --- who speaks --- */
+
+static bool is_of_store(const struct shards *shards, const struct shard_report *report)
+{
+    char store[IDENTITY_SIZE + 1];
+    index_store(shards->master->index, store);
+    return !strcmp(store, report->store);
+}
+
+static bool is_believed(const struct shard_map *map, const struct shard_report *report)
+{
+    const struct shard *known = shard_map_find(map, report->map->self);
+    const struct shard *says = shard_map_find(report->map, report->map->self);
+    return known && says && known->name != map->self && known->life == says->life &&
+           shard_has_master(known, report->address);
+}
+
+/* A copy of an index that runs beside the original does not get its place. */
+static void learn_sender(struct shards *shards, struct shard_map *map,
+                         const struct shard_report *report)
+{
+    struct shard *known = shard_map_find(map, report->map->self);
+    const struct shard *says = shard_map_find(report->map, report->map->self);
+    if (!known || !says || known->name == map->self || says->life < known->life)
+        return;
+    (void)shards_hold(shards);
+    const struct peer *peer = shards_peer(shards, known->name);
+    bool vacant = peer && (peer->down || (peer->news.astray && !report->astray));
+    shards_release(shards);
+    if (says->life > known->life) {
+        known->life = says->life;
+        memcpy(known->id, report->id, sizeof known->id);
+        shard_add_master(known, report->address, false);
+    } else if (vacant || (report->group && !strcmp(known->id, report->id))) {
+        shard_add_master(known, report->address, report->group);
+    }
+}
+
+/* --- what follows --- */
+
+/* How the report shows that this shard has done more than its index knows; NULL: it does not. */
+static const char *setback(const struct shard_map *map, const struct shard_report *report)
+{
+    const struct shard_map *theirs = report->map;
+    const struct shard *self = shard_map_find(map, map->self),
+                       *us = shard_map_find(theirs, map->self);
+    const struct shard *sender = shard_map_find(map, theirs->self);
+    if (!self || (map->leaves == map->self && shard_map_has_given(map)))
+        return NULL;
+    if (us && us->life > self->life)
+        return "another index has taken its place";
+    if (theirs->number > map->number + 1)
+        return "shards have come or gone since";
+    if (!sender || !is_believed(map, report) || theirs->number < map->number)
+        return NULL;
+    if (theirs->number > map->number && !shard_map_moves(map))
+        return shard_map_first(map) == map->self ? "it has let a shard come or go since" : NULL;
+    bool behind = !shard_map_has_given(map) || !shard_map_has_taken(map);
+    if (theirs->number == map->number)
+        behind =
+            us && us->life == self->life && !report->astray &&
+            (strcmp(us->taken, map->sent) > 0 || (shard_map_gives(map, sender->name, map->self) &&
+                                                  strcmp(theirs->given, sender->taken) > 0));
+    return behind ? "keys have moved since" : NULL;
+}
+
+/* The first list that names this index makes it a shard. */
+static void enter(struct shards *shards, struct shard_map *map, const struct shard_report *report,
+                  struct index_change *change)
+{
+    char id[IDENTITY_SIZE + 1];
+    const struct shard *joiner = shard_map_find(report->map, report->map->joins);
+    index_id(shards->master->index, id);
+    if (!joiner || strcmp(joiner->id, id) != 0)
+        return;
+    map->count = 0;
+    map->self = joiner->name;
+    shard_map_follow(map, report->map);
+    memcpy(map->settings, shards->settings, SHARD_SETTINGS);
+    index_change_store(change, report->store, map->since_ms);
+}
+
+static enum status learn(void *arg, struct shard_map *map, struct index_change *change)
+{
+    const struct hearing *hearing = arg;
+    const struct shard_report *report = &hearing->report;
+    struct shards *shards = hearing->change.shards;
+    if (!map->self) {
+        enter(shards, map, report, change);
+        return ST_OK;
+    }
+    if (!is_of_store(shards, report))
+        return ST_FOREIGN;
+    learn_sender(shards, map, report);
+    bool astray = map->standing == SHARD_ASTRAY || map->standing == SHARD_SEEKING;
+    const char *why = astray || !report->writes ? NULL : setback(map, report);
+    if (why) {
+        log_event(LOG_ERROR, "shards",
+                  "event=older-index shard=%u told-by=%s error=\"%s\" advice=\"stop this master "
+                  "and use the "
+                  "shard's newest index; if that is lost, run 'larder verify --repair'\"",
+                  map->self, report->address, why);
+        map->standing = SHARD_ASTRAY;
+        index_change_restored(change, true);
+    }
+    struct shard *self = shard_map_find(map, map->self);
+    const struct shard *us = shard_map_find(report->map, map->self);
+    if (map->standing == SHARD_SEEKING && self && us &&
+        us->life > self->life) /* our clock is behind */
+        self->life = us->life + 1;
+    bool believed = is_believed(map, report);
+    if (report->map->number > map->number && report->writes && (believed || astray || why || !self))
+        shard_map_follow(map, report->map);
+    if (believed && report->writes && report->map->self == shard_map_first(map))
+        memcpy(map->settings, report->settings, SHARD_SETTINGS);
+    return ST_OK;
+}
+
+static void note_peer(struct shards *shards, struct peer *peer, const struct shard_report *report)
+{
+    const struct shard_map *map = shards->map;
+    const struct shard *us = shard_map_find(report->map, map->self);
+    if (peer->down)
+        log_event(LOG_INFO, "shards", "event=up shard=%u address=%s", report->map->self,
+                  report->address);
+    peer->down = false;
+    peer->knows_us = us && shard_has_master(us, shards->address);
+    memcpy(peer->address, report->address, SHARD_ADDRESS);
+    if (report->roll != peer->news.roll && report->map->self == shard_map_first(map))
+        peer->due_ms = 0; /* its answer will have the volumes */
+    shard_news_of(&peer->news, report, map->self);
+    for (size_t i = 0; i < map->count; i++) {
+        const struct shard *third =
+            shards->peers[i].down ? shard_map_find(report->map, map->shards[i].name) : NULL;
+        if (third && strcmp(third->masters, map->shards[i].masters) != 0)
+            (void)!shard_master(third, 0, shards->peers[i].hint);
+    }
+}
+
+/* Also where the map could not be changed, as on a master that does not write. */
+static void learnt(void *arg, enum status st UNUSED)
+{
+    struct hearing *hearing = arg;
+    const struct shard_report *report = &hearing->report;
+    struct shards *shards = hearing->change.shards;
+    bool believed = report->writes && is_of_store(shards, report);
+    (void)pthread_rwlock_wrlock(&shards->lock);
+    believed = believed && is_believed(shards->map, report);
+    if (believed)
+        note_peer(shards, shards_peer(shards, report->map->self), report);
+    shards_release(shards);
+    hearing->heard(hearing->arg, believed);
+}
+
+void report_hear(struct worker *worker, struct hearing *hearing)
+{
+    hearing->change = (struct map_change){
+        .decide = learn, .done = learnt, .arg = hearing, .loop = worker->loop, .urgent = true};
+    map_change(worker->master->shards, &hearing->change);
+}

@@ -1,0 +1,139 @@
+/*
+ * The roll of volumes: the first shard's registry decides, and the others copy it into their own. A
+ * digest in each report tells who is behind.
+ *
+ * The path: roll_take → (decide → noted) for each volume.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/base/md5.h"
+#include "master/repair/janitor.h"
+#include "master/shards/members.h"
+#include "master/shards/state.h"
+#include "master/volumes/registry.h"
+
+void roll_write(struct volumes *volumes, struct buf *out)
+{
+    struct buf text = BUF_INIT;
+    struct volume_facts facts;
+    buf_adds(out, ",\n\"volumes\":[");
+    for (size_t i = 0; i < volumes_count(volumes); i++) {
+        const char *name = volumes_name(volumes, i);
+        (void)volumes_facts(volumes, name, &facts);
+        buf_truncate(&text, 0);
+        volumes_describe(&text, name, &facts);
+        buf_adds(out, i ? ",[" : "[");
+        json_add_string(out, name, strlen(name));
+        buf_addc(out, ',');
+        json_add_string(out, buf_text(&text), text.len);
+        buf_addc(out, ']');
+    }
+    buf_addc(out, ']');
+    out->failed |= !buf_ok(&text);
+    buf_free(&text);
+}
+
+/* A sum, since tables have no order; of 48 bits, which every reader of JSON keeps. */
+static void add_digest(uint64_t *digest, const char *name, const char *facts)
+{
+    unsigned char md5[MD5_SIZE];
+    (void)!md5_pair(name, strlen(name), facts, strlen(facts), md5);
+    for (unsigned i = 0; i < 6; i++)
+        *digest ^= (uint64_t)md5[i] << 8 * i;
+}
+
+uint64_t roll_digest(struct volumes *volumes)
+{
+    struct buf text = BUF_INIT;
+    struct volume_facts facts;
+    uint64_t digest = 1;
+    for (size_t i = 0; i < volumes_count(volumes); i++) {
+        const char *name = volumes_name(volumes, i);
+        (void)volumes_facts(volumes, name, &facts);
+        buf_clear(&text);
+        volumes_describe(&text, name, &facts);
+        add_digest(&digest, name, buf_text(&text));
+    }
+    buf_free(&text);
+    return digest;
+}
+
+unsigned shards_unaware(struct shards *shards, bool all)
+{
+    uint64_t digest = roll_digest(shards->master->volumes);
+    unsigned unaware = 0;
+    const struct shard_map *map = shards_hold(shards);
+    for (size_t i = 0; i < map->count && !unaware; i++)
+        if (map->shards[i].name != map->self && shards->peers[i].news.roll != digest &&
+            (all || !shards->peers[i].down))
+            unaware = map->shards[i].name;
+    shards_release(shards);
+    return unaware;
+}
+
+struct copying {
+    struct master *master;
+    const struct json *list;
+    size_t next;
+    const char *facts;
+    uint64_t digest;
+    struct registry_change change;
+    void (*taken)(void *arg, enum status st);
+    void *arg;
+};
+
+static enum status decide(void *arg, bool known, struct volume_facts *facts)
+{
+    const struct copying *copying = arg;
+    struct buf text = BUF_INIT;
+    volumes_describe(&text, copying->change.name, facts);
+    bool same = known && !strcmp(buf_text(&text), copying->facts);
+    buf_free(&text);
+    volumes_read(facts, copying->facts);
+    facts->forgets_id = true;
+    return same ? ST_EXISTS : ST_OK;
+}
+
+static void noted(void *arg, enum status st)
+{
+    struct copying *copying = arg;
+    if (st == ST_EXISTS)
+        st = ST_OK;
+    if (!st && copying->next < json_count(copying->list)) {
+        const struct json *pair = json_item(copying->list, copying->next++);
+        const char *name = json_text(json_item(pair, 0));
+        copying->facts = json_text(json_item(pair, 1));
+        if (name && copying->facts &&
+            !placement_volume_name(name, strlen(name), copying->change.name)) {
+            add_digest(&copying->digest, name, copying->facts);
+            registry_submit(copying->master->registry, &copying->change);
+            return;
+        }
+        st = ST_PEER;
+    }
+    copying->master->shards->roll = st ? 0 : copying->digest;
+    janitor_wake(copying->master->janitor);
+    copying->taken(copying->arg, st);
+    registry_change_free(&copying->change);
+    free(copying);
+}
+
+void roll_take(struct worker *worker, const struct json *list,
+               void (*taken)(void *arg, enum status st), void *arg)
+{
+    struct copying *copying = malloc(sizeof *copying);
+    if (!copying) {
+        taken(arg, ST_NO_MEMORY);
+        return;
+    }
+    *copying = (struct copying){
+        .master = worker->master,
+        .list = list,
+        .digest = 1,
+        .taken = taken,
+        .arg = arg,
+        .change = {.decide = decide, .done = noted, .arg = copying, .loop = worker->loop}};
+    noted(copying, ST_OK);
+}

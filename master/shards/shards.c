@@ -1,0 +1,221 @@
+/*
+ * The map in memory is a copy of the index's entry, which the index hands over after each write of
+ * it, before the next write and before anybody is told: so also on masters that follow a log.
+ */
+#include "master/shards/shards.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/base/log.h"
+#include "master/shards/start.h"
+#include "master/shards/state.h"
+
+bool shards_active(struct shards *shards)
+{
+    return shards && shards->active;
+}
+
+const struct shard_map *shards_hold(struct shards *shards)
+{
+    (void)pthread_rwlock_rdlock(&shards->lock);
+    return shards->map;
+}
+
+void shards_release(struct shards *shards)
+{
+    (void)pthread_rwlock_unlock(&shards->lock);
+}
+
+unsigned shards_self(struct shards *shards)
+{
+    if (!shards_active(shards))
+        return 1;
+    const struct shard_map *map = shards_hold(shards);
+    unsigned self = shard_map_find(map, map->self) ? map->self : 0;
+    shards_release(shards);
+    return self;
+}
+
+uint64_t shards_since_ms(struct shards *shards)
+{
+    if (!shards_active(shards))
+        return 0;
+    uint64_t since_ms = shards_hold(shards)->since_ms;
+    shards_release(shards);
+    return since_ms;
+}
+
+/* --- the index tells --- */
+
+static struct shard_map *read_map(const struct shards *shards, const char *text)
+{
+    if (*text) {
+        struct json *json = json_parse(text, strlen(text), NULL);
+        struct shard_map *map = shard_map_read(json);
+        json_free(json);
+        return map;
+    }
+    struct shard_map *map = shard_map_new(1);
+    if (map) {
+        map->count = map->last = 1;
+        map->self = !shards->applies;
+        map->shards[0] = (struct shard){.name = 1};
+    }
+    return map;
+}
+
+/* What was heard of a shard holds no longer than its life. */
+static void replace(struct shards *shards, struct shard_map *map, struct peer *peers)
+{
+    struct shard_map *old = shards->map;
+    for (size_t i = 0; old && i < map->count; i++) {
+        const struct shard *was = shard_map_find(old, map->shards[i].name);
+        if (was)
+            peers[i] = shards->peers[was - old->shards];
+        if (was && was->life != map->shards[i].life)
+            peers[i].news = (struct shard_news){.number = 0};
+    }
+    if (map->number != (old ? old->number : 0))
+        log_event(LOG_INFO, "shards",
+                  "event=%s number=%" PRIu64 " shard=%u shards=%zu joins=%u leaves=%u",
+                  shard_map_find(map, map->self) ? "list" : "removed", map->number, map->self,
+                  map->count, map->joins, map->leaves);
+    free(old);
+    free(shards->peers);
+    shards->map = map;
+    shards->peers = peers;
+}
+
+bool shards_told(void *arg, const char *text, bool restored)
+{
+    struct shards *shards = arg;
+    struct shard_map *map = text ? read_map(shards, text) : NULL;
+    struct peer *peers = map ? calloc(map->count, sizeof *peers) : NULL;
+    (void)pthread_rwlock_wrlock(&shards->lock);
+    if (peers)
+        replace(shards, map, peers);
+    else
+        free(map);
+    shards->unread = !peers;
+    shards->restored = restored;
+    if (text && *text)
+        shards->active = true;
+    shards_release(shards);
+    return peers != NULL;
+}
+
+/* --- keys --- */
+
+struct peer *shards_peer(const struct shards *shards, unsigned name)
+{
+    const struct shard *shard = shard_map_find(shards->map, name);
+    return shard ? &shards->peers[shard - shards->map->shards] : NULL;
+}
+
+static bool is_down(const struct shards *shards, unsigned name)
+{
+    const struct peer *peer = shards_peer(shards, name);
+    return !peer || peer->down;
+}
+
+bool shards_serves(const struct shards *shards)
+{
+    const struct shard_map *map = shards->map;
+    return map->number && !shards->unread && !shards->restored &&
+           (map->standing == SHARD_WHOLE || map->standing == SHARD_PLACED);
+}
+
+static bool has_key(struct shards *shards, const struct key *key, bool changes)
+{
+    if (!shards_active(shards))
+        return true;
+    const struct shard_map *map = shards_hold(shards);
+    bool has = shards_serves(shards) && shard_map_owner(map, key->bytes, key->len) == map->self;
+    if (has && changes && shard_is_before(key->bytes, key->len, shards->closed))
+        has = shard_map_way(map, key->bytes, key->len).to == map->self;
+    shards_release(shards);
+    return has;
+}
+
+bool shards_is_here(struct shards *shards, const struct key *key)
+{
+    return has_key(shards, key, false);
+}
+
+bool shards_may_change(struct shards *shards, const struct key *key)
+{
+    return has_key(shards, key, true);
+}
+
+/* Who is neither giver nor taker cannot tell which of them has the key: he names one that lives. */
+unsigned shards_other(struct shards *shards, const struct key *key)
+{
+    if (!shards_active(shards))
+        return 0;
+    const struct shard_map *map = shards_hold(shards);
+    unsigned owner = shards_serves(shards) ? shard_map_owner(map, key->bytes, key->len) : 0;
+    if (owner == map->self)
+        owner = 0;
+    if (owner && is_down(shards, owner)) {
+        unsigned giver = shard_map_way(map, key->bytes, key->len).from;
+        if (giver != map->self)
+            owner = giver;
+    }
+    shards_release(shards);
+    return owner;
+}
+
+/* --- the others --- */
+
+bool shards_address(struct shards *shards, unsigned name, char address[SHARD_ADDRESS])
+{
+    const struct shard_map *map = shards_hold(shards);
+    const struct shard *shard = shard_map_find(map, name);
+    const struct peer *peer = shards_peer(shards, name);
+    address[0] = 0;
+    if (peer)
+        memcpy(address, name == map->self ? shards->address : peer->address, SHARD_ADDRESS);
+    bool up = peer && (address[0] || shard_master(shard, 0, address)) && !peer->down;
+    shards_release(shards);
+    return up;
+}
+
+unsigned shards_laggard(const struct shards *shards)
+{
+    const struct shard_map *map = shards->map;
+    for (size_t i = 0; i < map->count; i++) {
+        const struct peer *peer = &shards->peers[i];
+        if (map->shards[i].name != map->self &&
+            (peer->down || !peer->knows_us || !peer->news.ready ||
+             peer->news.number != map->number))
+            return map->shards[i].name;
+    }
+    return 0;
+}
+
+const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY])
+{
+    char address[SHARD_ADDRESS];
+    const char *why = "does not answer: start its master; 'larder status' tells more";
+    if (shards_address(shards, shard, address))
+        why = "does not serve now; try again, or see 'larder status'";
+    const struct shard_map *map = shards_hold(shards);
+    if (!shard) {
+        memcpy(address, shards->address, SHARD_ADDRESS);
+        why = shards->unread ? "cannot read its index: see its log"
+              : !shards_serves(shards)
+                  ? "has an index that is out of date: run 'larder verify --repair'"
+                  : "is handing these keys to another; try again, or see 'larder status'";
+    }
+    if (!map->self)
+        (void)snprintf(text, SHARDS_WHY,
+                       "this master has not joined the store at %s yet; its log says why",
+                       shards->contact);
+    else
+        (void)snprintf(text, SHARDS_WHY, "shard %u (%s) %s", shard ? shard : map->self, address,
+                       why);
+    shards_release(shards);
+    return text;
+}

@@ -1,0 +1,70 @@
+/*
+ * The shards of the store: whose a key is, and how another shard is reached (larder-shards(7)).
+ * Like context.h this is for all rooms. Any thread, where no worker is taken.
+ */
+#ifndef LARDER_MASTER_SHARDS_H
+#define LARDER_MASTER_SHARDS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/status.h"
+#include "common/format/shard_map.h"
+
+struct http_call;
+struct http_call_spec;
+struct shards;
+struct worker;
+
+/* False where the store has never had a second shard. Up to shards_hold() all take NULL for such a
+ * store. */
+bool shards_active(struct shards *shards) MUST_CHECK;
+/* The name of this one; 0 where it has not joined yet, or has left. */
+unsigned shards_self(struct shards *shards);
+/* Whether this index answers for the key now. Ask before it is read, and again where it was not
+ * found. A key whose lock is held stays; other shards' keys cannot be locked. */
+bool shards_is_here(struct shards *shards, const struct key *key) MUST_CHECK;
+/* … and the key is not about to leave. */
+bool shards_may_change(struct shards *shards, const struct key *key) MUST_CHECK;
+/* The shard to ask for a key. 0: this one, or none can be named now. */
+unsigned shards_other(struct shards *shards, const struct key *key);
+/* See `since_ms` of the map. */
+uint64_t shards_since_ms(struct shards *shards);
+
+/* The map stands still between these two. Nothing may block there, nor call what else is here. */
+const struct shard_map *shards_hold(struct shards *shards);
+void shards_release(struct shards *shards);
+
+/* Where its master is, of several the one that writes. False: it does not answer there. */
+bool shards_address(struct shards *shards, unsigned shard, char address[SHARD_ADDRESS]) MUST_CHECK;
+
+/* What a client is told of ST_SHARD, in `text`: why that shard, or with 0 this one, does not serve.
+ */
+enum { SHARDS_WHY = 512 };
+const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY]);
+
+/* --- waiting for a batch in flight (route.c) --- */
+
+enum { SHARDS_WAIT_MS = 2000 };
+
+/* `shard`: the one to ask, which may know better; 0: this one. ST_SHARD, ST_NO_MEMORY. */
+typedef void shards_located(void *arg, enum status st, unsigned shard);
+
+/* Both call `located` once, as a rule before they return. The key is copied. */
+void shards_locate(struct worker *worker, const struct key *key, shards_located *located,
+                   void *arg);
+/* For lists and counts: until this index has no record that another shard has changed before now.
+ */
+void shards_settle(struct worker *worker, shards_located *located, void *arg);
+
+/* --- requests to a shard, also to this one (call.c) --- */
+
+/* `spec->url` is a path with its query. Returns NULL with *st set: ST_SHARD where it is down. */
+struct http_call *shards_call(struct worker *worker, unsigned shard,
+                              const struct http_call_spec *spec, enum status *st) MUST_CHECK;
+
+/* The number of the list that the shard had when its answer began. 0: who answers is not that one.
+ */
+uint64_t shards_answered(const struct http_call *call, unsigned shard) MUST_CHECK;
+
+#endif

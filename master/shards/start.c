@@ -1,0 +1,170 @@
+/*
+ * --join counts where the index has no list yet. The store is asked before anything is started,
+ * since its settings shape the master's parts; the joining itself is greet.c's.
+ */
+#include "master/shards/start.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/json.h"
+#include "common/base/log.h"
+#include "common/format/scheme.h"
+#include "common/http/http_fetch.h"
+#include "common/http/http_server.h"
+#include "master/config.h"
+#include "master/index/index_cursor.h"
+#include "master/shards/state.h"
+
+enum { ASK_MS = 10000, ANSWER_MS = 3000, AGAIN_US = 100000 };
+
+struct shards *shards_new(struct master *master)
+{
+    pthread_rwlockattr_t kind;
+    struct shards *shards = calloc(1, sizeof *shards);
+    if (!shards)
+        return NULL;
+    shards->master = master;
+    (void)pthread_rwlockattr_init(&kind);
+    /* Many readers must not hold up the committer. */
+    (void)pthread_rwlockattr_setkind_np(&kind, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    (void)pthread_rwlock_init(&shards->lock, &kind);
+    (void)pthread_rwlockattr_destroy(&kind);
+    (void)pthread_mutex_init(&shards->queue_lock, NULL);
+    return shards;
+}
+
+static enum status refuse(const struct shards *shards, const char *why, const char *advice)
+{
+    log_event(LOG_ERROR, "shards", "event=join-refused store=%s error=\"%.*s\" advice=\"%s\"",
+              shards->contact, (int)strcspn(why, "\"\r\n"), why, advice);
+    return ST_BAD_REQUEST;
+}
+
+/* For a while, as it may be starting just now. */
+static enum status ask_store(const struct shards *shards, struct shard_report *report)
+{
+    char url[SHARD_ADDRESS + 32];
+    size_t len;
+    enum status st;
+    struct http_fetcher *fetcher = http_fetcher_new();
+    if (!fetcher)
+        return ST_NO_MEMORY;
+    (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(), shards->contact);
+    const struct http_call_spec spec = {.method = "GET", .url = url, .timeout_ms = ANSWER_MS};
+    for (uint64_t until = loop_now_ms() + ASK_MS;
+         (st = http_fetch(fetcher, &spec)) && loop_now_ms() < until;)
+        (void)usleep(AGAIN_US);
+    int status = http_fetch_status(fetcher);
+    const char *body = http_fetch_body(fetcher, &len);
+    struct json *json = json_parse(body, len, NULL);
+    if (st)
+        st = refuse(shards, http_fetch_why(fetcher),
+                    "--join takes the URL of a master that runs; with TLS all need --tls-cert");
+    else if (status == 401 || status == 403)
+        st = refuse(shards, "it does not let this master in",
+                    "give all masters the same --secret FILE and --credentials FILE");
+    else if (!shard_report_read(report, json))
+        st = refuse(shards, "what answers there is no master that knows of shards",
+                    "is the port right? Upgrade the store first");
+    json_free(json);
+    http_fetcher_free(fetcher);
+    return st;
+}
+
+static bool has_entries(struct index *index, const char *prefix)
+{
+    struct index_cursor at;
+    index_cursor_begin(&at, index, prefix, strlen(prefix), NULL);
+    bool has = index_cursor_next(&at);
+    return index_cursor_end(&at) || has;
+}
+
+/* An index without a list is new, or is the first shard's from before there was a second. */
+static enum status prepare_join(struct shards *shards, struct config *config)
+{
+    struct index *index = shards->master->index;
+    struct shard_report report = {.map = NULL};
+    char store[IDENTITY_SIZE + 1];
+    enum status st = ask_store(shards, &report);
+    if (st)
+        return st;
+    index_store(index, store);
+    shards->applies = !report.map->number || strcmp(store, report.store) != 0;
+    free(report.map);
+    if (shards->applies && (has_entries(index, "/") || has_entries(index, INDEX_WORK) ||
+                            has_entries(index, INDEX_VOLUME) || index_restored(index)))
+        return refuse(shards, "the index in --db is that of a store of its own",
+                      "a new shard begins with an empty directory");
+    if (shards->applies && !config_adopt(config, report.settings))
+        return ST_BAD_REQUEST;
+    shards->map->self = !shards->applies;
+    shards->active = true;
+    return ST_OK;
+}
+
+enum status shards_open(struct shards *shards, struct config *config)
+{
+    enum status st = ST_OK;
+    if (shards->unread) {
+        log_event(LOG_ERROR, "shards",
+                  "event=unreadable-map advice=\"a later version of larder has written this index, "
+                  "or it is damaged: 'larder rebuild' makes it anew\"");
+        return ST_CORRUPT;
+    }
+    memcpy(shards->contact, config->join_address, sizeof config->join_address);
+    if (config->join && !shards->map->number)
+        st = prepare_join(shards, config);
+    else if (shards->map->self != 1 && !config_adopt(config, shards->map->settings))
+        st = ST_BAD_REQUEST;
+    if (shards->map->number && !shards_self(shards))
+        log_event(LOG_WARN, "shards",
+                  "event=removed advice=\"this shard was removed from the store, and only sends "
+                  "clients on; to join again, empty --db\"");
+    config_settings(config, shards->settings, SHARD_SETTINGS);
+    return st;
+}
+
+bool shards_keep_volumes(struct shards *shards)
+{
+    const struct shard_map *map = shards_hold(shards);
+    bool is_first = shard_map_first(map) == map->self;
+    shards_release(shards);
+    return is_first;
+}
+
+enum status shards_start(struct shards *shards)
+{
+    struct worker *worker = shards->master->workers;
+    config_address(shards->master->config, http_server_port(worker->server), shards->address,
+                   SHARD_ADDRESS);
+    shards->giver = giver_new(worker);
+    shards->greeter = greeter_new(worker);
+    return shards->giver && shards->greeter ? ST_OK : ST_NO_MEMORY;
+}
+
+void shards_stop(struct shards *shards)
+{
+    greeter_stop(shards->greeter);
+    giver_stop(shards->giver);
+}
+
+bool shards_idle(const struct shards *shards)
+{
+    return greeter_idle(shards->greeter) && giver_idle(shards->giver);
+}
+
+void shards_free(struct shards *shards)
+{
+    if (!shards)
+        return;
+    shards->master->shards = NULL; /* the loops still deliver what others have begun */
+    greeter_free(shards->greeter);
+    giver_free(shards->giver);
+    (void)pthread_rwlock_destroy(&shards->lock);
+    (void)pthread_mutex_destroy(&shards->queue_lock);
+    free(shards->map);
+    free(shards->peers);
+    free(shards);
+}

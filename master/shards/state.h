@@ -1,0 +1,126 @@
+/* What the files of this folder share; nobody else's business. */
+#ifndef LARDER_MASTER_STATE_H
+#define LARDER_MASTER_STATE_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/shards/shards.h"
+
+/* Another shard, as this master has met it. In memory only. */
+struct peer {
+    char address[SHARD_ADDRESS]; /* where it was heard last; "": nowhere yet */
+    char hint[SHARD_ADDRESS];    /* where a third one has it */
+    bool down;
+    bool knows_us;   /* at our address: we are no copy that runs beside the original */
+    bool greeted;    /* a greeting is under way */
+    uint64_t due_ms; /* of the next one */
+    struct shard_news news;
+};
+
+struct shards {
+    struct master *master;
+    _Atomic bool active;
+    _Atomic uint64_t roll; /* see struct shard_report */
+    /* Set at the start: */
+    char address[SHARD_ADDRESS];   /* of this master */
+    char contact[SHARD_ADDRESS];   /* --join; "": none */
+    char settings[SHARD_SETTINGS]; /* that it runs with */
+    bool applies;                  /* its index was new, and is to become a shard's */
+    struct greeter *greeter;
+    struct giver *giver;
+
+    pthread_rwlock_t lock;       /* over what follows */
+    struct shard_map *map;       /* as the index has it */
+    struct peer *peers;          /* of map->shards, in their order */
+    bool unread;                 /* the index may have another one by now: no key is served */
+    bool restored;               /* index_restored(), as of the map */
+    char closed[SHARD_POSITION]; /* keys before it that are to leave get no lock */
+
+    pthread_mutex_t queue_lock;
+    struct map_change *queue;
+    bool changing;
+};
+
+/* With the lock held. NULL: the map has none of that name. */
+struct peer *shards_peer(const struct shards *shards, unsigned name);
+/* With the lock held: whether map and records can be gone by. */
+bool shards_serves(const struct shards *shards) MUST_CHECK;
+/* With the lock held: a shard that is not ready for keys to move by this list; 0: none. */
+unsigned shards_laggard(const struct shards *shards);
+
+/* --- change.c: the one way in which the map changes, one change at a time --- */
+
+/* The struct is the caller's, and stays untouched by it until `done`. */
+struct map_change {
+    /* Its turn, on any loop: makes `map`, which has room for SHARDS_MAX, what it shall be, and adds
+     * to `change` what is to be written with it; or says why not. */
+    enum status (*decide)(void *arg, struct shard_map *map, struct index_change *change);
+    /* On `loop`, never before map_change() has returned. ST_OK: it is durable, and in use. */
+    void (*done)(void *arg, enum status st);
+    void *arg;
+    struct loop *loop;
+    bool urgent; /* it overtakes those that wait */
+    /* change.c's own: */
+    struct shards *shards;
+    struct index_change change;
+    struct loop_message message;
+    enum status st;
+    struct map_change *next;
+};
+void map_change(struct shards *shards, struct map_change *change);
+
+/* --- report.c --- */
+
+/* Whether this master could give and take keys now. */
+bool report_is_ready(struct shards *shards) MUST_CHECK;
+/* Appends this master's; as the answer to `asker`, with the volumes where he needs them. */
+void report_write(struct shards *shards, const struct shard_report *asker, struct buf *out);
+void report_reply(struct shards *shards, struct http_request *req,
+                  const struct shard_report *asker);
+
+/* The report of another master, on its way into map and peers. */
+struct hearing {
+    struct shard_report report;
+    void (*heard)(void *arg, bool believed); /* `believed`: it speaks for the shard that it names */
+    void *arg;
+    /* report.c's own: */
+    struct map_change change;
+};
+void report_hear(struct worker *worker, struct hearing *hearing);
+
+/* --- roll.c: all shards have the volumes of the first --- */
+
+uint64_t roll_digest(struct volumes *volumes);
+/* Appends ,"volumes":[…] */
+void roll_write(struct volumes *volumes, struct buf *out);
+/* `list` stays until `taken`, which may be called before this returns. */
+void roll_take(struct worker *worker, const struct json *list,
+               void (*taken)(void *arg, enum status st), void *arg);
+
+/* --- members.c --- */
+
+/* For a `decide`: what follows from the peers' news: a move ends, a restored index is placed. */
+enum status members_go_on(struct shards *shards, struct shard_map *map) MUST_CHECK;
+
+/* --- greet.c and give.c: at work on the first loop. Freed when the loops have ended. --- */
+
+struct greeter *greeter_new(struct worker *worker) MUST_CHECK;
+void greeter_stop(struct greeter *greeter);
+bool greeter_idle(const struct greeter *greeter) MUST_CHECK;
+void greeter_free(struct greeter *greeter);
+
+struct giver *giver_new(struct worker *worker) MUST_CHECK;
+/* There may be something to give. */
+void giver_wake(struct giver *giver);
+void giver_stop(struct giver *giver);
+bool giver_idle(const struct giver *giver) MUST_CHECK;
+void giver_free(struct giver *giver);
+
+/* What stands before a key in the entries that move with it. */
+enum { MOVED_KINDS = 3 };
+extern const char *const moved_kinds[MOVED_KINDS];
+
+#endif

@@ -1,0 +1,119 @@
+"""Stores with several shards."""
+import hashlib
+import json
+import shutil
+
+from harness import BIN, SLOW, Cluster, ClusterTest, Server, fetch, free_port, poll, quote, to_bytes
+from masters import Masters
+
+
+def owner(key, names):
+    """The name of the shard that has a key."""
+    return max(names, key=lambda name: hashlib.md5(to_bytes(key) + b"%d" % name).digest())
+
+
+class Joining:
+    """Lets shards join a Cluster or Masters, whose own master is the first shard."""
+
+    def __init__(self, shards=1, **options):
+        self.joined = []
+        super().__init__(**options)
+        try:
+            for _ in range(shards - 1):
+                self.join()
+        except BaseException:
+            self.close(check=False)
+            raise
+
+    @property
+    def shards(self):
+        """All masters that were made by new_shard(), behind the first; removed ones too."""
+        return [self.master, *self.joined]
+
+    def servers(self):
+        return self.joined + super().servers()
+
+    def new_shard(self, options=None, via=None):
+        """Not started; with the options of the first, unless others are given."""
+        name, port = "shard%d" % (len(self.joined) + 2), free_port()
+        argv = [BIN + "/larder-master", "--port", str(port), "--db", self.path(name),
+                "--join", (via or self.master).url,
+                *(self.master_options if options is None else options)]
+        server = Server(name, argv, port, "/admin/health", self.path(name + ".log"))
+        server.dir = self.path(name)
+        self.joined.append(server)
+        return server
+
+    def join(self, options=None, via=None):
+        """Another shard, which has its keys."""
+        server = self.new_shard(options, via).start()
+        self.wait_settled()
+        return server
+
+    def remove(self, server, wait=True):
+        poll("the shard may leave", 30 * SLOW, lambda: fetch(
+            "POST", server.url + "/admin/shards?remove", server.url.encode(), follow=True).status == 200)
+        if wait:
+            self.wait_settled()
+
+    def lose_index(self, server):
+        server.kill()
+        shutil.rmtree(server.argv[server.argv.index("--db") + 1])
+
+    def report(self, server):
+        return self.admin("/admin/shards", server)
+
+    def map(self, server):
+        return self.report(server)["map"]
+
+    def running_masters(self):
+        return [s for s in self.servers() if s.running() and "--db" in s.argv]
+
+    def wait_settled(self, seconds=60):
+        """Until all masters that run have one list, by which no keys move."""
+        def settled():
+            maps = [self.map(server) for server in self.running_masters()]
+            return all(m["self"] and m["number"] == maps[0]["number"] and not m["joins"] + m["leaves"]
+                       for m in maps)
+        poll("no keys move", seconds * SLOW, settled)
+
+    def owner(self, key):
+        """A master of the shard that has a key, while none move."""
+        maps = {server: self.map(server) for server in self.running_masters()}
+        return next(server for server, m in maps.items()
+                    if m["self"] == owner(key, [shard["name"] for shard in m["shards"]]))
+
+    def key_of(self, server, prefix="/key"):
+        """A key that this master's shard has."""
+        m = self.map(server)
+        keys = ("%s%d" % (prefix, n) for n in range(10000))
+        return next(key for key in keys if owner(key, [s["name"] for s in m["shards"]]) == m["self"])
+
+    def at(self, server, method, key, body=None, query="", headers=None, follow=True):
+        url = server.url + quote(key) + ("?" + query if query else "")
+        return self.client.request(method, url, body, headers, follow)
+
+    def own_keys(self, server):
+        return json.loads(self.at(server, "GET", "/", query="list&own").body)["keys"]
+
+
+class Shards(Joining, Cluster):
+    """Each shard is one master."""
+
+
+class Groups(Joining, Masters):
+    """The first shard has several masters, and others may have."""
+
+    def join_group(self, masters=2):
+        options = [*self.master_options, "--cluster", ",".join(e.url for e in self.etcds),
+                   "--cluster-prefix", "/shard%d" % (len(self.joined) + 2)]
+        group = [self.new_shard(options, via=self.running_masters()[-1]).start() for _ in range(masters)]
+        self.wait_settled()
+        return group
+
+
+class ShardsTest(ClusterTest):
+    def new_store(self, kind=Shards, **options):
+        store = kind(**options)
+        self.addCleanup(self._close, store)
+        return store

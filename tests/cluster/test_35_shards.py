@@ -1,0 +1,196 @@
+"""Shards join and leave, and keys move between them."""
+import json
+import shutil
+import socket
+import unittest
+
+from harness import SLOW, Cluster, curl, fetch, free_port, poll
+from masters import have_etcd
+from shards import Groups, ShardsTest, owner
+
+SMALL = dict(volumes=1, subvolumes=1)
+ODD = ["/ü /%41?", "/" + "ä" * 500, "/a\x01", "/a"]
+
+
+class Filled(ShardsTest):
+    def fill(self, store, keys=None):
+        keys = keys or ["/k%03d" % n for n in range(60)] + ODD
+        for key in keys:
+            self.expect(store.put(key, key), 201)
+        return keys
+
+    def assert_served(self, store, keys, masters):
+        for n, key in enumerate(keys):
+            answer = self.expect(store.at(masters[n % len(masters)], "GET", key), 200)
+            self.assertEqual(answer.body, key.encode())
+
+    def assert_spread(self, store, keys, masters):
+        """`masters`: by the names of their shards."""
+        for name, master in masters.items():
+            self.assertEqual(set(store.own_keys(master)), {k for k in keys if owner(k, masters) == name})
+        self.assert_served(store, keys, list(masters.values()))
+
+
+class Moves(Filled):
+    def test_records_move_and_values_stay(self):
+        store = self.new_store(volumes=2, subvolumes=2)
+        keys = self.fill(store)
+        files = store.all_files()
+        second = store.join()
+        third = store.join(via=second)
+        self.assert_spread(store, keys, {1: store.master, 2: second, 3: third})
+        store.remove(store.master)
+        self.assertEqual(store.own_keys(store.master), [])
+        self.assert_served(store, keys, [store.master])
+        store.master.stop()
+        fourth = store.join(via=third)
+        self.assert_spread(store, keys, {2: second, 3: third, 4: fourth})
+        self.assertEqual(store.all_files(), files)
+
+    def test_a_wrong_master_costs_one_redirect(self):
+        store = self.new_store(shards=3, **SMALL)
+        key = store.key_of(store.shards[2])
+        self.expect(curl("-L", "-X", "PUT", "-d", "value", store.url + key), 201)
+        answer = self.expect(store.at(store.shards[1], "GET", key, follow=False), 307)
+        self.assertEqual(answer.header("location"), store.shards[2].url + key)
+        self.expect(store.at(store.shards[2], "GET", key, follow=False), 302)
+        self.expect(store.delete(key), 204)
+        self.expect(store.get(key), 404)
+
+    def test_several_that_join_at_once_take_turns(self):
+        store = self.new_store(**SMALL)
+        keys = self.fill(store)
+        for server in [store.new_shard() for _ in range(3)]:
+            server.start()
+        store.wait_settled()
+        self.assert_spread(store, keys, {store.map(s)["self"]: s for s in store.shards})
+
+    def test_work_and_metadata_move_along(self):
+        store = self.new_store(volumes=3, subvolumes=1)
+        store.volumes[2].kill()
+        key = next(k for k in map("/k{}".format, range(99)) if owner(k, [1, 2]) == 2)
+        self.expect(store.put(key, "x", Content_Type="text/odd"), 201)
+        second = store.join()
+        store.volumes[2].start()
+        poll("the taker makes the third copy", 30 * SLOW, lambda: len(store.places_with(key)) == 3)
+        for volume in store.volumes:
+            volume.kill()
+        self.assertEqual(store.at(second, "HEAD", key, query="relay").header("content-type"), "text/odd")
+
+    def test_a_long_upload_holds_up_the_move_and_nobody_else(self):
+        store = self.new_store(**SMALL)
+        before, slow, behind = [k for k in map("/k{:02}".format, range(99)) if owner(k, [1, 2]) == 2][:3]
+        with socket.create_connection(("127.0.0.1", store.port), 30) as upload:
+            upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n/k" % slow.encode())
+            poll("the key is locked", 10 * SLOW, lambda: store.admin("/admin/status")["queues"]["locked_keys"])
+            second = store.new_shard().start()
+            poll("the move has come to it", 30 * SLOW, lambda: store.map(store.master)["given"] == slow)
+            self.fill(store, [before, behind])
+            self.assertEqual(store.own_keys(second), [before])
+            upload.sendall(slow[2:].encode())
+            self.assertIn(b" 201 ", upload.recv(4096))
+        store.wait_settled()
+        self.assert_spread(store, [before, slow, behind], {1: store.master, 2: second})
+
+
+class Absences(Filled):
+    def test_a_shard_that_is_down_takes_only_its_keys_along(self):
+        store = self.new_store(shards=3, **SMALL)
+        first, second, third = store.shards
+        gone, there = self.fill(store, [store.key_of(first), store.key_of(third)])
+        first.kill()
+        poll("it is missed", 20 * SLOW, lambda: store.at(second, "GET", gone, follow=False).status == 503)
+        self.assertIn(first.address.encode(), store.at(second, "GET", gone).body)
+        self.expect(store.at(second, "DELETE", there), 204)
+        self.expect(fetch("POST", second.url + "/admin/shards?remove", b"3"), 503)
+        first.start()
+        poll("it is back", 20 * SLOW, lambda: store.at(second, "GET", gone).status == 200)
+
+    def test_a_shard_comes_back_at_another_address(self):
+        store = self.new_store(shards=2, **SMALL)
+        key, = self.fill(store, [store.key_of(store.shards[1])])
+        old, new = store.shards[1], store.new_shard()
+        old.stop()
+        shutil.move(old.dir, new.dir)
+        new.start()
+        poll("it is found", 20 * SLOW,
+             lambda: store.at(store.master, "GET", key, follow=False).header("location") == new.url + key)
+        self.assert_served(store, [key], [store.master])
+
+    def test_an_index_from_before_a_move_serves_nothing(self):
+        store = self.new_store(shards=2, **SMALL)
+        keys, second = self.fill(store), store.shards[1]
+        second.stop()
+        shutil.copytree(second.dir, store.path("copy"))
+        second.start()
+        store.join()
+        store.lose_index(second)
+        store.volumes[0].kill()  # which would tell it, too
+        shutil.move(store.path("copy"), second.dir)
+        second.start()
+        poll("it finds out", 20 * SLOW, lambda: store.report(second)["astray"])
+        for key in keys:
+            self.assertIn(b"verify --repair", self.expect(store.at(second, "GET", key), 503).body)
+
+
+class Joining(Filled):
+    def assert_refused(self, server, *words):
+        server.start(wait=False)
+        self.assertEqual(server.process.wait(30 * SLOW), 1)
+        server.process = None
+        for word in words:
+            self.assertIn(word, server.log_text())
+
+    def test_settings_are_learnt_and_kept(self):
+        store = self.new_store(volumes=2, subvolumes=3, master_options=["--overwrite", "--protect"])
+        second = store.join(options=[])
+        key, settings = store.key_of(second), store.report(store.master)["settings"]
+        store.master.stop()
+        second.stop()
+        del second.argv[-2:]  # --join URL
+        second.start()
+        self.assertEqual(store.report(second)["settings"], settings)
+        for value in b"1", b"2":
+            self.expect(store.at(second, "PUT", key, value), 201)
+        self.expect(store.at(second, "DELETE", key), 403)
+        self.assertEqual(len(json.loads(store.at(second, "GET", key, query="record").body)["volumes"]), 2)
+
+    def test_who_cannot_join_ends_and_says_why(self):
+        store = self.new_store(shards=2, **SMALL)
+        self.assert_refused(store.new_shard(["--replicas", "3"]), "--replicas=1", "--replicas=3")
+        self.assert_refused(store.new_shard(via=store.volumes[0]), "is the port right?")
+        other = self.new_store(Cluster, **SMALL)
+        self.fill(other, ["/own"])
+        other.master.stop()
+        self.assert_refused(store.new_shard(["--db", other.path("index")]), "a store of its own")
+        store.lose_index(store.shards[1])
+        self.assert_refused(store.shards[1], "larder rebuild")
+        self.assertEqual(store.map(store.master)["last"], 2)
+
+    def test_who_cannot_be_reached_is_not_let_in(self):
+        store = self.new_store(**SMALL)
+        second = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
+        poll("it is told", 20 * SLOW, lambda: "--advertise" in second.log_text())
+        self.assertEqual(store.map(store.master)["number"], 0)
+
+    def test_requests_that_make_no_sense(self):
+        store = self.new_store(**SMALL)
+        for page, body, status in [("shards?remove", store.url, 409), ("shards?remove", "7", 404),
+                                   ("shards?join", store.url, 400), ("shards", "{}", 400), ("take", "x", 400)]:
+            self.expect(fetch("POST", store.url + "/admin/" + page, body.encode()), status)
+
+
+@unittest.skipUnless(have_etcd(), "no etcd")
+class SeveralMasters(Filled):
+    def test_a_shard_outlives_its_writer(self):
+        store = self.new_store(Groups, masters=2, etcds=1, **SMALL)
+        keys = self.fill(store)
+        group = store.join_group()
+        self.assert_served(store, keys, store.masters + group)
+        for writer in [m for m in store.masters + group if store.report(m)["writes"]]:
+            writer.kill()
+        second, first = store.running_masters()
+        third = store.join(via=second)
+        self.assert_spread(store, keys, {1: first, 2: second, 3: third})
+        store.remove(first)
+        self.assert_spread(store, keys, {2: second, 3: third})
