@@ -28,6 +28,7 @@
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/access_list.h"
 #include "volume/masters/register.h"
+#include "volume/masters/shard_list.h"
 #include "volume/masters/store_name.h"
 #include "volume/requests/metrics.h"
 #include "volume/requests/requests.h"
@@ -88,6 +89,7 @@ static void look_at_disks(void *arg)
     buffer_pool_shrink(server->service.chunks); /* waits for no disk */
     subvolumes_check(server->service.all);
     scrub_look(server->service.scrub);
+    shard_list_enforce(server->service.shards);
     atomic_store(&look->since, 0);
 }
 
@@ -213,7 +215,7 @@ static enum status start_scrub(struct server *server)
     struct scrub_options options = {
         .all = server->service.all,
         .counters = &server->service.counters,
-        .masters = &server->service.config->masters,
+        .masters = server->service.masters,
         .base = config_base(server->service.config, server_port(server)),
         .period_ms = server->service.config->scrub_days * day_ms,
     };
@@ -239,6 +241,7 @@ static enum status start_services(struct server *server)
     if (server->service.config->masters.count == 0)
         return ST_OK;
     const struct registrar_options options = {.config = server->service.config,
+                                              .masters = server->service.masters,
                                               .id = subvolumes_id(server->service.all),
                                               .loop = loop,
                                               .port = server_port(server)};
@@ -274,7 +277,9 @@ static enum status make_masters(struct service *service)
     service->called = store_name_new(own_fd);
     service->pulls = pulls_new();
     service->masters = access_list_new(&service->config->masters, own_fd);
-    return service->called && service->pulls && service->masters ? ST_OK : ST_NO_MEMORY;
+    service->shards = shard_list_new(service->all, service->masters);
+    return service->called && service->pulls && service->masters && service->shards ? ST_OK
+                                                                                    : ST_NO_MEMORY;
 }
 
 static enum status make_memory(struct service *service)
@@ -393,7 +398,6 @@ void server_free(struct server *server)
     pool_free(server->lookers);
     pulls_free(server->service.pulls);
     disk_queues_free(server->service.queues);
-    access_list_free(server->service.masters);
     registrar_free(server->registrar);
     loop_timer_free(server->next_look);
     for (unsigned i = 0; i < server->lanes; i++) {
@@ -404,6 +408,8 @@ void server_free(struct server *server)
         free(lane->own.latency);
     }
     scrub_free(server->service.scrub);
+    shard_list_free(server->service.shards);
+    access_list_free(server->service.masters);
     trusted_free(server->service.trusted);
     memory_budget_free(server->service.room);
     buffer_pool_free(server->service.chunks);

@@ -21,6 +21,7 @@ struct access_list;
 struct pulls;
 struct memory_budget;
 struct scrub;
+struct shard_list;
 struct buffer_pool;
 struct subvolumes;
 struct trusted;
@@ -51,6 +52,7 @@ struct service {
     struct disk_queues *queues;  /* the threads that work on disks */
     struct pulls *pulls;         /* copies that are fetched from other volumes */
     struct access_list *masters; /* who may ask for these */
+    struct shard_list *shards;
     struct scrub *scrub;
     struct trusted *trusted;          /* values that were verified lately: verified_cache.h */
     struct memory_budget *room;       /* memory for answers that do not come from the page cache */

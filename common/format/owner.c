@@ -2,6 +2,8 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,14 +28,19 @@ static bool take_identity(const char **text, char to[IDENTITY_SIZE + 1])
            strspn(to, "0123456789abcdef") == IDENTITY_SIZE;
 }
 
-static bool take_turn(const char **text, struct turn *to)
+static bool take_number(const char **text, uint64_t *to)
 {
     char number[24], *end;
-    if (!take_identity(text, to->id) || !take_word(text, number, sizeof number))
+    if (!take_word(text, number, sizeof number))
         return false;
     errno = 0;
-    to->number = strtoull(number, &end, 10);
+    *to = strtoull(number, &end, 10);
     return number[0] >= '0' && number[0] <= '9' && !*end && !errno;
+}
+
+static bool take_turn(const char **text, struct turn *to)
+{
+    return take_identity(text, to->id) && take_number(text, &to->number);
 }
 
 static bool is_over(const char *text)
@@ -69,4 +76,82 @@ void owner_write(const struct owner *owner, struct buf *out)
     buf_addf(out, "%s ", owner->store);
     owner_write_turn(&owner->turn, out);
     buf_addf(out, " %s %s", owner->place, owner->master);
+}
+
+/* --- Shards --- */
+
+/* The name and the byte behind it; 0: they are not there. */
+static unsigned take_shard(const char **text, char behind)
+{
+    char *end;
+    if (**text < '1' || **text > '9')
+        return 0;
+    unsigned long long name = strtoull(*text, &end, 10);
+    if (*end != behind || name > UINT_MAX)
+        return 0;
+    *text = end + 1;
+    return (unsigned)name;
+}
+
+unsigned owner_parse_shard(const char *text)
+{
+    return text ? take_shard(&text, '\0') : 0;
+}
+
+void owner_file(unsigned shard, char name[OWNER_FILE_SIZE])
+{
+    if (shard > 1)
+        (void)snprintf(name, OWNER_FILE_SIZE, OWNER_FILE ".%u", shard);
+    else
+        (void)snprintf(name, OWNER_FILE_SIZE, OWNER_FILE);
+}
+
+unsigned owner_of_file(const char *name)
+{
+    char right[OWNER_FILE_SIZE];
+    const char *dot = strchr(name, '.');
+    unsigned shard = dot ? owner_parse_shard(dot + 1) : 1;
+    owner_file(shard, right);
+    return strcmp(name, right) == 0 ? shard : 0;
+}
+
+static bool take_list(const char *text, struct owner_list *to)
+{
+    if (!take_identity(&text, to->store) || !take_number(&text, &to->number))
+        return false;
+    to->last = take_shard(&text, ' ');
+    to->count = 0;
+    do {
+        unsigned name = take_shard(&text, '='), len = 0;
+        if (!name || name > to->last || to->count == OWNER_SHARDS_MAX || owner_find_shard(to, name))
+            return false;
+        while (text[len] > ' ' && text[len] <= '~')
+            len++;
+        to->shards[to->count++] = (struct owner_shard){.name = name, .len = len, .masters = text};
+        text += len + (text[len] == ' ');
+    } while (!is_over(text));
+    return true;
+}
+
+bool owner_parse_list(struct owner_list *to, const char *text)
+{
+    if (take_list(text, to))
+        return true;
+    memset(to, 0, sizeof *to);
+    return false;
+}
+
+void owner_write_list(const struct owner_list *list, struct buf *out)
+{
+    buf_addf(out, "%s %" PRIu64 " %u", list->store, list->number, list->last);
+    for (const struct owner_shard *at = list->shards; at < list->shards + list->count; at++)
+        buf_addf(out, " %u=%.*s", at->name, (int)at->len, at->masters);
+}
+
+const struct owner_shard *owner_find_shard(const struct owner_list *list, unsigned shard)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (list->shards[i].name == shard)
+            return &list->shards[i];
+    return NULL;
 }

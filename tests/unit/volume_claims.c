@@ -96,7 +96,7 @@ static struct owner owner_of(unsigned subvolume)
 {
     struct owner owner;
     bool heard;
-    owners_report(all, subvolume, &owner, &heard);
+    (void)owners_report(all, subvolume, 1, &owner, &heard);
     return owner;
 }
 

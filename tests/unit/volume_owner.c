@@ -43,7 +43,7 @@ static struct owner owner(void)
 {
     struct owner is;
     bool heard;
-    owners_report(all, 0, &is, &heard);
+    (void)owners_report(all, 0, 1, &is, &heard);
     return is;
 }
 

@@ -1,6 +1,6 @@
 /*
- * Each disk bears its owner in .larder/owner, so that it stays owned wherever it is mounted. The
- * first look at a disk reads it, before anybody may use the disk.
+ * Each disk bears its owners in .larder, so that it stays owned wherever it is mounted. The
+ * first look at a disk reads them, before anybody may use the disk.
  *
  * A lock a disk for readers and writers: changes hold it as readers, from the last question to the
  * rename or unlink, a claim as the writer. So a claim waits for what is under way, and nothing that
@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
 #include <time.h>
@@ -33,8 +34,9 @@ enum {
     CLAIM_WAIT_MS = 5000 /* for changes under way */
 };
 
-/* Claims must not wait for changes without end. Who has just been started has heard nobody yet, so
- * the owner may be there. */
+static const struct owner nobody;
+
+/* Claims must not wait for changes without end. */
 void disk_owner_init(struct disk_owner *owner)
 {
     pthread_rwlockattr_t kind;
@@ -43,42 +45,125 @@ void disk_owner_init(struct disk_owner *owner)
     (void)pthread_rwlock_init(&owner->changes, &kind);
     (void)pthread_rwlockattr_destroy(&kind);
     (void)pthread_mutex_init(&owner->about, NULL);
-    owner->heard_ms = loop_now_ms();
+}
+
+static void free_owners(struct shard_owner *one)
+{
+    while (one) {
+        struct shard_owner *next = one->next;
+        free(one);
+        one = next;
+    }
 }
 
 void disk_owner_destroy(struct disk_owner *owner)
 {
+    free_owners(owner->first);
     (void)pthread_rwlock_destroy(&owner->changes);
     (void)pthread_mutex_destroy(&owner->about);
 }
 
-/* --- The file --- */
+/* --- The owners of a disk; with `about` held --- */
+
+static struct shard_owner *of_shard(const struct disk_owner *known, unsigned shard)
+{
+    struct shard_owner *one = known->first;
+    while (one && one->shard != shard)
+        one = one->next;
+    return one;
+}
+
+/* A turn that has let go is over. */
+static struct shard_owner *of_turn(const struct disk_owner *known, const struct turn *by)
+{
+    struct shard_owner *one = known->first;
+    while (one && (strcmp(one->owner.turn.id, by->id) != 0 || owner_has_let_go(&one->owner)))
+        one = one->next;
+    return one;
+}
+
+static bool is_heard(const struct shard_owner *one)
+{
+    return !owner_has_let_go(&one->owner) && loop_now_ms() - one->heard_ms < HEARD_MS;
+}
+
+/* Puts it in the place of the shard's owner; without a store there is none afterwards. It counts as
+ * heard: who has just read it cannot know better. */
+static enum status set_owner(struct shard_owner **at, unsigned shard, const struct owner *owner)
+{
+    while (*at && (*at)->shard < shard)
+        at = &(*at)->next;
+    struct shard_owner *one = *at && (*at)->shard == shard ? *at : NULL;
+    struct shard_owner *next = one ? one->next : *at;
+    if (!owner->store[0]) {
+        free(one);
+        *at = next;
+        return ST_OK;
+    }
+    one = one ? one : malloc(sizeof *one);
+    if (!one)
+        return ST_NO_MEMORY;
+    uint64_t now = loop_now_ms();
+    *one = (struct shard_owner){.next = next,
+                                .shard = shard,
+                                .owner = *owner,
+                                .saved = owner->turn.number,
+                                .saved_ms = now,
+                                .heard_ms = now};
+    *at = one;
+    return ST_OK;
+}
+
+/* --- The files --- */
 
 static int open_own(int root)
 {
     return openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-/* None where there is no file, or one that says nothing. */
-static enum status read_file(int root, const char *subvolume, struct owner *owner)
+/* A file that says nothing is no owner. */
+static enum status read_file(int own, const char *name, const char *subvolume,
+                             struct shard_owner **first)
 {
     struct buf text = BUF_INIT;
-    memset(owner, 0, sizeof *owner);
-    int own = open_own(root);
-    if (own < 0)
-        return errno == ENOENT ? ST_OK : status_of_errno(errno);
-    enum status st = durable_read(own, OWNER_FILE, &text);
-    (void)close(own);
-    if (!st && !owner_parse(owner, buf_text(&text)))
-        log_event(LOG_ERROR, "owner", "subvolume=\"%s\" error=\"its .larder/owner says nothing\"",
-                  subvolume);
+    struct owner owner;
+    enum status st = durable_read(own, name, &text);
+    if (!st && owner_parse(&owner, buf_text(&text)))
+        st = set_owner(first, owner_of_file(name), &owner);
+    else if (!st)
+        log_event(LOG_ERROR, "owner", "subvolume=\"%s\" error=\"its .larder/%s says nothing\"",
+                  subvolume, name);
     buf_free(&text);
     return st == ST_NOT_FOUND || st == ST_CORRUPT ? ST_OK : st;
 }
 
-static enum status write_file(int root, const struct owner *owner)
+/* A plain server may have left files of the store before: the first says whose the disk is. */
+static enum status read_files(int root, const char *subvolume, struct shard_owner **first)
+{
+    DIR *own = disk_list(root, ".larder", 0);
+    if (!own)
+        return errno == ENOENT ? ST_OK : status_of_errno(errno);
+    enum status st = ST_OK;
+    const struct dirent *entry;
+    while (!st && (errno = 0, entry = readdir(own)))
+        if (owner_of_file(entry->d_name))
+            st = read_file(dirfd(own), entry->d_name, subvolume, first);
+    if (!st && errno)
+        st = status_of_errno(errno);
+    (void)closedir(own);
+    for (struct shard_owner *one = *first; !st && one && one->next;)
+        if (strcmp(one->owner.store, one->next->owner.store) == 0)
+            one = one->next;
+        else
+            st = set_owner(&one->next, one->next->shard, &nobody);
+    return st;
+}
+
+static enum status write_file(int root, unsigned shard, const struct owner *owner)
 {
     struct buf text = BUF_INIT;
+    char name[OWNER_FILE_SIZE];
+    owner_file(shard, name);
     enum status st = durable_mkdir(root, ".larder");
     int own = st ? -1 : open_own(root);
     if (own < 0)
@@ -86,8 +171,8 @@ static enum status write_file(int root, const struct owner *owner)
     if (owner->store[0]) {
         owner_write(owner, &text);
         buf_addc(&text, '\n');
-        st = buf_ok(&text) ? durable_write(own, OWNER_FILE, text.data, text.len) : ST_NO_MEMORY;
-    } else if ((unlinkat(own, OWNER_FILE, 0) && errno != ENOENT) || fsync(own)) {
+        st = buf_ok(&text) ? durable_write(own, name, text.data, text.len) : ST_NO_MEMORY;
+    } else if ((unlinkat(own, name, 0) && errno != ENOENT) || fsync(own)) {
         st = status_of_errno(errno);
     }
     (void)close(own);
@@ -95,29 +180,35 @@ static enum status write_file(int root, const struct owner *owner)
     return st;
 }
 
-/* With `changes` held by the caller alone. */
-static void set_owner(struct disk_owner *known, const struct owner *owner, enum status unread)
+/* With `changes` held by the caller alone. With `even_full` a disk without any room keeps the owner
+ * before in its file, which the next claim knows as well; so garbage can be removed there. */
+static enum status change_owner(struct disk_owner *known, int root, unsigned shard,
+                                const struct owner *owner, bool even_full)
 {
+    enum status st = write_file(root, shard, owner);
+    if (st && (st != ST_NO_SPACE || !even_full))
+        return st;
     (void)pthread_mutex_lock(&known->about);
-    known->unread = unread;
-    known->owner = *owner;
-    known->saved = owner->turn.number;
-    known->saved_ms = loop_now_ms();
-    known->changed_ms = 0;
+    st = set_owner(&known->first, shard, owner);
     (void)pthread_mutex_unlock(&known->about);
+    return st;
 }
 
 void disk_owner_read(struct disk_owner *known, const char *subvolume, int root, bool come)
 {
-    struct owner owner;
+    struct shard_owner *first = NULL;
     (void)pthread_mutex_lock(&known->about);
     come = come || known->unread;
     (void)pthread_mutex_unlock(&known->about);
     if (!come)
         return;
     (void)pthread_rwlock_wrlock(&known->changes);
-    enum status st = read_file(root, subvolume, &owner);
-    set_owner(known, &owner, st);
+    enum status st = read_files(root, subvolume, &first);
+    (void)pthread_mutex_lock(&known->about);
+    free_owners(known->first);
+    known->first = first;
+    known->unread = st;
+    (void)pthread_mutex_unlock(&known->about);
     (void)pthread_rwlock_unlock(&known->changes);
 }
 
@@ -127,19 +218,21 @@ void disk_owner_save(struct disk_owner *known, int root, bool now)
 {
     uint64_t ms = loop_now_ms();
     (void)pthread_rwlock_rdlock(&known->changes);
-    (void)pthread_mutex_lock(&known->about);
-    struct owner owner = known->owner;
-    bool due = owner.store[0] && owner.turn.number > known->saved &&
-               (now || (ms - known->saved_ms >= SAVE_MS && ms - known->changed_ms < REST_MS));
-    known->saved_ms = due ? ms : known->saved_ms;
-    (void)pthread_mutex_unlock(&known->about);
-    enum status st = due ? write_file(root, &owner) : ST_OK;
-    (void)pthread_mutex_lock(&known->about);
-    if (due && !st)
-        known->saved = owner.turn.number;
-    else if (due)
-        known->changed_ms = loop_now_ms(); /* tried again */
-    (void)pthread_mutex_unlock(&known->about);
+    for (struct shard_owner *one = known->first; one; one = one->next) {
+        (void)pthread_mutex_lock(&known->about);
+        struct owner owner = one->owner;
+        bool due = owner.turn.number > one->saved &&
+                   (now || (ms - one->saved_ms >= SAVE_MS && ms - one->changed_ms < REST_MS));
+        one->saved_ms = due ? ms : one->saved_ms;
+        (void)pthread_mutex_unlock(&known->about);
+        enum status st = due ? write_file(root, one->shard, &owner) : ST_OK;
+        (void)pthread_mutex_lock(&known->about);
+        if (due && !st)
+            one->saved = owner.turn.number;
+        else if (due)
+            one->changed_ms = loop_now_ms(); /* tried again */
+        (void)pthread_mutex_unlock(&known->about);
+    }
     (void)pthread_rwlock_unlock(&known->changes);
 }
 
@@ -163,37 +256,50 @@ void owners_save(struct subvolumes *all)
 /* --- Who is heard --- */
 
 /* With `about` held. */
-static void note_heard(struct disk_owner *known, const struct turn *by)
+static void note_heard(struct shard_owner *one, const struct turn *by)
 {
-    known->heard_ms = loop_now_ms();
-    if (by->number > known->owner.turn.number)
-        known->owner.turn.number = by->number;
+    one->heard_ms = loop_now_ms();
+    if (by->number > one->owner.turn.number)
+        one->owner.turn.number = by->number;
 }
 
-/* A turn that has let go is over. */
-static bool is_owner(const struct owner *owner, const struct turn *by)
+/* The shard for which the turn owns the disk, and its line; 0: for none. `sub` may be NULL. */
+static unsigned owned_by(struct subvolume *sub, const struct turn *by, struct owner *owner)
 {
-    return by->id[0] && !owner_has_let_go(owner) && strcmp(owner->turn.id, by->id) == 0;
+    if (!sub)
+        return 0;
+    struct disk_owner *known = subvolume_owner(sub);
+    (void)pthread_mutex_lock(&known->about);
+    const struct shard_owner *one = of_turn(known, by);
+    unsigned shard = one ? one->shard : 0;
+    *owner = one ? one->owner : nobody;
+    (void)pthread_mutex_unlock(&known->about);
+    return shard;
 }
 
-/* Whether the turn may go on. */
+/* Whether the turn owns the disk, or nobody does. */
 static bool hear(struct subvolume *sub, const struct turn *by)
 {
     struct disk_owner *known = subvolume_owner(sub);
     (void)pthread_mutex_lock(&known->about);
-    bool good = is_owner(&known->owner, by);
-    if (good)
-        note_heard(known, by);
-    else
-        good = !known->owner.store[0]; /* a new disk: owners_begin_change() looks */
+    struct shard_owner *one = of_turn(known, by);
+    if (one)
+        note_heard(one, by);
+    bool good = one || !known->first;
     (void)pthread_mutex_unlock(&known->about);
     return good;
 }
 
+/* At a disk that is new to its shard owners_begin_change() looks. */
 bool owners_hear(struct subvolumes *all, unsigned subvolume, const struct turn *by)
 {
+    struct owner owner;
+    bool heard;
     struct subvolume *sub = by->id[0] ? subvolumes_find(all, subvolume) : NULL;
-    return !sub || hear(sub, by);
+    if (!sub || hear(sub, by))
+        return true;
+    unsigned shard = owned_by(subvolumes_find(all, 0), by, &owner);
+    return shard && (!owners_report(all, subvolume, shard, &owner, &heard) || hear(sub, by));
 }
 
 static void hear_one(void *arg, struct subvolume *sub)
@@ -208,18 +314,35 @@ void owners_hear_all(struct subvolumes *all, const struct turn *by)
         subvolumes_each(all, hear_one, &turn);
 }
 
-void owners_report(struct subvolumes *all, unsigned subvolume, struct owner *owner, bool *heard)
+bool owners_report(struct subvolumes *all, unsigned subvolume, unsigned shard, struct owner *owner,
+                   bool *heard)
 {
     struct subvolume *sub = subvolumes_find(all, subvolume);
     struct disk_owner *known = sub ? subvolume_owner(sub) : NULL;
-    memset(owner, 0, sizeof *owner);
+    *owner = nobody;
     *heard = false;
     if (!known)
-        return;
+        return false;
     (void)pthread_mutex_lock(&known->about);
-    *owner = known->owner;
-    *heard =
-        owner->store[0] && !owner_has_let_go(owner) && loop_now_ms() - known->heard_ms < HEARD_MS;
+    const struct shard_owner *own = of_shard(known, shard), *one = own ? own : known->first;
+    if (one) {
+        *owner = one->owner;
+        *heard = is_heard(one);
+    }
+    (void)pthread_mutex_unlock(&known->about);
+    return own != NULL;
+}
+
+void owners_each(struct subvolumes *all, unsigned subvolume,
+                 void (*fn)(void *arg, const struct shard_owner *one, bool heard), void *arg)
+{
+    struct subvolume *sub = subvolumes_find(all, subvolume);
+    if (!sub)
+        return;
+    struct disk_owner *known = subvolume_owner(sub);
+    (void)pthread_mutex_lock(&known->about);
+    for (const struct shard_owner *one = known->first; one; one = one->next)
+        fn(arg, one, is_heard(one));
     (void)pthread_mutex_unlock(&known->about);
 }
 
@@ -257,14 +380,13 @@ static bool has_values(int root, const char *path, unsigned depth, bool inside)
 /* --- Changes --- */
 
 /* A subvolume that its first value has made, or an empty disk that was mounted, belongs to whom the
- * volume itself does. */
+ * volume itself does: to each shard from its first change on. */
 static enum status take_new(const struct owners_change *change, struct disk_owner *known)
 {
     struct owner owner;
-    bool heard;
     char name[PATH_SUBVOLUME_NAME];
-    owners_report(change->all, 0, &owner, &heard);
-    if (change->subvolume == 0 || !is_owner(&owner, change->by))
+    unsigned shard = owned_by(subvolumes_find(change->all, 0), change->by, &owner);
+    if (change->subvolume == 0 || !shard)
         return ST_NOT_WRITER;
     path_subvolume_name(change->subvolume, name);
     size_t len = strlen(owner.place);
@@ -273,11 +395,11 @@ static enum status take_new(const struct owners_change *change, struct disk_owne
         return ST_INTERNAL;
     (void)pthread_rwlock_wrlock(&known->changes);
     enum status st = ST_OK;
-    if (!known->owner.store[0]) {
-        st = has_values(change->root, ".", 0, false) ? ST_NOT_WRITER
-                                                     : write_file(change->root, &owner);
-        if (!st)
-            set_owner(known, &owner, ST_OK);
+    if (!of_shard(known, shard)) {
+        const struct owner *other = known->first ? &known->first->owner : NULL;
+        bool may = other ? !strcmp(other->store, owner.store) && !strcmp(other->place, owner.place)
+                         : !has_values(change->root, ".", 0, false);
+        st = may ? change_owner(known, change->root, shard, &owner, other != NULL) : ST_NOT_WRITER;
     }
     (void)pthread_rwlock_unlock(&known->changes);
     return st;
@@ -294,23 +416,24 @@ static bool is_owned_value(int root, const char *file)
     return len > 0 && created[0] != '0';
 }
 
-/* With `changes` held as a reader. ST_NOT_FOUND: a disk without an owner. */
+/* With `changes` held as a reader. ST_NOT_FOUND: the turn is no owner of this disk. */
 static enum status judge(const struct owners_change *change, struct disk_owner *known)
 {
     (void)pthread_mutex_lock(&known->about);
     enum status unread = known->unread;
-    bool owned = known->owner.store[0] != '\0';
-    bool free_now = !owned || owner_has_let_go(&known->owner);
-    bool ours = is_owner(&known->owner, change->by);
+    struct shard_owner *ours = of_turn(known, change->by);
+    bool free_now = true;
+    for (const struct shard_owner *one = known->first; one && free_now; one = one->next)
+        free_now = owner_has_let_go(&one->owner);
     if (ours) {
-        note_heard(known, change->by);
-        known->changed_ms = loop_now_ms();
+        note_heard(ours, change->by);
+        ours->changed_ms = loop_now_ms();
     }
     (void)pthread_mutex_unlock(&known->about);
     if (unread)
         return unread;
     if (change->by->id[0])
-        return ours ? ST_OK : owned ? ST_NOT_WRITER : ST_NOT_FOUND;
+        return ours ? ST_OK : ST_NOT_FOUND;
     return free_now || !is_owned_value(change->root, change->file) ? ST_OK : ST_FORBIDDEN;
 }
 
@@ -331,7 +454,7 @@ enum status owners_begin_change(const struct owners_change *change)
     if (st == ST_FORBIDDEN) {
         struct owner owner;
         bool heard;
-        owners_report(change->all, change->subvolume, &owner, &heard);
+        (void)owners_report(change->all, change->subvolume, 1, &owner, &heard);
         log_event(LOG_WARN, "owner",
                   "request=%s path=\"%s\" event=refused store=%s master=%s advice=\"only that "
                   "master may change this value; a master that is stopped lets go of its disks\"",
@@ -352,64 +475,110 @@ void owners_stop_changes(struct subvolume *sub)
 
 /* --- Claims; with `changes` held by the caller alone --- */
 
-/* Why it cannot be; ST_OK where it can. */
-static enum status refuse(const struct owner *now, bool heard, const struct owner_claim *claim,
-                          int root, char why[OWNERS_WHY])
+/* With `about` held. Another store takes the disk from all shards. */
+static bool is_taken_over(const struct disk_owner *known, const struct owner_claim *claim)
 {
-    bool same = is_owner(now, &claim->by);
-    if (same && !claim->empty)
-        return ST_OK;
-    if (!same &&
-        (strcmp(now->turn.id, claim->saw.id) != 0 || now->turn.number != claim->saw.number))
+    return known->first && claim->owner.store[0] &&
+           strcmp(known->first->owner.store, claim->owner.store) != 0;
+}
+
+/* With `about` held. Why who is no owner cannot become one; ST_OK where he can. */
+static enum status refuse(const struct disk_owner *known, unsigned shard,
+                          const struct owner_claim *claim, char why[OWNERS_WHY])
+{
+    bool all = is_taken_over(known, claim);
+    const struct shard_owner *own = of_shard(known, shard);
+    const struct owner *now = own ? &own->owner : all ? &known->first->owner : &nobody;
+    if (strcmp(now->turn.id, claim->saw.id) != 0 || now->turn.number != claim->saw.number) {
         (void)snprintf(why, OWNERS_WHY, "it has changed meanwhile, and belongs to store %s",
-                       now->store[0] ? now->store : "-");
-    else if (!same && heard)
-        (void)snprintf(why, OWNERS_WHY, "the master %s of store %s is using it", now->master,
-                       now->store);
-    else if (claim->empty && has_values(root, ".", 0, false))
-        (void)snprintf(why, OWNERS_WHY, "there are values on it");
-    else
+                       known->first ? known->first->owner.store : "-");
+        return ST_CONFLICT;
+    }
+    size_t others = 0;
+    for (const struct shard_owner *one = known->first; one; one = one->next) {
+        if (!all && one != own) {
+            others++;
+        } else if (is_heard(one)) {
+            (void)snprintf(why, OWNERS_WHY, "the master %s of store %s is using it",
+                           one->owner.master, one->owner.store);
+            return ST_CONFLICT;
+        }
+    }
+    if (others < OWNER_SHARDS_MAX)
         return ST_OK;
+    (void)snprintf(why, OWNERS_WHY, "%zu shards own it already", others);
     return ST_CONFLICT;
 }
 
-/* A claim may come late, or twice, and a master that lets go has made its last changes since it was
- * heard: within a turn the number never falls. */
-static struct owner next_owner(struct disk_owner *known, const struct owner_claim *claim)
+/* The owners of other shards: `all`, or the silent ones. */
+static enum status forget_others(struct disk_owner *known, int root, unsigned shard, bool all)
 {
-    struct owner next = claim->owner;
-    (void)pthread_mutex_lock(&known->about);
-    if (next.store[0] && is_owner(&known->owner, &claim->by)) {
-        note_heard(known, &claim->by);
-        next.turn.number = known->owner.turn.number;
+    enum status st = ST_OK;
+    for (struct shard_owner *one = known->first, *next; one && !st; one = next) {
+        next = one->next;
+        (void)pthread_mutex_lock(&known->about);
+        bool goes = one->shard != shard && (all || !is_heard(one));
+        (void)pthread_mutex_unlock(&known->about);
+        if (goes)
+            st = change_owner(known, root, one->shard, &nobody, true);
     }
-    (void)pthread_mutex_unlock(&known->about);
-    return next;
+    return st;
 }
 
-/* A disk without any room keeps the owner before in its file, which the next claim knows as well;
- * so garbage can be removed there. */
-static enum status claim_disk(struct subvolumes *all, unsigned subvolume,
-                              const struct owner_claim *claim, int root, char why[OWNERS_WHY])
+/* A claim may come late, or twice, and a master that lets go has made its last changes since it was
+ * heard: within a turn the number never falls. Values beside another shard of the store are the
+ * store's. */
+static enum status claim_disk(struct disk_owner *known, const struct owner_claim *claim, int root,
+                              char why[OWNERS_WHY])
 {
-    struct subvolume *sub = subvolumes_find(all, subvolume);
-    struct disk_owner *known = subvolume_owner(sub);
-    struct owner now;
-    bool heard;
-    owners_report(all, subvolume, &now, &heard);
-    enum status st = subvolume_is_at(sub, root) ? known->unread : ST_UNAVAILABLE;
-    if (!st)
-        st = refuse(&now, heard, claim, root, why);
-    struct owner next = next_owner(known, claim);
-    if (!st)
-        st = write_file(root, &next);
-    if (st && st != ST_NO_SPACE)
-        return st;
-    set_owner(known, &next, ST_OK);
+    unsigned shard = claim->shard ? claim->shard : 1;
+    struct owner next = claim->owner;
+    enum status st = ST_OK;
     (void)pthread_mutex_lock(&known->about);
-    known->heard_ms = loop_now_ms();
+    struct shard_owner *own = of_shard(known, shard);
+    bool all = is_taken_over(known, claim);
+    bool joins = !own && known->first && !all && next.store[0];
+    if (own && own == of_turn(known, &claim->by) && !all) {
+        note_heard(own, &claim->by);
+        next.turn.number = own->owner.turn.number;
+    } else {
+        st = refuse(known, shard, claim, why);
+    }
     (void)pthread_mutex_unlock(&known->about);
-    return ST_OK;
+    if (!st && claim->empty && !joins && has_values(root, ".", 0, false)) {
+        (void)snprintf(why, OWNERS_WHY, "there are values on it");
+        st = ST_CONFLICT;
+    }
+    if (!st && (all || !next.store[0]))
+        st = forget_others(known, root, shard, all);
+    return st ? st : change_owner(known, root, shard, &next, true);
+}
+
+static void leave_disk(struct subvolume *sub, int root)
+{
+    (void)pthread_rwlock_unlock(&subvolume_owner(sub)->changes);
+    (void)subvolume_disk(sub)->close(root);
+}
+
+/* The directory of the disk, which the caller has to himself until leave_disk(); or -1 and *st. */
+static int enter_disk(struct subvolume *sub, enum status *st)
+{
+    struct disk_owner *known = subvolume_owner(sub);
+    struct timespec until;
+    int root = subvolume_enter(sub, SUBVOLUME_DELETE, "claim", st);
+    if (root < 0)
+        return -1;
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += CLAIM_WAIT_MS / 1000;
+    if (pthread_rwlock_clockwrlock(&known->changes, CLOCK_MONOTONIC, &until) != 0) {
+        (void)subvolume_disk(sub)->close(root);
+        *st = ST_BUSY;
+        return -1;
+    }
+    *st = subvolume_is_at(sub, root) ? known->unread : ST_UNAVAILABLE;
+    if (*st)
+        leave_disk(sub, root);
+    return *st ? -1 : root;
 }
 
 enum status owners_claim(struct subvolumes *all, unsigned subvolume,
@@ -417,21 +586,12 @@ enum status owners_claim(struct subvolumes *all, unsigned subvolume,
 {
     struct subvolume *sub = subvolumes_find(all, subvolume);
     enum status st = ST_NOT_FOUND;
-    struct timespec until;
     why[0] = '\0';
-    int root = sub ? subvolume_enter(sub, SUBVOLUME_DELETE, "claim", &st) : -1;
+    int root = sub ? enter_disk(sub, &st) : -1;
     if (root < 0)
         return st;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += CLAIM_WAIT_MS / 1000;
-    struct disk_owner *known = subvolume_owner(sub);
-    if (pthread_rwlock_clockwrlock(&known->changes, CLOCK_MONOTONIC, &until) == 0) {
-        st = claim_disk(all, subvolume, claim, root, why);
-        (void)pthread_rwlock_unlock(&known->changes);
-    } else {
-        st = ST_BUSY;
-    }
-    (void)subvolume_disk(sub)->close(root);
+    st = claim_disk(subvolume_owner(sub), claim, root, why);
+    leave_disk(sub, root);
     if (!st)
         log_event(LOG_INFO, "owner", "subvolume=\"%s\" store=%s turn=%s master=%s",
                   subvolume_name(sub), claim->owner.store, claim->owner.turn.id,
@@ -445,16 +605,59 @@ enum status owners_end(struct subvolumes *all, const struct owner_claim *claim,
     enum status result = ST_OK;
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         struct owner_claim one = *claim;
-        bool heard;
-        owners_report(all, i, &one.owner, &heard);
-        if (!is_owner(&one.owner, &claim->by))
+        one.shard = owned_by(subvolumes_find(all, i), &claim->by, &one.owner);
+        if (!one.shard)
             continue;
         if (claim->owner.store[0])
             (void)snprintf(one.owner.master, sizeof one.owner.master, OWNER_GONE);
         else
-            memset(&one.owner, 0, sizeof one.owner);
+            one.owner = nobody;
         enum status st = owners_claim(all, i, &one, why);
         result = st ? st : result;
     }
     return result;
+}
+
+/* --- Shards that have left --- */
+
+/* One whose line is to become *next; 0: there is none. */
+static unsigned find_left(struct disk_owner *known, owners_left *has_left, void *arg,
+                          struct owner *next)
+{
+    unsigned shard = 0;
+    bool used = false;
+    (void)pthread_mutex_lock(&known->about);
+    for (const struct shard_owner *one = known->first; one && !used; one = one->next)
+        used = is_heard(one) && !has_left(arg, one->owner.store, one->shard);
+    for (const struct shard_owner *one = known->first; one && !shard; one = one->next)
+        if ((used || !owner_has_let_go(&one->owner)) &&
+            has_left(arg, one->owner.store, one->shard)) {
+            shard = one->shard;
+            *next = used ? nobody : one->owner;
+            (void)snprintf(next->master, sizeof next->master, OWNER_GONE);
+        }
+    (void)pthread_mutex_unlock(&known->about);
+    return shard;
+}
+
+/* What fails is done by the next call. */
+void owners_dismiss(struct subvolumes *all, owners_left *has_left, void *arg)
+{
+    for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
+        struct subvolume *sub = subvolumes_find(all, i);
+        struct owner next;
+        enum status st;
+        if (!sub || subvolume_state(sub) >= SUBVOLUME_READ_ONLY)
+            continue;
+        struct disk_owner *known = subvolume_owner(sub);
+        int root = find_left(known, has_left, arg, &next) ? enter_disk(sub, &st) : -1;
+        if (root < 0)
+            continue;
+        unsigned shard;
+        while ((shard = find_left(known, has_left, arg, &next)) &&
+               !change_owner(known, root, shard, &next, true))
+            log_event(LOG_INFO, "owner", "subvolume=\"%s\" shard=%u event=has-left",
+                      subvolume_name(sub), shard);
+        leave_disk(sub, root);
+    }
 }

@@ -3,6 +3,8 @@
  * turn of its index, and requests of other turns change nothing there from then on. What comes
  * without a turn, as from plain curl or minikeyvalue, may put new files, and replace or remove
  * files that came so; while the disk is owned it may not touch what a turn has written.
+ *
+ * A disk has one owner a shard, all of one store. A change finds its own by its turn.
  */
 #ifndef LARDER_VOLUME_OWNER_H
 #define LARDER_VOLUME_OWNER_H
@@ -47,6 +49,7 @@ struct owner_claim {
     struct turn by;     /* who asks: the owner may always */
     struct turn saw;    /* of the owner that the master has seen; "": none */
     bool empty;         /* only if there is no value on the disk */
+    unsigned shard;     /* 0: of a store without shards, which counts as 1 */
 };
 enum { OWNERS_WHY = 2 * VOLUME_NAME_MAX + 256 };
 /* ST_OK: durable, and what had begun for the owner before has ended. ST_CONFLICT: nothing has
@@ -55,14 +58,31 @@ enum status owners_claim(struct subvolumes *all, unsigned subvolume,
                          const struct owner_claim *claim, char why[OWNERS_WHY]) MUST_CHECK;
 
 /* The owner claim->by lets go of all disks that it has: they are the store's still, and whoever
- * knows its index may claim them at once. Where claim->owner has no store nobody owns them any
- * more. As owners_claim(); goes on behind a disk that fails. */
+ * knows its index may claim them at once. Where claim->owner has no store it owns them no
+ * more, nor do shards that are silent. As owners_claim(); goes on behind a disk that fails. */
 enum status owners_end(struct subvolumes *all, const struct owner_claim *claim,
                        char why[OWNERS_WHY]) MUST_CHECK;
 
-/* The owner as far as it is known, without a store where there is none; and whether it was heard
- * within the last second. Never blocks. */
-void owners_report(struct subvolumes *all, unsigned subvolume, struct owner *owner, bool *heard);
+/* Ends the turns of shards that have left, and forgets them on disks that another shard uses: else
+ * nothing would say whose the values are. `has_left` must not block. Blocks where there are any. */
+typedef bool owners_left(void *arg, const char *store, unsigned shard);
+void owners_dismiss(struct subvolumes *all, owners_left *has_left, void *arg);
+
+/* The shard's owner as far as it is known, and whether it was heard within the last second. False:
+ * it has none; *owner is that of another shard then, or has no store. Never blocks. */
+bool owners_report(struct subvolumes *all, unsigned subvolume, unsigned shard, struct owner *owner,
+                   bool *heard);
+
+struct shard_owner {
+    struct shard_owner *next; /* by their shards */
+    unsigned shard;
+    struct owner owner;
+    uint64_t saved;                          /* its number, as the file has it */
+    uint64_t saved_ms, changed_ms, heard_ms; /* of loop_now_ms(); changed: by the owner */
+};
+/* Calls fn, which must not block, for each owner of the disk. */
+void owners_each(struct subvolumes *all, unsigned subvolume,
+                 void (*fn)(void *arg, const struct shard_owner *one, bool heard), void *arg);
 
 /* Writes how far the owners have come to the disks: before the end. Blocks. */
 void owners_save(struct subvolumes *all);
@@ -71,12 +91,10 @@ void owners_save(struct subvolumes *all);
 
 /* A subvolume's part of all this. */
 struct disk_owner {
-    pthread_rwlock_t changes; /* held by changes as readers, by claims alone */
-    pthread_mutex_t about;    /* guards what follows; never held over a call on a disk */
-    enum status unread;       /* why the owner is not known */
-    struct owner owner;
-    uint64_t saved;                          /* its number, as the file has it */
-    uint64_t saved_ms, changed_ms, heard_ms; /* of loop_now_ms(); changed: by the owner */
+    pthread_rwlock_t changes;  /* held by changes as readers, by claims alone */
+    pthread_mutex_t about;     /* guards what follows; never held over a call on a disk */
+    enum status unread;        /* why the owners are not known */
+    struct shard_owner *first; /* they come and go with both locks held */
 };
 void disk_owner_init(struct disk_owner *owner);
 void disk_owner_destroy(struct disk_owner *owner);

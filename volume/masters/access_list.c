@@ -21,19 +21,28 @@
 #include "common/base/options.h"
 
 enum {
-    KNOWN = 64,       /* addresses of masters; each of them may have several */
-    STRANGERS = 32,   /* that are told to the log; there may be very many */
-    AGAIN_MS = 10000, /* between two times that names are resolved */
-    LIVES_MS = 2000,  /* since a master was heard of */
+    KNOWN = 64,           /* addresses of masters; each of them may have several */
+    STRANGERS = 32,       /* that are told to the log; there may be very many */
+    AGAIN_MS = 10000,     /* between two times that names are resolved */
+    LIVES_MS = 2000,      /* since a master was heard of */
+    SHARD_MASTERS = 2048, /* of all shards together */
+    SHARD_ADDRESSES = 4,  /* of one of them */
     ADDRESS_SIZE = 64
 };
 
-#define FILE_NAME "master"
+#define FILE_NAME   "master"
+#define SHARDS_FILE "masters"
 
 /* An address without port, and which of the list has it. */
 struct known {
     char address[ADDRESS_SIZE]; /* "": free */
     size_t of;                  /* 0 where there is no list */
+};
+
+struct shard_master {
+    char name[ACCESS_LIST_ADDRESS]; /* host:port */
+    char addresses[SHARD_ADDRESSES][ADDRESS_SIZE];
+    unsigned next; /* of them, to be overwritten */
 };
 
 struct access_list {
@@ -44,6 +53,8 @@ struct access_list {
     pthread_mutex_t lock;           /* guards the rest; held for a few instructions only */
     struct known known[KNOWN];
     unsigned next; /* of them, to be overwritten */
+    struct shard_master *shards;
+    size_t shard_count;
     char strangers[STRANGERS][ADDRESS_SIZE];
     unsigned stranger_count;
     bool looking;                   /* somebody resolves the names */
@@ -77,8 +88,19 @@ static bool cut_address(const char *peer, char address[ADDRESS_SIZE])
     return true;
 }
 
+static bool has_address(const struct shard_master *master, const char *address)
+{
+    for (size_t i = 0; i < SHARD_ADDRESSES; i++)
+        if (strcmp(master->addresses[i], address) == 0)
+            return true;
+    return false;
+}
+
 static bool is_known(const struct access_list *masters, const char *address)
 {
+    for (size_t i = 0; i < masters->shard_count; i++)
+        if (has_address(&masters->shards[i], address))
+            return true;
     for (size_t i = 0; i < KNOWN; i++)
         if (strcmp(masters->known[i].address, address) == 0)
             return true;
@@ -106,7 +128,47 @@ static void remember(struct access_list *masters, const char *address, size_t of
     (void)pthread_mutex_unlock(&masters->lock);
 }
 
+/* With the lock held; NULL: no shard has it. */
+static struct shard_master *find_shard_master(const struct access_list *masters, const char *name)
+{
+    for (size_t i = 0; i < masters->shard_count; i++)
+        if (strcmp(masters->shards[i].name, name) == 0)
+            return &masters->shards[i];
+    return NULL;
+}
+
+static void remember_of_shard(struct access_list *masters, const char *address, const char *name)
+{
+    (void)pthread_mutex_lock(&masters->lock);
+    struct shard_master *master = find_shard_master(masters, name);
+    if (master && !has_address(master, address))
+        (void)snprintf(master->addresses[master->next++ % SHARD_ADDRESSES], ADDRESS_SIZE, "%s",
+                       address);
+    (void)pthread_mutex_unlock(&masters->lock);
+}
+
 /* --- names --- */
+
+size_t access_list_count(struct access_list *masters)
+{
+    (void)pthread_mutex_lock(&masters->lock);
+    size_t count = masters->list->count + masters->shard_count;
+    (void)pthread_mutex_unlock(&masters->lock);
+    return count;
+}
+
+void access_list_master(struct access_list *masters, size_t i, char address[ACCESS_LIST_ADDRESS])
+{
+    const char *name = "";
+    (void)pthread_mutex_lock(&masters->lock);
+    size_t listed = masters->list->count, count = listed + masters->shard_count;
+    if (count) {
+        i %= count;
+        name = i < listed ? masters->list->items[i] : masters->shards[i - listed].name;
+    }
+    (void)snprintf(address, ACCESS_LIST_ADDRESS, "%s", name);
+    (void)pthread_mutex_unlock(&masters->lock);
+}
 
 /* "host", "host:port", "[v6]:port", each with a path or without. False: too long. */
 static bool cut_host(const char *master, char *host, size_t size)
@@ -134,20 +196,26 @@ static void resolve(struct access_list *masters, size_t of)
     struct addrinfo *list;
     char host[256];
     char address[ADDRESS_SIZE];
-    if (!cut_host(masters->list->items[of], host, sizeof host) ||
-        getaddrinfo(host, NULL, &hints, &list))
+    char name[ACCESS_LIST_ADDRESS];
+    access_list_master(masters, of, name);
+    if (!cut_host(name, host, sizeof host) || getaddrinfo(host, NULL, &hints, &list))
         return;
-    for (const struct addrinfo *at = list; at; at = at->ai_next)
-        if (!getnameinfo(at->ai_addr, at->ai_addrlen, address, sizeof address, NULL, 0,
-                         NI_NUMERICHOST))
+    for (const struct addrinfo *at = list; at; at = at->ai_next) {
+        if (getnameinfo(at->ai_addr, at->ai_addrlen, address, sizeof address, NULL, 0,
+                        NI_NUMERICHOST))
+            continue;
+        if (of < masters->list->count)
             remember(masters, address, of);
+        else
+            remember_of_shard(masters, address, name);
+    }
     freeaddrinfo(list);
 }
 
 /* With the lock held. */
 static bool is_due(const struct access_list *masters)
 {
-    return masters->list->count && !masters->looking &&
+    return (masters->list->count || masters->shard_count) && !masters->looking &&
            (!masters->looked_ms || loop_now_ms() - masters->looked_ms >= AGAIN_MS);
 }
 
@@ -168,7 +236,7 @@ static void look(struct access_list *masters)
     (void)pthread_mutex_unlock(&masters->lock);
     if (!mine)
         return;
-    for (size_t i = 0; i < masters->list->count; i++)
+    for (size_t i = 0; i < access_list_count(masters); i++)
         resolve(masters, i);
     (void)pthread_mutex_lock(&masters->lock);
     masters->looking = false;
@@ -216,6 +284,19 @@ static bool is_meant(const struct access_list *masters, size_t of, const char *a
            (port && strcmp(port, strrchr(said, ':')) == 0 && is_of(masters, address, of));
 }
 
+/* The same among the masters of shards; NULL: it is none of them. */
+static const char *meant_of_shards(const struct access_list *masters, const char *address,
+                                   const char *said)
+{
+    for (size_t i = 0; i < masters->shard_count; i++) {
+        const struct shard_master *master = &masters->shards[i];
+        if (strcmp(master->name, said) == 0 ||
+            (strcmp(strrchr(master->name, ':'), said) == 0 && has_address(master, address)))
+            return master->name;
+    }
+    return NULL;
+}
+
 void access_list_heard(struct access_list *masters, const char *peer, const char *said)
 {
     char address[ADDRESS_SIZE];
@@ -229,8 +310,11 @@ void access_list_heard(struct access_list *masters, const char *peer, const char
             masters->heard_ms[i] = now;
             listed = true;
         }
+    const char *shard = meant_of_shards(masters, address, said);
+    said = shard ? shard : said;
     /* The address that it comes from may be none for readers, so a list without it is better. */
-    if (!listed && is_known(masters, address) && (said[0] != ':' || !masters->list->count)) {
+    if (!listed && (shard || is_known(masters, address)) &&
+        (said[0] != ':' || !masters->list->count)) {
         bool v6 = strchr(address, ':');
         if (said[0] == ':')
             (void)snprintf(masters->told, sizeof masters->told, "%s%s%s%s", v6 ? "[" : "", address,
@@ -294,12 +378,65 @@ static void keep(struct access_list *masters, const char *address)
 void access_list_named(struct access_list *masters, const char *peer)
 {
     char address[ADDRESS_SIZE];
-    if (!cut_address(peer, address) || access_list_look_up(masters, peer) || masters->list->count)
+    if (!cut_address(peer, address) || access_list_look_up(masters, peer) ||
+        access_list_count(masters))
         return;
     (void)pthread_mutex_lock(&masters->keeping);
     if (!atomic_load(&masters->kept))
         keep(masters, address);
     (void)pthread_mutex_unlock(&masters->keeping);
+}
+
+/* --- the masters of shards --- */
+
+/* Those that stay keep their addresses. */
+static enum status take_shards(struct access_list *masters, const char *text)
+{
+    size_t most = 1, count = 0;
+    for (const char *at = text; *at && most < SHARD_MASTERS; at++)
+        most += *at == ',';
+    struct shard_master *shards = calloc(most, sizeof *shards);
+    if (!shards)
+        return ST_NO_MEMORY;
+    (void)pthread_mutex_lock(&masters->lock);
+    for (size_t len; *text && count < most; text += len + (text[len] == ',')) {
+        struct shard_master *master = &shards[count];
+        len = strcspn(text, ",");
+        (void)snprintf(master->name, sizeof master->name, "%.*s", (int)len, text);
+        const struct shard_master *before = find_shard_master(masters, master->name);
+        if (before)
+            *master = *before;
+        count += is_sound(master->name);
+    }
+    free(masters->shards);
+    masters->shards = shards;
+    masters->shard_count = count;
+    masters->looked_ms = 0;
+    (void)pthread_mutex_unlock(&masters->lock);
+    return ST_OK;
+}
+
+static void read_shards(struct access_list *masters)
+{
+    struct buf text = BUF_INIT;
+    enum status st = durable_read(masters->dir_fd, SHARDS_FILE, &text);
+    if (!st)
+        st = take_shards(masters, buf_text(&text));
+    if (st && st != ST_NOT_FOUND)
+        log_event(LOG_WARN, "pull", "doing=\"read .larder/%s\" error=\"%s\"", SHARDS_FILE,
+                  status_text(st));
+    buf_free(&text);
+}
+
+void access_list_set_shards(struct access_list *masters, const char *text)
+{
+    enum status st = take_shards(masters, text);
+    if (!st)
+        st = durable_write(masters->dir_fd, SHARDS_FILE, text, strlen(text));
+    if (st)
+        log_event(LOG_WARN, "pull", "doing=\"write .larder/%s\" error=\"%s\"", SHARDS_FILE,
+                  status_text(st));
+    look(masters);
 }
 
 /* --- begin and end --- */
@@ -314,12 +451,11 @@ struct access_list *access_list_new(const struct option_list *list, int dir_fd)
     (void)pthread_mutex_init(&masters->keeping, NULL);
     masters->list = list;
     masters->dir_fd = dir_fd;
-    if (list->count) {
-        look(masters);
-        masters->looked_ms = 0; /* the first stranger is looked for at once */
-    } else {
+    if (!list->count)
         read_kept(masters);
-    }
+    read_shards(masters);
+    look(masters);
+    masters->looked_ms = 0; /* the first stranger is looked for at once */
     return masters;
 }
 
@@ -329,6 +465,7 @@ void access_list_free(struct access_list *masters)
         return;
     (void)pthread_mutex_destroy(&masters->keeping);
     (void)pthread_mutex_destroy(&masters->lock);
+    free(masters->shards);
     free(masters);
 }
 

@@ -1,8 +1,9 @@
 /*
  * Who may have this volume fetch copies: its masters, told by the address that a request comes
  * from. With --master these are all addresses of the hosts in that list; without, the first host
- * that ever told the volume its name, which only masters do. And which of them live: a master asks
- * for the volume's health twice a second.
+ * that ever told the volume its name, which only masters do; and the masters of all shards, once
+ * one of these has told them. And which of them live: a master asks for the volume's health twice a
+ * second.
  *
  * Any thread; what may block (names, a disk) says so.
  */
@@ -30,6 +31,14 @@ void access_list_free(struct access_list *masters);
 /* Somebody tells the volume its name, as masters do. `peer`, here and below: of his request,
  * "address:port". Blocks: names may be resolved again, an address written. */
 void access_list_named(struct access_list *masters, const char *peer);
+
+/* The masters of all shards, "host:port," each, in the place of those before; kept in
+ * dir_fd/masters. One caller at a time. Blocks. */
+void access_list_set_shards(struct access_list *masters, const char *text);
+/* How many masters can be asked: those of the list, then those of the shards. Number `i` of them,
+ * counted round and round; "" where there is none. */
+size_t access_list_count(struct access_list *masters);
+void access_list_master(struct access_list *masters, size_t i, char address[ACCESS_LIST_ADDRESS]);
 
 /* By what is known. */
 bool access_list_know(struct access_list *masters, const char *peer) MUST_CHECK;

@@ -24,16 +24,16 @@
 #include "common/http/http_client.h"
 #include "common/http/http_tls.h"
 #include "volume/config.h"
+#include "volume/masters/access_list.h"
 
 /* One master: due -> call under way -> answered -> due … Whatever the answer, there is a next time;
  * only how soon depends on it. The wait after a failure begins with FIRST_MS and is doubled up to
  * LONGEST_MS; AGAIN_MS follows a success. */
-enum { FIRST_MS = 1000, LONGEST_MS = 30000, AGAIN_MS = 60000, TIMEOUT_MS = 10000 };
+enum { FIRST_MS = 1000, LONGEST_MS = 30000, AGAIN_MS = 60000, TIMEOUT_MS = 10000, REDIRECTS = 5 };
 
 struct registration {
     struct registrar *registrar;
-    const char *master; /* the configuration's */
-    char *url;
+    char master[ACCESS_LIST_ADDRESS];
     struct loop_timer *timer;
     struct http_call *call; /* under way, or NULL */
     size_t sent;            /* of the base URL */
@@ -41,15 +41,17 @@ struct registration {
     unsigned wait_ms;       /* before the next try, if this one fails */
     bool known;             /* its last answer was 200 */
     char why[512];          /* the last try failed; "" where it did not */
-    bool redirected;        /* the try under way goes where another has pointed to */
+    unsigned redirects;     /* that the try under way has followed */
 };
 
 struct registrar {
     struct http_client *client;
     char *base;     /* the body of the request: where this volume is reached */
     char field[64]; /* tells the identity */
+    struct access_list *masters;
+    size_t shard; /* which master of the shards is asked */
     size_t count;
-    struct registration list[];
+    struct registration list[]; /* those of --master, and one for the shards */
 };
 
 static void registration_due(void *arg);
@@ -75,14 +77,36 @@ static void try_later(struct registration *reg)
     reg->wait_ms = reg->wait_ms * 2 < LONGEST_MS ? reg->wait_ms * 2 : LONGEST_MS;
 }
 
+/* False: there is none, or no need of one. The one that took it last is asked again. */
+static bool choose_shard(struct registration *reg)
+{
+    struct registrar *registrar = reg->registrar;
+    size_t listed = registrar->count - 1, shards = access_list_count(registrar->masters) - listed;
+    for (size_t i = 0; i < listed; i++)
+        if (registrar->list[i].known)
+            return false;
+    if (shards == 0)
+        return false;
+    registrar->shard = (registrar->shard + !reg->known) % shards;
+    access_list_master(registrar->masters, listed + registrar->shard, reg->master);
+    return true;
+}
+
 /* The spec is copied by the client; the body is read from `base`, which stays. */
 static void registration_due(void *arg)
 {
     struct registration *reg = arg;
+    char url[ACCESS_LIST_ADDRESS + 32];
+    bool for_shards = reg == &reg->registrar->list[reg->registrar->count - 1];
+    if (for_shards && !reg->elsewhere && !choose_shard(reg)) {
+        loop_timer_set(reg->timer, FIRST_MS);
+        return;
+    }
+    (void)snprintf(url, sizeof url, "%s%s/admin/add-volume", url_scheme(), reg->master);
     const char *const fields[] = {"Content-Type: text/plain", reg->registrar->field, NULL};
     struct http_call_spec spec = {
         .method = "POST",
-        .url = reg->elsewhere ? reg->elsewhere : reg->url,
+        .url = reg->elsewhere ? reg->elsewhere : url,
         .fields = fields,
         .has_body = true,
         .body_length = (int64_t)strlen(reg->registrar->base),
@@ -125,14 +149,13 @@ static void registration_answered(void *arg, struct http_call *call, enum status
     struct registration *reg = arg;
     int answer = st ? 0 : http_call_status(call);
     const char *location = answer == 307 ? http_call_field(call, "Location") : NULL;
-    bool redirected = reg->redirected;
     reg->call = NULL;
-    reg->redirected = false;
-    if (location && !redirected && (reg->elsewhere = strdup(location))) {
-        reg->redirected = true;
+    if (location && reg->redirects < REDIRECTS && (reg->elsewhere = strdup(location))) {
+        reg->redirects++;
         loop_timer_set(reg->timer, 0);
         return;
     }
+    reg->redirects = 0;
     bool known = answer == 200;
     if (known && !reg->known)
         log_event(LOG_INFO, "register", "master=%s base=%s result=registered", reg->master,
@@ -163,16 +186,12 @@ static enum status add_master(struct registrar *registrar, struct loop *loop, co
 {
     struct registration *reg = &registrar->list[registrar->count++];
     reg->registrar = registrar;
-    reg->master = master;
+    (void)snprintf(reg->master, sizeof reg->master, "%s", master);
     reg->wait_ms = FIRST_MS;
-    if (asprintf(&reg->url, "%s%s/admin/add-volume", url_scheme(), master) < 0) {
-        reg->url = NULL;
-        return ST_NO_MEMORY;
-    }
     reg->timer = loop_timer_new(loop, registration_due, reg);
     if (!reg->timer)
         return ST_NO_MEMORY;
-    loop_timer_set(reg->timer, 0);
+    loop_timer_set(reg->timer, master[0] ? 0 : FIRST_MS);
     return ST_OK;
 }
 
@@ -180,17 +199,18 @@ enum status registrar_new(struct registrar **registrar, const struct registrar_o
 {
     const struct config *config = options->config;
     size_t masters = config->masters.count;
-    struct registrar *new = calloc(1, sizeof *new + masters * sizeof new->list[0]);
+    struct registrar *new = calloc(1, sizeof *new + (masters + 1) * sizeof new->list[0]);
     if (!new)
         return ST_NO_MEMORY;
     (void)snprintf(new->field, sizeof new->field, "Larder-Identity: %s", options->id);
     enum status st = ST_NO_MEMORY;
+    new->masters = options->masters;
     new->base = config_base(config, options->port);
     new->client = http_client_new(options->loop, 1);
     if (new->base &&new->client)
         st = ST_OK;
-    for (size_t i = 0; i < masters && !st; i++)
-        st = add_master(new, options->loop, config->masters.items[i]);
+    for (size_t i = 0; i <= masters && !st; i++)
+        st = add_master(new, options->loop, i < masters ? config->masters.items[i] : "");
     if (st) {
         registrar_free(new);
         return st;
@@ -209,7 +229,6 @@ void registrar_free(struct registrar *registrar)
         if (reg->call)
             http_call_cancel(reg->call);
         loop_timer_free(reg->timer);
-        free(reg->url);
         free(reg->elsewhere);
     }
     http_client_free(registrar->client);

@@ -18,6 +18,7 @@
 #include "volume/disk/owner.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/access_list.h"
+#include "volume/masters/shard_list.h"
 #include "volume/masters/store_name.h"
 #include "volume/requests/flow.h"
 #include "volume/scrub/scrub.h"
@@ -82,6 +83,7 @@ struct health {
     struct buf text;
     struct subvolumes
         *owners;    /* to be told, too (`?owners`; it would be too long for older masters) */
+    unsigned shard; /* that asks */
     unsigned count; /* of subvolumes so far */
     enum subvolume_state state; /* of DIR itself */
     uint64_t free, total;       /* of all file systems, each once */
@@ -112,18 +114,82 @@ static uint64_t device_mark(dev_t device)
     return hash_bytes((uint64_t)device, text, len > 0 ? (size_t)len : 0);
 }
 
-/* As its .larder/owner has it; `none` without one. */
-static bool add_owner(struct subvolumes *owners, unsigned subvolume, const char *none,
-                      struct buf *line)
+/* The members `name`, as its file has it, and `heard`. */
+static void add_owner(struct buf *text, const char *name, const struct owner *owner, bool heard)
 {
-    struct owner owner;
-    bool heard;
-    owners_report(owners, subvolume, &owner, &heard);
-    if (owner.store[0])
-        owner_write(&owner, line);
-    else
-        buf_adds(line, none);
-    return heard;
+    struct buf line = BUF_INIT;
+    if (owner->store[0])
+        owner_write(owner, &line);
+    buf_addf(text, "\"%s\":", name);
+    json_add_string(text, buf_text(&line), line.len);
+    buf_addf(text, ",\"heard\":%s", heard ? "true" : "false");
+    text->failed = text->failed || !buf_ok(&line);
+    buf_free(&line);
+}
+
+/* The turns that own some disk, each once, with its highest number. */
+struct turns {
+    struct seen_turn {
+        unsigned shard;
+        bool heard;
+        struct owner owner;
+    } * list; /* by their shards */
+    size_t count;
+    bool failed;
+};
+
+static void note_turn(void *arg, const struct shard_owner *one, bool heard)
+{
+    struct turns *turns = arg;
+    size_t i = 0;
+    for (; i < turns->count && turns->list[i].shard <= one->shard; i++) {
+        struct seen_turn *seen = &turns->list[i];
+        if (seen->shard != one->shard || strcmp(seen->owner.turn.id, one->owner.turn.id) != 0)
+            continue;
+        seen->heard = seen->heard || heard;
+        if (one->owner.turn.number > seen->owner.turn.number)
+            seen->owner = one->owner;
+        return;
+    }
+    struct seen_turn *more = realloc(turns->list, (turns->count + 1) * sizeof *more);
+    if (!more) {
+        turns->failed = true;
+        return;
+    }
+    memmove(more + i + 1, more + i, (turns->count++ - i) * sizeof *more);
+    more[i] = (struct seen_turn){.shard = one->shard, .heard = heard, .owner = one->owner};
+    turns->list = more;
+}
+
+/* larder-protocol(7), 'Owners with shards'. */
+static void add_shards(struct service *service, const struct http_request *req, struct buf *text)
+{
+    struct turns turns = {.count = 0};
+    struct buf list = BUF_INIT;
+    for (unsigned i = 0; i < PATH_SUBVOLUMES; i++)
+        owners_each(service->all, i, note_turn, &turns);
+    buf_addf(text, ",\"shard\":%u,\"shards\":[", flow_shard(req));
+    for (size_t i = 0; i < turns.count; i++)
+        if (i == 0 || turns.list[i].shard != turns.list[i - 1].shard)
+            buf_addf(text, "%s%u", i ? "," : "", turns.list[i].shard);
+    buf_addc(text, ']');
+    size_t others = 0, count = http_request_field(req, "Larder-Shard") ? 0 : turns.count;
+    for (size_t i = 0; i < count; i++)
+        if (turns.list[i].shard != 1) {
+            buf_adds(text, others++ ? "},{" : ",\"others\":[{");
+            add_owner(text, "owner", &turns.list[i].owner, turns.list[i].heard);
+        }
+    buf_adds(text, others ? "}]" : "");
+    if (shard_list_get(service->shards, &list) &&
+        (secret_is_set() || access_list_know(service->masters, http_request_peer(req))))
+        buf_adds(text, ",\"tell\":true");
+    if (list.len) {
+        buf_adds(text, ",\"list\":");
+        json_add_string(text, list.data, list.len);
+    }
+    text->failed = text->failed || turns.failed || !buf_ok(&list);
+    free(turns.list);
+    buf_free(&list);
 }
 
 /* One subvolume, as a member of the object; those of which nothing was ever seen are left out. */
@@ -142,14 +208,14 @@ static void add_health(void *arg, struct subvolume *sub)
              subvolume_state_text(report.state), report.free, report.total, report.errors,
              report.quarantined, report.no_attributes ? ",\"attributes\":false" : "");
     if (health->owners) {
-        struct buf line = BUF_INIT;
-        bool heard =
-            add_owner(health->owners, path_subvolume(report.name, strlen(report.name)), "", &line);
-        buf_addf(&health->text,
-                 ",\"device\":\"%" PRIx64 "\",\"owner\":", device_mark(report.device));
-        json_add_string(&health->text, buf_text(&line), line.len);
-        buf_addf(&health->text, ",\"heard\":%s", heard ? "true" : "false");
-        buf_free(&line);
+        struct owner owner;
+        bool heard;
+        unsigned disk = path_subvolume(report.name, strlen(report.name));
+        bool other =
+            !owners_report(health->owners, disk, health->shard, &owner, &heard) && owner.store[0];
+        buf_addf(&health->text, ",\"device\":\"%" PRIx64 "\",%s", device_mark(report.device),
+                 other ? "\"owner\":\"\"," : "");
+        add_owner(&health->text, other ? "other" : "owner", &owner, heard);
     }
     buf_addc(&health->text, '}');
     /* The volume's own state is that of DIR: without it nothing can be identified or locked. */
@@ -165,6 +231,7 @@ static void add_health(void *arg, struct subvolume *sub)
 void admin_health_start(struct service *service, struct http_request *req)
 {
     struct health health = {.text = BUF_INIT,
+                            .shard = flow_shard(req),
                             .owners = http_request_has(req, "owners") ? service->all : NULL};
     const char *asker = http_request_field(req, "Larder-Master");
     char master[ACCESS_LIST_ADDRESS];
@@ -187,6 +254,8 @@ void admin_health_start(struct service *service, struct http_request *req)
     buf_addf(text, "},\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"scrub\":",
              subvolume_state_text(health.state), health.free, health.total);
     add_scrub(text, service->scrub);
+    if (health.owners)
+        add_shards(service, req, text);
     buf_addc(text, '}');
     reply(req, HTTP_TEXT_JSON, text);
 }
@@ -271,6 +340,7 @@ static bool read_claim(const struct http_request *req, struct claiming *claiming
     const char *saw = http_request_field(req, "Larder-Saw");
     const char *by = http_request_field(req, "Larder-Turn");
     bool gone = owner && strcmp(owner, "gone") == 0;
+    claim->shard = owner_parse_shard(http_request_field(req, "Larder-Shard"));
     claim->empty = http_request_field(req, "Larder-Empty") != NULL;
     claiming->ends = gone || (owner && strcmp(owner, "none") == 0);
     if (gone)
@@ -282,7 +352,12 @@ static bool read_claim(const struct http_request *req, struct claiming *claiming
 static void reply_owner(struct service *service, struct http_request *req, unsigned subvolume)
 {
     struct buf text = BUF_INIT;
-    (void)add_owner(service->all, subvolume, "none", &text);
+    struct owner owner;
+    bool heard;
+    if (owners_report(service->all, subvolume, flow_shard(req), &owner, &heard))
+        owner_write(&owner, &text);
+    else
+        buf_adds(&text, "none");
     reply(req, "text/plain", &text);
 }
 
@@ -291,9 +366,14 @@ static void owner_claimed(void *arg)
     struct claiming *claiming = arg;
     struct flow *flow = &claiming->flow;
     struct subvolumes *owners = flow->service->all;
-    flow->result = claiming->ends
-                       ? owners_end(owners, &claiming->claim, claiming->why)
-                       : owners_claim(owners, flow->at.subvolume, &claiming->claim, claiming->why);
+    if (claiming->ends)
+        flow->result = owners_end(owners, &claiming->claim, claiming->why);
+    else if (shard_list_admits(flow->service->shards, &claiming->claim, claiming->why))
+        flow->result = owners_claim(owners, flow->at.subvolume, &claiming->claim, claiming->why);
+    else
+        flow->result = ST_CONFLICT;
+    if (!flow->result && flow->at.subvolume == 0)
+        shard_list_follow_owner(flow->service->shards);
 }
 
 static void owner_answered(void *arg)
@@ -329,4 +409,70 @@ void admin_owner_start(struct service *service, struct http_request *req)
     claiming->flow.at.subvolume = subvolume;
     flow_run(&claiming->flow, read_claim(req, claiming) ? ST_OK : ST_BAD_REQUEST, owner_claimed,
              owner_answered);
+}
+
+/* --- /admin/shards --- */
+
+struct telling {
+    struct flow flow;
+    struct buf text;
+    char why[OWNERS_WHY];
+};
+
+static void reply_shards(struct service *service, struct http_request *req)
+{
+    struct buf text = BUF_INIT;
+    (void)shard_list_get(service->shards, &text);
+    buf_adds(&text, text.len ? "" : "none");
+    reply(req, "text/plain", &text);
+}
+
+static void shards_kept(void *arg)
+{
+    struct telling *telling = arg;
+    struct flow *flow = &telling->flow;
+    flow->result = shard_list_set(flow->service->shards, buf_text(&telling->text), &flow->at.by,
+                                  http_request_peer(flow->req), telling->why);
+}
+
+static void shards_answered(void *arg)
+{
+    struct telling *telling = arg;
+    struct flow *flow = &telling->flow;
+    if (flow->result)
+        http_reply_status(flow->req, flow->result, telling->why[0] ? telling->why : NULL);
+    else
+        reply_shards(flow->service, flow->req);
+    buf_free(&telling->text);
+    flow_free(flow);
+}
+
+static size_t shards_data(void *arg, const char *data, size_t len)
+{
+    struct telling *telling = arg;
+    if (telling->text.len <= OWNER_LIST_MAX)
+        buf_add(&telling->text, data, len);
+    return len;
+}
+
+static void shards_read(void *arg, enum status st)
+{
+    struct telling *telling = arg;
+    if (!st && !buf_ok(&telling->text))
+        st = ST_NO_MEMORY;
+    if (!st && telling->text.len > OWNER_LIST_MAX)
+        st = ST_TOO_LARGE;
+    flow_run(&telling->flow, st, shards_kept, shards_answered);
+}
+
+void admin_shards_start(struct service *service, struct http_request *req)
+{
+    static const struct http_body_sink sink = {shards_data, shards_read};
+    if (http_request_method(req) != HTTP_POST) {
+        reply_shards(service, req);
+        return;
+    }
+    struct telling *telling = flow_new(sizeof *telling, service, req, NULL);
+    if (telling)
+        http_request_read_body(req, &sink, telling);
 }

@@ -26,13 +26,25 @@ void *flow_new(size_t size, struct service *service, struct http_request *req, s
         .file = path ? path->file : "",
         .request = http_request_id(req),
         .fence = &service->fence,
-        .term = fence_parse(http_request_field(req, "Larder-Term")),
+        .term = flow_term(req),
     };
     const char *turn = http_request_field(req, "Larder-Turn");
     if (turn && !owner_parse_turn(&flow->at.by, turn))
         log_event(LOG_WARN, "owner", "request=%s turn=\"%s\" error=\"this is no turn\"",
                   http_request_id(req), turn);
     return flow;
+}
+
+unsigned flow_shard(const struct http_request *req)
+{
+    const char *name = http_request_field(req, "Larder-Shard");
+    return name ? owner_parse_shard(name) : 1;
+}
+
+uint64_t flow_term(const struct http_request *req)
+{
+    uint64_t term = fence_parse(http_request_field(req, "Larder-Term"));
+    return term && flow_shard(req) == 1 ? term : 0;
 }
 
 void flow_free(struct flow *flow)

@@ -61,6 +61,12 @@ dev_t flow_device(const struct flow *flow);
 /* Appends the fields of the request that are kept with its value (kept_fields.h). */
 enum status flow_fields(const struct flow *flow, struct buf *lines) MUST_CHECK;
 
+/* The shard that sends it: 1 where it names none, 0 where that is no name. */
+unsigned flow_shard(const struct http_request *req);
+/* Its term (volume/fence.h); 0: none. Each shard counts its own, and only those of shard 1 are
+ * needed: the others always have turns. */
+uint64_t flow_term(const struct http_request *req);
+
 /* Digits and nothing else: no sign, no white space. NULL is no number. */
 bool flow_number(const char *text, uint64_t *number) MUST_CHECK;
 
@@ -95,5 +101,7 @@ void admin_scrub_start(struct service *service, struct http_request *req);
 void admin_name_start(struct service *service, struct http_request *req);
 /* GET ?disk=svXX: whose the disk is. POST: a master claims it. */
 void admin_owner_start(struct service *service, struct http_request *req);
+/* GET: the list of shards. POST: an owner tells it. */
+void admin_shards_start(struct service *service, struct http_request *req);
 
 #endif

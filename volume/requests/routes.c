@@ -41,6 +41,7 @@ static const struct page {
     {"owner", admin_owner_start, true},
     {"quarantine", admin_quarantine_start, false},
     {"scrub", admin_scrub_start, true},
+    {"shards", admin_shards_start, true},
     {"tombstones", admin_tombstones_start, false},
     {"", NULL, false},
 };
@@ -71,6 +72,8 @@ static void start_page(struct service *service, struct http_request *req, const 
 {
     if (!page->start) {
         http_reply_status(req, ST_NOT_FOUND, NULL);
+    } else if (!flow_shard(req)) {
+        http_reply_status(req, ST_BAD_REQUEST, "Larder-Shard must be a number from 1");
     } else if (reads || (page->post && http_request_method(req) == HTTP_POST)) {
         page->start(service, req);
     } else {
@@ -130,7 +133,7 @@ void routes_handle(struct http_request *req, void *arg)
     size_t len;
     const char *raw = http_request_path(req, &len);
     const char *identity = http_request_field(req, "Larder-Identity");
-    const char *term = http_request_field(req, "Larder-Term");
+    uint64_t term = flow_term(req);
     const char *turn = http_request_field(req, "Larder-Turn");
     enum http_method method = http_request_method(req);
     const struct page *page = find_page(service, raw, len);
@@ -152,8 +155,8 @@ void routes_handle(struct http_request *req, void *arg)
                           "another volume is meant, which was at this address");
         return;
     }
-    if (term && (!reads || is_look) &&
-        !fence_hear(&service->fence, fence_parse(term), loop_now_ms()) && !reads) {
+    if (term && (!reads || is_look) && !fence_hear(&service->fence, term, loop_now_ms()) &&
+        !reads) {
         http_reply_status(req, ST_NOT_WRITER, "another master writes by now");
         return;
     }

@@ -6,14 +6,22 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
-#include "common/base/options.h"
+#include "common/base/loop.h"
+#include "common/base/table.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
 #include "volume/disk/path.h"
 
-enum { TIMEOUT_MS = 3000, URL_SIZE = 1024 /* a master's name has 255 bytes at most */ };
+enum {
+    TIMEOUT_MS = 3000,
+    HANGS_MS = 10000, /* in which a master that gave no answer in time is not asked */
+    MASTERS = 8,      /* that are asked in one try */
+    REDIRECTS = 5,
+    URL_SIZE = 1024 /* a master's name has 255 bytes at most */
+};
 
-static int post(struct http_fetcher *fetcher, const char *url, const struct buf *body)
+/* A shard that hangs would else cost the others a timeout for each of its values. */
+static int post(struct report_damage *to, const char *url, const struct buf *body)
 {
     static const char *const fields[] = {"Content-Type: application/json", NULL};
     const struct http_call_spec spec = {
@@ -25,21 +33,33 @@ static int post(struct http_fetcher *fetcher, const char *url, const struct buf 
         .body = body->data,
         .timeout_ms = TIMEOUT_MS,
     };
-    return http_fetch(fetcher, &spec) ? 0 : http_fetch_status(fetcher);
+    uint64_t hash = hash_bytes(0, url, strlen(url)), began = loop_now_ms();
+    for (size_t i = 0; i < REPORT_DAMAGE_HANGING; i++)
+        if (to->hanging[i].url == hash && began < to->hanging[i].until_ms)
+            return 0;
+    if (!http_fetch(to->fetcher, &spec))
+        return http_fetch_status(to->fetcher);
+    if (loop_now_ms() - began >= TIMEOUT_MS / 4 && access_list_count(to->masters) > 1) {
+        size_t i = to->hung++ % REPORT_DAMAGE_HANGING;
+        to->hanging[i].url = hash;
+        to->hanging[i].until_ms = loop_now_ms() + HANGS_MS;
+    }
+    return 0;
 }
 
-/* The status of the master's answer, 0 where there is none. One of several masters points to the
- * one that writes. */
-static int ask(struct http_fetcher *fetcher, const char *master, const struct buf *body)
+/* The status of the master's answer, 0 where there is none. A master points to the shard that has
+ * the key, and there to the one that writes. */
+static int ask(struct report_damage *to, const char *master, const struct buf *body)
 {
     char url[URL_SIZE];
     (void)snprintf(url, sizeof url, "%s%s/admin/damaged", url_scheme(), master);
-    int answer = post(fetcher, url, body);
-    const char *location = answer == 307 ? http_fetch_field(fetcher, "Location") : NULL;
-    if (!location)
-        return answer;
-    (void)snprintf(url, sizeof url, "%s", location); /* the next fetch forgets the field */
-    return post(fetcher, url, body);
+    for (unsigned i = 0;; i++) {
+        int answer = post(to, url, body);
+        const char *location = answer == 307 ? http_fetch_field(to->fetcher, "Location") : NULL;
+        if (!location || i == REDIRECTS)
+            return answer;
+        (void)snprintf(url, sizeof url, "%s", location); /* the next fetch forgets the field */
+    }
 }
 
 /* larder-protocol(7), 'Damage'. One that says that this makes no sense to it (400, 422) would say
@@ -55,11 +75,12 @@ bool report_damage(struct report_damage *to, unsigned subvolume, const char *pat
     buf_adds(&body, ", \"host\": ");
     json_add_string(&body, to->base, strlen(to->base));
     buf_adds(&body, "}\n");
-    size_t first = to->current, count = to->masters->count;
-    for (size_t i = 0; i < count && !done && buf_ok(&body); i++) {
+    size_t first = to->current, count = access_list_count(to->masters);
+    for (size_t i = 0; i < count && i < MASTERS && !done && buf_ok(&body); i++) {
         to->current = (first + i) % count;
-        const char *master = to->masters->items[to->current];
-        int answer = ask(to->fetcher, master, &body);
+        char master[ACCESS_LIST_ADDRESS];
+        access_list_master(to->masters, to->current, master);
+        int answer = ask(to, master, &body);
         done = (answer >= 200 && answer < 300) || answer == 400 || answer == 422;
         /* Once an outage, not once a try. */
         if (!done && to->complained)

@@ -4,19 +4,27 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
+#include "volume/masters/access_list.h"
 
 struct http_fetcher;
-struct option_list;
+
+enum { REPORT_DAMAGE_HANGING = 8 };
 
 /* One thread's, but for the fetcher's interrupt. */
 struct report_damage {
     struct http_fetcher *fetcher;
-    const struct option_list *masters; /* any one of them is enough */
-    const char *base;                  /* of this volume */
-    size_t current;                    /* who took the last one, and is asked first */
-    bool complained;                   /* the last try failed, and that was logged */
+    struct access_list *masters; /* any one of them is enough */
+    const char *base;            /* of this volume */
+    size_t current;              /* who took the last one, and is asked first */
+    bool complained;             /* the last try failed, and that was logged */
+    struct {
+        uint64_t url;                 /* its hash */
+        uint64_t until_ms;            /* of loop_now_ms() */
+    } hanging[REPORT_DAMAGE_HANGING]; /* masters that are not asked for a while */
+    size_t hung;                      /* how many there were */
 };
 
 /* True where a master has taken it: it need not be told again. Blocks, a few seconds a master. */

@@ -34,7 +34,6 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
-#include "common/base/options.h"
 #include "common/base/thread.h"
 #include "common/http/http_fetch.h"
 #include "volume/disk/disk.h"
@@ -102,7 +101,8 @@ struct finding {
     struct finding *next;
     struct part *part;
     enum state state;
-    uint64_t told_ms;       /* loop_now_ms() when it was */
+    uint64_t told_ms;       /* loop_now_ms() when it was, or that was tried */
+    unsigned pause_ms;      /* from a try that failed to the next */
     char id[QUARANTINE_ID]; /* "": it stands where it was */
     char path[];
 };
@@ -267,20 +267,35 @@ static void add_finding(struct scrub *scrub, struct part *part, const char *path
 
 /* --- The teller --- */
 
-/* What a master cannot take goes to the end: it must not keep the others waiting. Without masters
- * everything waits, and /admin/scrub shows how much. */
+/* The first whose pause is over; else NULL, and how long to wait. */
+static struct finding *next_to_tell(struct scrub *scrub, unsigned *wait_ms)
+{
+    uint64_t now = loop_now_ms();
+    *wait_ms = TELL_LONGEST_MS;
+    if (access_list_count(scrub->options.masters) == 0)
+        return NULL;
+    for (struct finding *f = scrub->findings; f; f = f->next) {
+        uint64_t due = f->told_ms + f->pause_ms;
+        if (f->state == UNTOLD && due <= now)
+            return f;
+        if (f->state == UNTOLD && due - now < *wait_ms)
+            *wait_ms = (unsigned)(due - now);
+    }
+    return NULL;
+}
+
+/* What a master cannot take goes to the end, and pauses alone: the others may be of other shards.
+ * Without masters everything waits, and /admin/scrub shows how much. */
 static void *run_teller(void *arg)
 {
     struct scrub *scrub = arg;
-    unsigned pause_ms = TELL_FIRST_MS;
     (void)pthread_mutex_lock(&scrub->lock);
     while (!scrub->stopping) {
-        struct finding **at = &scrub->findings;
-        while (*at && (*at)->state != UNTOLD)
-            at = &(*at)->next;
-        struct finding *finding = scrub->options.masters->count > 0 ? *at : NULL;
+        unsigned wait_ms;
+        struct finding *finding = next_to_tell(scrub, &wait_ms);
         if (!finding) {
-            (void)pthread_cond_wait(&scrub->changed, &scrub->lock);
+            const struct timespec until = thread_time(wait_ms);
+            (void)!thread_wait(&scrub->changed, &scrub->lock, &until);
             continue;
         }
         finding->state = TELLING; /* nobody else changes or frees it now */
@@ -289,14 +304,12 @@ static void *run_teller(void *arg)
         (void)pthread_mutex_lock(&scrub->lock);
         finding->told_ms = loop_now_ms();
         finding->state = !done ? UNTOLD : finding->id[0] ? TOLD : KNOWN;
-        for (at = &scrub->findings; *at != finding;)
+        struct finding **at = &scrub->findings;
+        while (*at != finding)
             at = &(*at)->next;
         append(scrub, take_out(at));
-        const struct timespec until = thread_time(pause_ms);
-        while (!done && !scrub->stopping && thread_wait(&scrub->changed, &scrub->lock, &until))
-            continue;
-        pause_ms = done ? TELL_FIRST_MS : pause_ms * 2;
-        pause_ms = pause_ms < TELL_LONGEST_MS ? pause_ms : TELL_LONGEST_MS;
+        unsigned pause_ms = finding->pause_ms ? finding->pause_ms * 2 : TELL_FIRST_MS;
+        finding->pause_ms = done ? 0 : pause_ms < TELL_LONGEST_MS ? pause_ms : TELL_LONGEST_MS;
     }
     (void)pthread_mutex_unlock(&scrub->lock);
     return NULL;
@@ -390,7 +403,7 @@ static bool tend(struct lane *lane, struct part *part, bool loaded)
     }
     struct part *reading = lane->part;
     lane->part = part;
-    if (scrub->options.masters->count > 0)
+    if (access_list_count(scrub->options.masters) > 0)
         quarantine_scan(&at, found_in_quarantine, lane);
     lane->part = reading;
     return true;

@@ -12,7 +12,7 @@
 
 #include "common/base/attr.h"
 
-struct option_list;
+struct access_list;
 struct scrub;
 struct service_counters;
 struct subvolumes;
@@ -20,7 +20,7 @@ struct subvolumes;
 struct scrub_options {
     struct subvolumes *all;            /* these outlive it */
     struct service_counters *counters; /* of requests: where they go up, the scrub gives way */
-    const struct option_list *masters; /* to be told of damage */
+    struct access_list *masters;       /* to be told of damage */
     char *base;                        /* of this volume; taken over, freed also on failure */
     uint64_t period_ms;                /* 0: only rounds that are asked for */
 };

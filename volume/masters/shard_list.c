@@ -1,0 +1,199 @@
+#include "volume/masters/shard_list.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/access/secret.h"
+#include "common/base/buf.h"
+#include "common/base/log.h"
+#include "volume/disk/subvolumes.h"
+#include "volume/masters/access_list.h"
+
+struct shard_list {
+    struct subvolumes *all;
+    struct access_list *masters;
+    pthread_mutex_t writing; /* held over a change, with its files */
+    pthread_mutex_t lock;    /* for what follows, and only for a moment: loops take it */
+    struct buf text;
+    struct owner_list list; /* points into `text` */
+    bool believed;          /* a known master has told it since the start */
+};
+
+struct shard_list *shard_list_new(struct subvolumes *all, struct access_list *masters)
+{
+    struct shard_list *shards = calloc(1, sizeof *shards);
+    if (!shards)
+        return NULL;
+    shards->all = all;
+    shards->masters = masters;
+    (void)pthread_mutex_init(&shards->writing, NULL);
+    (void)pthread_mutex_init(&shards->lock, NULL);
+    enum status st = durable_read(subvolumes_own_fd(all), OWNER_LIST_FILE, &shards->text);
+    if (!st && !owner_parse_list(&shards->list, buf_text(&shards->text)))
+        st = ST_CORRUPT;
+    if (st && st != ST_NOT_FOUND)
+        log_event(LOG_WARN, "shards",
+                  "doing=\"read .larder/shards\" error=\"%s\" advice=\"a master tells it again\"",
+                  status_text(st));
+    return shards;
+}
+
+void shard_list_free(struct shard_list *shards)
+{
+    if (!shards)
+        return;
+    (void)pthread_mutex_destroy(&shards->lock);
+    (void)pthread_mutex_destroy(&shards->writing);
+    buf_free(&shards->text);
+    free(shards);
+}
+
+bool shard_list_get(struct shard_list *shards, struct buf *out)
+{
+    (void)pthread_mutex_lock(&shards->lock);
+    if (shards->list.count)
+        owner_write_list(&shards->list, out);
+    bool lacks = shards->list.number && !shards->believed;
+    (void)pthread_mutex_unlock(&shards->lock);
+    return lacks;
+}
+
+/* --- Who has left --- */
+
+static bool has_left(void *arg, const char *store, unsigned shard)
+{
+    struct shard_list *shards = arg;
+    (void)pthread_mutex_lock(&shards->lock);
+    bool left = strcmp(shards->list.store, store) == 0 && owner_has_left(&shards->list, shard);
+    (void)pthread_mutex_unlock(&shards->lock);
+    return left;
+}
+
+void shard_list_enforce(struct shard_list *shards)
+{
+    owners_dismiss(shards->all, has_left, shards);
+}
+
+/* Masters judge this themselves, but for those that are too old to know of shards. */
+bool shard_list_admits(struct shard_list *shards, const struct owner_claim *claim,
+                       char why[OWNERS_WHY])
+{
+    const struct owner_list *list = &shards->list;
+    (void)pthread_mutex_lock(&shards->lock);
+    bool refused = strcmp(list->store, claim->owner.store) == 0 &&
+                   (claim->shard ? owner_has_left(list, claim->shard)
+                                 : list->count > 1 || owner_has_left(list, 1));
+    (void)pthread_mutex_unlock(&shards->lock);
+    if (refused)
+        (void)snprintf(why, OWNERS_WHY, "%s",
+                       claim->shard ? "this shard has left the store"
+                                    : "the store has shards: start this master with --join URL");
+    return !refused;
+}
+
+/* --- Changes; with `writing` held --- */
+
+/* An empty list is none. A disk without any room has it until the restart. */
+static enum status replace(struct shard_list *shards, const struct owner_list *list, bool believed)
+{
+    struct buf text = BUF_INIT, masters = BUF_INIT;
+    int own = subvolumes_own_fd(shards->all);
+    enum status st = ST_OK;
+    owner_write_list(list, &text);
+    buf_addc(&text, '\n');
+    for (size_t i = 0; list->number && i < list->count; i++)
+        if (list->shards[i].len)
+            buf_addf(&masters, "%.*s,", (int)list->shards[i].len, list->shards[i].masters);
+    if (!buf_ok(&text) || !buf_ok(&masters))
+        st = ST_NO_MEMORY;
+    else if (!list->count)
+        st = unlinkat(own, OWNER_LIST_FILE, 0) && errno != ENOENT ? status_of_errno(errno) : ST_OK;
+    else if (strcmp(buf_text(&text), buf_text(&shards->text)) != 0)
+        st = durable_write(own, OWNER_LIST_FILE, text.data, text.len);
+    if (!st || st == ST_NO_SPACE) {
+        struct buf before = shards->text;
+        (void)pthread_mutex_lock(&shards->lock);
+        shards->text = text;
+        (void)!owner_parse_list(&shards->list, buf_text(&shards->text));
+        shards->believed = believed;
+        (void)pthread_mutex_unlock(&shards->lock);
+        text = before;
+        st = ST_OK;
+        if (believed || !list->number)
+            access_list_set_shards(shards->masters, buf_text(&masters));
+        log_event(LOG_INFO, "shards", "list=%" PRIu64 " shards=%zu", list->number, list->count);
+    }
+    buf_free(&text);
+    buf_free(&masters);
+    return st;
+}
+
+/* What the owners of the volume's own directory say of who tells a list. */
+struct teller {
+    const char *store;
+    const struct turn *by;
+    bool of_store, owns, another_heard;
+};
+
+static void compare_owner(void *arg, const struct shard_owner *one, bool heard)
+{
+    struct teller *teller = arg;
+    bool same = teller->by && strcmp(one->owner.turn.id, teller->by->id) == 0;
+    teller->of_store = strcmp(one->owner.store, teller->store) == 0;
+    teller->owns = teller->owns || (same && !owner_has_let_go(&one->owner));
+    teller->another_heard = teller->another_heard || (!same && heard);
+}
+
+/* NULL: there is none. */
+static const char *refusal(struct shard_list *shards, const struct owner_list *list,
+                           const struct turn *by)
+{
+    const struct owner_list *now = &shards->list;
+    struct teller teller = {.store = list->store, .by = by};
+    owners_each(shards->all, 0, compare_owner, &teller);
+    if (!teller.of_store || (list->number && !teller.owns))
+        return "only an owner of this volume tells it the shards";
+    if (!list->number && teller.another_heard)
+        return "another master of the store is using this volume";
+    if (strcmp(now->store, list->store) == 0 &&
+        (list->last < now->last || (list->number && list->number < now->number)))
+        return "this volume has a later list";
+    return NULL;
+}
+
+enum status shard_list_set(struct shard_list *shards, const char *text, const struct turn *by,
+                           const char *peer, char why[OWNERS_WHY])
+{
+    struct owner_list list;
+    if (!owner_parse_list(&list, text)) {
+        (void)snprintf(why, OWNERS_WHY, "expected STORE NUMBER LAST NAME=host:port,... ...");
+        return ST_BAD_REQUEST;
+    }
+    bool known = secret_is_set() || access_list_look_up(shards->masters, peer);
+    shard_list_enforce(shards); /* the new list may give their names anew */
+    (void)pthread_mutex_lock(&shards->writing);
+    const char *refused = refusal(shards, &list, by);
+    enum status st = refused ? ST_CONFLICT : replace(shards, &list, known);
+    (void)pthread_mutex_unlock(&shards->writing);
+    (void)snprintf(why, OWNERS_WHY, "%s", refused ? refused : "");
+    shard_list_enforce(shards);
+    return st;
+}
+
+void shard_list_follow_owner(struct shard_list *shards)
+{
+    static const struct owner_list none;
+    struct teller teller = {.store = shards->list.store};
+    (void)pthread_mutex_lock(&shards->writing);
+    owners_each(shards->all, 0, compare_owner, &teller);
+    enum status st = shards->list.count && !teller.of_store ? replace(shards, &none, false) : ST_OK;
+    (void)pthread_mutex_unlock(&shards->writing);
+    if (st)
+        log_event(LOG_WARN, "shards", "doing=\"remove .larder/shards\" error=\"%s\"",
+                  status_text(st));
+}
