@@ -57,8 +57,8 @@ static inline bool owner_has_let_go(const struct owner *owner)
 
 enum {
     OWNER_FILE_SIZE = 24,
-    OWNER_SHARDS_MAX = 512,     /* those of a store, and as many that are leaving */
-    OWNER_LIST_MAX = 256 * 1024 /* bytes */
+    OWNER_SHARDS_MAX = 512,     /* those of a store, and as many that have left */
+    OWNER_LIST_MAX = 512 * 1024 /* bytes */
 };
 
 struct owner_list {

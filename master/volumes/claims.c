@@ -14,6 +14,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
+#include "common/base/loop.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
@@ -22,10 +23,13 @@
 #include "master/index/index.h"
 #include "master/volumes/ownership.h"
 #include "master/volumes/plain_owner.h"
+#include "master/volumes/reach.h"
+#include "master/volumes/sharing.h"
 #include "master/volumes/volumes.h"
 
 enum {
     AT_ONCE = 64,   /* claims of a volume's disks under way */
+    TELL_MS = 1000, /* between two lists: shards may differ about addresses for a while */
     CLAIM_MS = 8000 /* changes under way end first, and it is written to a disk */
 };
 
@@ -51,10 +55,14 @@ struct claims {
     struct disk *disks; /* in the order of the volume's reports; stay while claims are under way */
     size_t count, next; /* the next to be claimed */
     size_t under_way;
-    struct http_call *last; /* lets go of all disks; NULL: none */
-    bool ours;              /* some disk is this store's */
-    bool older;             /* … was written to by a newer copy of this index */
-    bool changed;           /* a claim since the last look has succeeded */
+    struct http_call *last;    /* lets go of all disks; NULL: none */
+    struct http_call *telling; /* the list of shards; NULL: not now */
+    struct buf list;           /* … its body */
+    uint64_t told_ms;          /* of loop_now_ms() */
+    bool untold;               /* the last list was refused, and the log has that */
+    bool ours;                 /* some disk is this store's */
+    bool older;                /* … was written to by a newer copy of this index */
+    bool changed;              /* a claim since the last look has succeeded */
 };
 
 struct claims *claims_new(struct worker *worker, struct plain_owner *plain,
@@ -79,6 +87,9 @@ void claims_free(struct claims *claims)
             http_call_cancel(claims->disks[i].call);
     if (claims->last)
         http_call_cancel(claims->last);
+    if (claims->telling)
+        http_call_cancel(claims->telling);
+    buf_free(&claims->list);
     free(claims->disks);
     free(claims);
 }
@@ -96,7 +107,8 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
     buf_addf(&line, "Larder-Owner: %s", owner);
     buf_adds(&turn, "Larder-Turn: ");
     owner_write_turn(&claims->owner.turn, &turn);
-    const char *fields[6] = {"Larder-Internal: 1", buf_text(&line), buf_text(&turn)};
+    char shard[REACH_SHARD_FIELD];
+    const char *fields[7] = {"Larder-Internal: 1", buf_text(&line), buf_text(&turn)};
     size_t count = 3;
     if (saw && saw->id[0]) {
         buf_adds(&seen, "Larder-Saw: ");
@@ -105,6 +117,7 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
     }
     if (if_empty)
         fields[count++] = "Larder-Empty: 1";
+    fields[count] = reach_shard(claims->worker->master, shard);
     const struct http_call_spec spec = {.method = "POST",
                                         .url = buf_text(&url),
                                         .fields = fields,
@@ -158,6 +171,7 @@ static void claim_answered(void *arg, struct http_call *call, enum status st)
     int refused = status == 200 ? 0 : status;
     disk->call = NULL;
     claims->changed = claims->changed || !refused;
+    claims->ours = claims->ours || !refused;
     if (refused && refused != disk->refused) {
         size_t len = 0;
         const char *text = st ? status_text(st) : http_call_body(call, &len);
@@ -170,6 +184,50 @@ static void claim_answered(void *arg, struct http_call *call, enum status st)
     claim_next(claims);
     if (claims->under_way == 0 && claims->changed)
         claims->settled(claims->arg);
+}
+
+static void list_told(void *arg, struct http_call *call, enum status st)
+{
+    struct claims *claims = arg;
+    size_t len;
+    bool taken = !st && http_call_status(call) == 200;
+    const char *text = st ? status_text(st) : http_call_body(call, &len);
+    if (!taken && !claims->untold)
+        log_event(LOG_WARN, "claims", "volume=%s event=shards-not-told error=\"%.*s\"",
+                  claims->name, (int)strcspn(text, "\r\n"), text);
+    claims->untold = !taken;
+    claims->telling = NULL;
+    if (taken)
+        claims->settled(claims->arg);
+}
+
+/* What is not taken the next look finds missing again. */
+static void tell_list(struct claims *claims, const char *list)
+{
+    struct reach reach;
+    struct buf url = BUF_INIT;
+    const char *fields[1 + REACH_FIELDS + 1] = {"Larder-Internal: 1"};
+    if (claims->telling || loop_now_ms() - claims->told_ms < TELL_MS)
+        return;
+    claims->told_ms = loop_now_ms();
+    reach_writer(claims->worker->master, &reach);
+    for (size_t i = 0; i < reach.count; i++)
+        fields[1 + i] = reach.fields[i];
+    buf_clear(&claims->list);
+    buf_adds(&claims->list, list);
+    buf_addf(&url, "%s%s/admin/shards", url_scheme(), claims->address);
+    const struct http_call_spec spec = {.method = "POST",
+                                        .url = buf_text(&url),
+                                        .fields = fields,
+                                        .has_body = true,
+                                        .body = buf_text(&claims->list),
+                                        .body_length = (int64_t)claims->list.len,
+                                        .done = list_told,
+                                        .arg = claims,
+                                        .timeout_ms = CLAIM_MS};
+    if (buf_ok(&url) && buf_ok(&claims->list))
+        claims->telling = http_call_start(claims->worker->client, &spec);
+    buf_free(&url);
 }
 
 /* As people and volumes may reach this master. */
@@ -221,6 +279,7 @@ static void describe_owner(struct ownership_case *is, struct master *master,
     bool owned = owner->store[0];
     is->owner = owner;
     is->heard = has->heard;
+    is->other_shard = has->other_shard;
     /* The place names a volume that was taken out of the store: it may stand anywhere now. */
     is->moved = owned && volumes_is_removed(master->volumes, owner->place);
     is->knows = owned && strcmp(owner->turn.id, is->turn.id) != 0 &&
@@ -236,6 +295,20 @@ static enum volume_state state_for(enum ownership owned, bool has_values, bool s
     return refused ? VOLUME_FOREIGN : VOLUME_READ_ONLY;
 }
 
+/* As sharing_judge(); tells the list. */
+static enum ownership look_at_shards(struct claims *claims, struct volume_report *report,
+                                     enum ownership root)
+{
+    struct buf list = BUF_INIT;
+    enum ownership best = sharing_judge(claims->worker->master, claims->name, report, root, &list);
+    if (list.len && buf_ok(&list) && report->kind == VOLUME_PLAIN)
+        plain_owner_tell(claims->plain, buf_text(&list));
+    else if (list.len && buf_ok(&list))
+        tell_list(claims, buf_text(&list));
+    buf_free(&list);
+    return best;
+}
+
 /* DIR itself is the first of the disks. Where that is ours, so are disks that bear no owner. */
 bool claims_look(struct claims *claims, const char *name, struct volume_report *report,
                  bool starting)
@@ -244,6 +317,9 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
     struct volume_facts facts;
     char why[OWNERSHIP_WHY];
     struct owner *self = &claims->owner;
+    claims->older = false;
+    if (!sharing_applies(master, name, report))
+        return false;
     if (!report->owners || (master->cluster && !master_term(master)))
         return report->answered && !report->waits;
     (void)volumes_facts(master->volumes, name, &facts);
@@ -256,7 +332,7 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
     (void)snprintf(claims->name, sizeof claims->name, "%s", name);
     index_store(master->index, self->store);
     write_master(claims->worker, self->master);
-    claims->older = claims->changed = false;
+    claims->changed = false;
     if (idle)
         take_disks(claims, report);
     struct ownership_case is = {.store = self->store,
@@ -267,7 +343,7 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
                                 .restored = index_restored(master->index)};
     is.has_turn = index_turn(master->index, &is.turn);
     self->turn = is.turn;
-    enum ownership root = OWNERSHIP_OTHER;
+    enum ownership root = OWNERSHIP_OTHER, best = OWNERSHIP_OURS;
     for (size_t i = 0; i < report->subvolume_count; i++) {
         struct subvolume_report *disk = &report->subvolumes[i];
         const struct disk_owner *has = &report->owners[i];
@@ -277,6 +353,14 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
             continue;
         describe_owner(&is, master, has);
         enum ownership owned = ownership_judge(&is, why);
+        bool of_store = strcmp(has->owner.store, self->store) == 0;
+        bool beside = of_store && has->other_shard;
+        if (i == 0)
+            best = look_at_shards(claims, report, owned);
+        if (owned < best) {
+            owned = best;
+            (void)snprintf(why, sizeof why, "%s", report->why);
+        }
         if (is_root && has->owner.store[0] && owned <= OWNERSHIP_FREE)
             is.fresh = false;
         if (is_root)
@@ -300,9 +384,10 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
                               sizeof report->why - strlen(report->why) - 1);
         }
         claims->older = claims->older || owned == OWNERSHIP_OLDER;
-        if (strcmp(has->owner.store, self->store) == 0) {
+        /* Unknown shards count as a master in use, which no repair gets past. */
+        if (of_store && (!beside || report->unknown_shards)) {
             disk->owner = has->owner.turn;
-            disk->owner_heard = has->heard;
+            disk->owner_heard = has->heard || report->unknown_shards;
         }
         if (is.restored && owned == OWNERSHIP_WAIT)
             continue; /* nothing is written to it as long as the index is not whole */
@@ -312,12 +397,15 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
             report->foreign = state == VOLUME_FOREIGN;
         }
         bool usable = disk->state <= VOLUME_FULL;
-        report->claims += usable && !why[0];
         if (idle && claim && usable && !plain) {
             claim->free = owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY;
             claim->if_empty = owned == OWNERSHIP_EMPTY;
-            claim->saw = has->owner.turn;
+            claim->saw = beside ? (struct turn){.number = 0} : has->owner.turn;
         }
+        /* A disk that another shard has just made takes this one's values unclaimed, too. */
+        if (beside && owned == OWNERSHIP_FREE && root == OWNERSHIP_OURS && !is.moved)
+            continue;
+        report->claims += usable && !why[0];
         if (disk->state < state)
             disk->state = state;
     }
@@ -372,5 +460,6 @@ void claims_let_go(struct claims *claims)
 
 void claims_end(struct claims *claims)
 {
-    end(claims, "none", true);
+    if (claims->under_way == 0) /* a claim that came later would stay */
+        end(claims, "none", true);
 }

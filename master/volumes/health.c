@@ -27,6 +27,7 @@
 #include "master/volumes/claims.h"
 #include "master/volumes/plain_owner.h"
 #include "master/volumes/registry.h"
+#include "master/volumes/sharing.h"
 #include "master/volumes/volumes.h"
 
 /* A silence must be noticed within about a second, --voltimeout included; a few small requests a
@@ -162,12 +163,15 @@ static void restored_noted(void *arg, enum status st)
 }
 
 /* An old index that comes back must neither write nor clean up; that is what one that was restored
- * from a backup does. Only at the start: later it is the volume that has gone astray. */
-static void count_as_restored(struct health *health)
+ * from a backup does. Only at the start: later it is the volume that has gone astray. `shards`:
+ * what to say where they are the reason. */
+static void count_as_restored(struct health *health, const char *shards)
 {
     struct index *index = health->worker->master->index;
     if (health->owns || health->noting_restored || index_restored(index))
         return;
+    if (shards)
+        log_event(LOG_ERROR, "health", "event=unknown-shards error=\"%s\"", shards);
     health->noting_restored = true;
     index_change_begin(&health->restored, health->worker->loop, restored_noted, health);
     index_change_restored(&health->restored, true);
@@ -198,7 +202,8 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
     struct check *check = arg;
     struct volumes *volumes = check->health->worker->master->volumes;
     const char *name = volumes_name(volumes, check->volume);
-    struct volume_report report = {.address = check->address};
+    struct sharing sharing = {.shard = 0};
+    struct volume_report report = {.address = check->address, .sharing = &sharing};
     check->call = NULL;
     if (!plain_owner_read(check->plain, name, &report, call, st)) {
         ask(check);
@@ -210,8 +215,9 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
     bool ours = !removed && claims_look(check->claims, name, &report, !check->health->owns);
     check->health->owns = check->health->owns || (ours && report.owners);
     if (claims_found_newer(check->claims))
-        count_as_restored(check->health);
+        count_as_restored(check->health, report.unknown_shards ? report.why : NULL);
     free(report.owners);
+    sharing_free(&sharing);
     note_if_open(check, name, &report);
     if (volumes_checked(volumes, check->volume, &report))
         check->unnoted = true;
@@ -321,6 +327,8 @@ static void period_over(void *arg)
     for (size_t i = 0; i < health->count; i++) {
         bool up = volumes_state(volumes, volumes_name(volumes, i)) == VOLUME_UP;
         bool removed = volumes_is_removed(volumes, volumes_name(volumes, i));
+        if (removed && health->checks[i]->call) /* it may be writing an owner */
+            continue;
         if (removed) /* does nothing where none of its disks is ours */
             claims_end(health->checks[i]->claims);
         else if (!health->checks[i]->call && (all || !up) &&

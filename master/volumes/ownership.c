@@ -75,5 +75,7 @@ enum ownership ownership_judge(const struct ownership_case *is, char why[OWNERSH
                        is->place, owner->place);
         return OWNERSHIP_OTHER;
     }
+    if (is->other_shard || strcmp(owner->turn.id, OWNER_NO_TURN) == 0)
+        return is->has_turn && !is->restored ? OWNERSHIP_FREE : OWNERSHIP_WAIT;
     return judge_turn(is, why);
 }

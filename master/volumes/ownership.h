@@ -22,6 +22,7 @@ enum ownership {
 struct ownership_case {
     const struct owner *owner; /* as the disk has it; without a store: none */
     bool heard;                /* the owner, within the last second */
+    bool other_shard;          /* this shard has no owner there: it is another's */
     const char *store;         /* of this index */
     const char *master;        /* this one, as owners name it */
     const char *place;         /* where this store has the disk */

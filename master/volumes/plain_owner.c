@@ -1,6 +1,7 @@
 /*
  * The path: HEALTH (a plain server?) → IDENTITY (a larder-volume had this directory before?) → READ
  * (whose is it?) → claims_look() → plain_owner_write() → WRITE → READ → WRITE …
+ * Before a claim, and always in a store with shards, READ begins with a round of plain_shards.c.
  *
  * There is no conditional PUT, so of two masters that claim a volume at the same time the last one
  * wins: both read it again a second later, when neither has a claim under way any more, and only
@@ -20,6 +21,8 @@
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/shards/shards.h"
+#include "master/volumes/plain_shards.h"
 #include "master/volumes/probe.h"
 #include "master/volumes/volumes.h"
 
@@ -27,7 +30,6 @@ enum {
     PERIOD_MS = 400,     /* a little less than two of health.c's */
     READ_BACK_MS = 1000, /* from a claim until it is read */
     FRESH_MS = 1000,     /* what was read may be acted on for so long */
-    SILENT_MS = 2000,    /* an owner that has written nothing for so long is gone */
     CLEAN_MS = 10000,    /* from a claim until garbage is removed: others have noticed it by then */
     COUNTS = 64
 };
@@ -38,6 +40,11 @@ struct plain_owner {
     struct worker *worker;
     char address[VOLUME_NAME_MAX + 1]; /* of which all below is known */
     enum step step;                    /* the next request, or the one under way */
+    unsigned shard;                    /* whose owner is read and written */
+    struct plain_shards shards;
+    bool surveyed;      /* this READ has had its round of `shards` */
+    bool marks;         /* the claim is for the store, not yet for this shard: it goes to `owner` */
+    unsigned leftovers; /* files still to be removed from a volume that has left */
     bool knows_id;
     bool keeps;  /* an owner was read there once: it is never used without */
     int refused; /* status by which the server did not take the file: it is used without; 0: none */
@@ -45,6 +52,7 @@ struct plain_owner {
     bool fresh;  /* the owner was read, and nothing was decided about it yet */
     bool claims; /* what was written last, or is to be, is a claim that was not read again yet */
     bool ours;
+    bool written; /* by this master, and no other was read there since */
     char id[IDENTITY_SIZE + 1];
     struct buf text;     /* of the owner, as it was read */
     uint64_t changed_ms; /* of loop_now_ms(): it was another text before */
@@ -69,6 +77,7 @@ void plain_owner_free(struct plain_owner *plain)
         return;
     if (plain->last)
         http_call_cancel(plain->last);
+    plain_shards_free(&plain->shards);
     buf_free(&plain->text);
     buf_free(&plain->body);
     free(plain);
@@ -77,7 +86,7 @@ void plain_owner_free(struct plain_owner *plain)
 /* Of several masters the owner is the one that writes, already before its turn has begun. */
 static bool may_own(const struct master *master)
 {
-    return !master->cluster || master_term(master);
+    return (!master->cluster || master_term(master)) && shards_self(master->shards);
 }
 
 /* --- asking --- */
@@ -108,10 +117,11 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
                                   .connect_timeout_ms = timeout,
                                   .timeout_ms = timeout};
     if (strcmp(method, "PUT") == 0) {
+        const struct buf *body = owner_of_file(file) ? &plain->body : &plain->shards.tell;
         write_body(plain);
         spec.has_body = true;
-        spec.body = buf_text(&plain->body);
-        spec.body_length = (int64_t)plain->body.len;
+        spec.body = buf_text(body);
+        spec.body_length = (int64_t)body->len;
     }
     struct http_call *call =
         buf_ok(&url) && buf_ok(&plain->body) ? http_call_start(plain->worker->client, &spec) : NULL;
@@ -124,13 +134,21 @@ static void forget(struct plain_owner *plain)
     plain->step = HEALTH;
     plain->knows_id = plain->keeps = plain->claims = plain->ours = false;
     plain->refused = 0;
+    plain->surveyed = plain->written = false;
+    plain->shards.step = PLAIN_DONE;
+    plain_shards_free(&plain->shards);
 }
 
 struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address, const char *id,
                                   void (*done)(void *arg, struct http_call *call, enum status st),
                                   void *arg)
 {
-    if (strcmp(plain->address, address) != 0) {
+    char file[OWNER_FILE_SIZE];
+    const struct master *master = plain->worker->master;
+    unsigned shard = shards_self(master->shards);
+    bool sharded = shards_active(master->shards);
+    if (strcmp(plain->address, address) != 0 || plain->shard != shard) {
+        plain->shard = shard;
         (void)snprintf(plain->address, sizeof plain->address, "%s", address);
         forget(plain);
     }
@@ -142,13 +160,23 @@ struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address
         plain->step = READ;
         plain->claims = false;
     }
+    if (plain->step != READ) {
+        plain->surveyed = false;
+        plain->shards.step = PLAIN_DONE;
+    } else if (!plain->surveyed && (sharded || !plain->ours)) {
+        plain->surveyed = true;
+        plain_shards_begin(&plain->shards, sharded ? shard : 0);
+    }
+    if (plain->shards.step != PLAIN_DONE)
+        return start(plain, plain_shards_request(&plain->shards, file), address, file, done, arg);
+    owner_file(plain->step == WRITE && plain->marks ? 1 : shard, file);
     switch (plain->step) {
     case IDENTITY:
         return start(plain, "GET", address, "id", done, arg);
     case READ:
-        return start(plain, "GET", address, OWNER_FILE, done, arg);
+        return start(plain, "GET", address, file, done, arg);
     case WRITE:
-        return start(plain, "PUT", address, OWNER_FILE, done, arg);
+        return start(plain, "PUT", address, file, done, arg);
     case HEALTH:
     default:
         return probe_start(plain->worker, address, id, done, arg);
@@ -223,7 +251,10 @@ static void take_owner(struct plain_owner *plain, struct http_call *call, int st
     bool claimed = plain->claims;
     plain->fresh = true;
     plain->claims = plain->ours = false;
-    if (owner_parse(&owner, buf_text(&plain->text)))
+    bool owned = owner_parse(&owner, buf_text(&plain->text));
+    plain->written =
+        plain->written && (!owned || !strcmp(owner.turn.id, plain->owner.turn.id) || plain->marks);
+    if (owned || (plain->shard > 1 && plain_shards_first(&plain->shards)))
         plain->keeps = true;
     else if (claimed || (status != 200 && status != 404))
         refuse(plain, status);
@@ -241,7 +272,23 @@ static void report_owner(const struct plain_owner *plain, struct volume_report *
     report->subvolume_count = 1;
     report->subvolumes->state = VOLUME_UP;
     (void)!owner_parse(&report->owners->owner, buf_text(&plain->text)); /* "" without one */
-    report->owners->heard = loop_now_ms() - plain->changed_ms < SILENT_MS;
+    report->owners->heard = loop_now_ms() - plain->changed_ms < PLAIN_SILENT_MS;
+    plain_shards_report(&plain->shards, report);
+}
+
+/* False: the server is silent. What cannot be written, as on a full disk, is found missing again.
+ */
+static bool take_shards(struct plain_owner *plain, struct http_call *call, int status)
+{
+    size_t len;
+    bool later = status == 408 || status == 429 || (status >= 500 && status != 501);
+    if (status && !(later && plain->shards.step >= PLAIN_LIST)) {
+        plain_shards_answered(&plain->shards, status == 200 ? http_call_body(call, &len) : "");
+        return true;
+    }
+    plain->surveyed = plain->claims = false;
+    plain->shards.step = PLAIN_DONE;
+    return false;
 }
 
 bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume_report *report,
@@ -255,6 +302,9 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         probe_read(report, call, st);
         return true;
     }
+    if (plain->shards.step != PLAIN_DONE)
+        return !take_shards(plain, call, status);
+    plain->surveyed = false;
     if (step == HEALTH) {
         probe_read(report, call, st);
         if (report->kind == VOLUME_LARDER)
@@ -284,6 +334,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         return false;
     report->answered = true;
     report->kind = VOLUME_PLAIN;
+    report->sharing->shard = plain->shard;
     memcpy(report->id, plain->id, sizeof report->id);
     if (plain->step == READ) {
         plain->due_ms = loop_now_ms() + (plain->claims ? READ_BACK_MS : PERIOD_MS);
@@ -299,12 +350,24 @@ void plain_owner_write(struct plain_owner *plain, const struct owner *owner, boo
     if (!plain->fresh)
         return;
     plain->fresh = false;
+    plain->written = true;
     plain->owner = *owner;
+    plain->marks = plain->shard > 1 && !plain_shards_first(&plain->shards);
+    if (plain->marks) {
+        plain->owner.turn = (struct turn){.id = OWNER_NO_TURN};
+        (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_GONE);
+    }
     plain->claims = claims;
     plain->ours = !claims;
     if (claims)
         plain->claimed_ms = loop_now_ms();
     plain->step = WRITE;
+}
+
+void plain_owner_tell(struct plain_owner *plain, const char *list)
+{
+    buf_clear(&plain->shards.tell);
+    buf_addf(&plain->shards.tell, "%s\n", list);
 }
 
 bool plain_owner_is_due(const struct plain_owner *plain)
@@ -324,7 +387,10 @@ static void ended(void *arg, struct http_call *call, enum status st)
     struct plain_owner *plain = arg;
     int status = st ? 0 : http_call_status(call);
     plain->last = NULL;
-    if (status / 100 != 2)
+    if (plain->leftovers)
+        plain->last = start(plain, "DELETE", plain->address,
+                            --plain->leftovers ? OWNER_FILE : OWNER_LIST_FILE, ended, plain);
+    if (status / 100 != 2 && status != 404)
         log_event(
             LOG_WARN, "plain-owner",
             "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master waits "
@@ -335,12 +401,19 @@ static void ended(void *arg, struct http_call *call, enum status st)
 
 void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves)
 {
-    if (!plain->ours || plain->last || !may_own(plain->worker->master))
+    char file[OWNER_FILE_SIZE];
+    bool shared = leaves && shards_active(plain->worker->master->shards);
+    bool ours = plain->ours || (leaves && plain->written);
+    const struct owner *first = plain_shards_first(&plain->shards);
+    shared = shared && (!first || strcmp(first->store, plain->owner.store) == 0);
+    if (!ours || plain->last || !may_own(plain->worker->master))
         return;
-    plain->ours = false;
+    plain->ours = plain->claims = plain->written = false;
+    plain->leftovers = !shared ? 0 : plain->shard > 1 ? 2 : 1;
+    owner_file(plain->shard, file);
     plain->step = HEALTH;
     (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_GONE);
-    plain->last = start(plain, leaves ? "DELETE" : "PUT", address, OWNER_FILE, ended, plain);
+    plain->last = start(plain, leaves ? "DELETE" : "PUT", address, file, ended, plain);
 }
 
 bool plain_owner_is_idle(const struct plain_owner *plain)

@@ -2,7 +2,7 @@
  * The owner of a plain volume (larder-protocol(7), 'Owners'). Such a server refuses nobody, so the
  * master keeps the owner itself, in the file where larder's volumes have theirs, and writes it
  * anew every second: by that it is heard. These requests are the volume's health checks as well, so
- * it gets no more of them than before. One a volume, on one loop.
+ * a store without shards sends it no others. One a volume, on one loop.
  */
 #ifndef LARDER_MASTER_PLAIN_OWNER_H
 #define LARDER_MASTER_PLAIN_OWNER_H
@@ -37,6 +37,8 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
 /* The owner that was read is this one, or (`claims`) may be replaced by it: written with the next
  * request. */
 void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claims);
+/* The volume is to have this list of shards: written before the next look at the owner. */
+void plain_owner_tell(struct plain_owner *plain, const char *list);
 /* It is time for the next request; `claims`: for the one that writes a claim. */
 bool plain_owner_is_due(const struct plain_owner *plain) MUST_CHECK;
 bool plain_owner_claims(const struct plain_owner *plain) MUST_CHECK;

@@ -18,7 +18,9 @@
 #include "common/http/http_tls.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/shards/shards.h"
 #include "master/volumes/reach.h"
+#include "master/volumes/sharing.h"
 #include "master/volumes/volumes.h"
 
 /* --- reading the answer --- */
@@ -52,7 +54,9 @@ static void add_owner(struct volume_report *report, const struct json *value)
     report->owners = more;
     struct disk_owner *disk = &more[report->subvolume_count - 1];
     disk->heard = json_bool(json_member(value, "heard"), false);
-    (void)!owner_parse(&disk->owner, owner); /* "" where nobody has it */
+    const char *other = json_text(json_member(value, "other"));
+    disk->other_shard = other != NULL;
+    (void)!owner_parse(&disk->owner, other ? other : owner); /* "" where nobody has it */
 }
 
 static void add_subvolume(void *arg, const char *name, const struct json *value)
@@ -77,6 +81,23 @@ static void add_subvolume(void *arg, const char *name, const struct json *value)
     add_owner(report, value);
 }
 
+static void read_sharing(struct sharing *to, const struct json *json)
+{
+    const struct json *shards = json_member(json, "shards"), *others = json_member(json, "others");
+    const char *list = json_text(json_member(json, "list"));
+    to->shard = (unsigned)json_int(json_member(json, "shard"), 0);
+    to->tell = json_bool(json_member(json, "tell"), false);
+    if (list)
+        buf_adds(&to->list, list);
+    if (json_count(shards))
+        to->highest = (unsigned)json_int(json_item(shards, json_count(shards) - 1), 0);
+    for (size_t i = 0; i < json_count(others); i++) {
+        const struct json *other = json_item(others, i);
+        sharing_add_other(to, json_text(json_member(other, "owner")),
+                          json_bool(json_member(other, "heard"), false));
+    }
+}
+
 void probe_parse(struct volume_report *report, const char *text, size_t len)
 {
     struct json *json = json_parse(text, len, NULL);
@@ -98,6 +119,9 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
         report->scrub_values = (uint64_t)json_int(json_member(scrub, "values"), 0);
         report->scrub_bytes = (uint64_t)json_int(json_member(scrub, "bytes"), 0);
         json_each(json_member(json, "subvolumes"), add_subvolume, report);
+        report->lacks_shards = !json_member(json, "shard");
+        if (report->sharing)
+            read_sharing(report->sharing, json);
     }
     json_free(json);
 }
@@ -142,8 +166,10 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
     char meant[sizeof "Larder-Identity: " + IDENTITY_SIZE];
     char master[VOLUME_NAME_MAX + 32];
     const struct config *config = worker->master->config;
-    const char *fields[3 + REACH_FIELDS + 1] = {"Larder-Internal: 1", master};
-    size_t count = 2;
+    const char *fields[3 + REACH_FIELDS + 1] = {"Larder-Internal: 1"};
+    size_t count = 1;
+    if (shards_self(worker->master->shards))
+        fields[count++] = master;
     if (config->advertise)
         (void)snprintf(master, sizeof master, "Larder-Master: %s", config->advertise);
     else
@@ -155,6 +181,8 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
         reach_writer(worker->master, &reach);
         for (size_t i = 0; i < reach.count; i++)
             fields[count++] = reach.fields[i];
+    } else {
+        fields[count] = reach_shard(worker->master, reach.shard);
     }
     unsigned timeout = config->voltimeout_ms;
     struct buf url = BUF_INIT;

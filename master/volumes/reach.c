@@ -6,6 +6,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/index/index.h"
+#include "master/shards/shards.h"
 
 static void add(struct reach *reach, const char *field)
 {
@@ -13,11 +14,23 @@ static void add(struct reach *reach, const char *field)
         reach->fields[reach->count++] = field;
 }
 
-/* The term is for volumes that know of no turns. */
+const char *reach_shard(const struct master *master, char field[REACH_SHARD_FIELD])
+{
+    unsigned self = shards_active(master->shards) ? shards_self(master->shards) : 0;
+    if (!self)
+        return NULL;
+    (void)snprintf(field, REACH_SHARD_FIELD, "Larder-Shard: %u", self);
+    return field;
+}
+
+/* The term is for volumes that know of no turns, and so of no shards: they would take that of
+ * another shard for the first one's. */
 static void add_writer(struct master *master, struct reach *reach)
 {
     struct turn turn;
-    add(reach, master_term_field(master, reach->term));
+    add(reach, reach_shard(master, reach->shard));
+    if (shards_self(master->shards) == 1)
+        add(reach, master_term_field(master, reach->term));
     if (!index_turn(master->index, &turn))
         return;
     (void)snprintf(reach->turn, sizeof reach->turn, "Larder-Turn: %s %" PRIu64, turn.id,
@@ -52,7 +65,7 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
         fields[count++] = reach.fields[i];
     own.url = buf_text(&url);
     own.fields = fields;
-    if (buf_ok(&url) && (reads || master_may_write(master)))
+    if (buf_ok(&url) && (reads || (master_may_write(master) && shards_self(master->shards))))
         call = http_call_start(worker->client, &own);
     buf_free(&url);
     return call;

@@ -12,15 +12,16 @@
 struct http_call;
 struct http_call_spec;
 
-enum { REACH_TURN_FIELD = 72 };
+enum { REACH_TURN_FIELD = 72, REACH_SHARD_FIELD = 32 };
 /* Its fields, as "Name: value"; those that say nothing now are left out. */
-enum { REACH_FIELDS = 3 };
+enum { REACH_FIELDS = 4 };
 struct reach {
     const char *fields[REACH_FIELDS]; /* point into what follows */
     size_t count;
     char identity[VOLUMES_FIELD]; /* of the volume: another one at its address refuses */
     char term[MASTER_TERM_FIELD];
     char turn[REACH_TURN_FIELD];
+    char shard[REACH_SHARD_FIELD];
 };
 
 /* Starts a request to a place, as it is reached now, for `path` ("/aa/bb/NAME") below it: `spec`
@@ -32,5 +33,8 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
 
 /* The fields of a request to an address that is no place yet: who sends it. */
 void reach_writer(struct master *master, struct reach *reach);
+
+/* "Larder-Shard: N" in `field`; NULL where this master is no shard. */
+const char *reach_shard(const struct master *master, char field[REACH_SHARD_FIELD]);
 
 #endif

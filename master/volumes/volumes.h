@@ -21,6 +21,7 @@
 
 struct volumes;
 struct buf;
+struct sharing;
 
 /* Of a volume, and of each of its subvolumes. */
 enum volume_state {
@@ -64,7 +65,8 @@ struct subvolume_report {
 /* Whose a disk is, where the volume tells it. */
 struct disk_owner {
     struct owner owner;
-    bool heard; /* within the last second */
+    bool heard;       /* within the last second */
+    bool other_shard; /* this one has no owner there: it is another's */
 };
 
 enum { VOLUMES_WHY = 3 * VOLUME_NAME_MAX + 256 };
@@ -81,6 +83,9 @@ struct volume_report {
     struct subvolume_report *subvolumes; /* the table takes them over */
     size_t subvolume_count;
     struct disk_owner *owners; /* one a subvolume; the caller's (free()); NULL: it tells none */
+    struct sharing *sharing;   /* the caller's, to be filled; NULL: not wanted */
+    bool lacks_shards;         /* it is a larder-volume, and too old for them */
+    bool unknown_shards;       /* by its word the store has shards, and this index knows of none */
     /* Of the volume's own directory, and with it of disks that are still to be made: */
     bool foreign;          /* it is not this store's */
     bool waits;            /* nor may it be written to yet */
@@ -240,6 +245,12 @@ void volumes_each_owner(struct volumes *volumes,
                         void (*fn)(void *arg, const char *volume, const struct turn *owner,
                                    bool heard),
                         void *arg);
+
+/* True, with its name, where a larder-volume that has answered is too old for shards. */
+bool volumes_lack_shards(struct volumes *volumes, char name[VOLUME_NAME_MAX + 1]);
+/* True where a volume says that the store has shards, of which this index knows nothing: it must
+ * not be brought together with the volumes. `why`: for people, with the next step. */
+bool volumes_unknown_shards(struct volumes *volumes, char why[VOLUMES_WHY]);
 
 /* How many could take a new value now; how many were checked at least once. */
 void volumes_tally(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full);

@@ -38,6 +38,21 @@ static void check_turn(const char *text)
     buf_free(&out);
 }
 
+static void check_list(const char *text)
+{
+    struct owner_list list;
+    struct buf out = BUF_INIT;
+    if (owner_parse_list(&list, text)) {
+        size_t count = list.count;
+        owner_write_list(&list, &out);
+        check(owner_parse_list(&list, buf_text(&out)) && list.count == count,
+              "a list is read again");
+    } else {
+        check(!list.count && !owner_has_left(&list, 1), "without a list nobody has left");
+    }
+    buf_free(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     char *text = malloc(len + 1);
@@ -47,6 +62,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     text[len] = '\0';
     check_owner(text);
     check_turn(text);
+    check_list(text);
+    (void)owner_of_file(text);
     free(text);
     return 0;
 }

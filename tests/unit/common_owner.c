@@ -126,10 +126,51 @@ START_TEST(what_is_none)
 }
 END_TEST
 
+START_TEST(lists_are_read_as_written)
+{
+    struct buf text = BUF_INIT, back = BUF_INIT;
+    struct owner_list list;
+    seed = 3;
+    for (int i = 0; i < 2000; i++) {
+        unsigned listed = 1 + (unsigned)rand_r(&seed) % 255; /* a bit a name */
+        buf_clear(&text);
+        buf_addf(&text, STORE " %d 8", rand_r(&seed));
+        for (unsigned name = 1; name <= 8; name++) {
+            char masters[20];
+            random_word(masters, "ab01.:,[]", (size_t)rand_r(&seed) % sizeof masters);
+            if (listed >> (name - 1) & 1)
+                buf_addf(&text, " %u=%s", name, masters);
+        }
+        ck_assert_msg(owner_parse_list(&list, buf_text(&text)), "seed 3, %d: %s", i, text.data);
+        buf_clear(&back);
+        owner_write_list(&list, &back);
+        ck_assert_str_eq(buf_text(&back), buf_text(&text));
+        for (unsigned name = 1; name <= 9; name++)
+            ck_assert(owner_has_left(&list, name) == (name <= 8 && !(listed >> (name - 1) & 1)));
+        text.data[(size_t)rand_r(&seed) % text.len] = (char)(rand_r(&seed) % 256);
+        ck_assert(owner_parse_list(&list, text.data) || list.count == 0);
+    }
+    buf_free(&text);
+    buf_free(&back);
+}
+END_TEST
+
+START_TEST(a_shard_has_one_file)
+{
+    static const char *const others[] = {"id",      "owner.new",       "owner.2.new",
+                                         "owner.1", "owner.02",        "owner.",
+                                         "other.2", "owner.4294967298"};
+    ck_assert_uint_eq(owner_of_file("owner"), 1);
+    ck_assert_uint_eq(owner_of_file("owner.27"), 27);
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        ck_assert_uint_eq(owner_of_file(others[i]), 0);
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {what_was_written_is_read, damaged_ones_do_no_harm, what_is_none,
-                                  NULL};
+    const TTest *const tests[] = {what_was_written_is_read,  damaged_ones_do_no_harm, what_is_none,
+                                  lists_are_read_as_written, a_shard_has_one_file,    NULL};
     Suite *suite = suite_create("owner");
     suite_case(suite, "owner", tests);
     return suite_run(suite);

@@ -1,0 +1,126 @@
+/*
+ * A round: [REMOVE the owners that have left … → TELL →] LIST → OWNER … Shard 1 reads no other
+ * owner, another shard that of shard 1, an index without shards all that are listed.
+ */
+#include "master/volumes/plain_shards.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/loop.h"
+#include "common/base/table.h"
+
+enum { NAMES_MAX = 4096 }; /* the last so many names are looked for when the shards end */
+
+void plain_shards_free(struct plain_shards *shards)
+{
+    sharing_free(&shards->found);
+    buf_free(&shards->tell);
+}
+
+/* The lowest name above `after`; 0: none. */
+static unsigned next_listed(const struct buf *text, unsigned after)
+{
+    struct owner_list list;
+    unsigned next = 0;
+    (void)!owner_parse_list(&list, buf_text(text));
+    for (size_t i = 0; i < list.count; i++)
+        if (list.shards[i].name > after && (!next || list.shards[i].name < next))
+            next = list.shards[i].name;
+    return next;
+}
+
+/* A shard may have written once more after it had left; that matters when its name is given anew.
+ */
+static void remove_next(struct plain_shards *shards)
+{
+    struct owner_list list;
+    (void)!owner_parse_list(&list, buf_text(&shards->tell));
+    if (list.number) {
+        do
+            shards->at = next_listed(&shards->found.list, shards->at);
+        while (shards->at && !owner_has_left(&list, shards->at));
+    } else if (shards->at < list.last) {
+        shards->at =
+            list.last - shards->at > NAMES_MAX ? list.last - NAMES_MAX + 1 : shards->at + 1;
+    } else {
+        shards->at = 0;
+    }
+    shards->step = shards->at ? PLAIN_REMOVE : PLAIN_TELL;
+}
+
+/* Who has stood still would write over a later list. */
+void plain_shards_begin(struct plain_shards *shards, unsigned self)
+{
+    shards->self = self;
+    shards->at = 1;
+    shards->step = PLAIN_LIST;
+    if (shards->tell.len && buf_ok(&shards->tell) &&
+        loop_now_ms() - shards->read_ms < PLAIN_SILENT_MS)
+        remove_next(shards);
+}
+
+const char *plain_shards_request(const struct plain_shards *shards, char file[OWNER_FILE_SIZE])
+{
+    if (shards->step == PLAIN_REMOVE || shards->step == PLAIN_OWNER)
+        owner_file(shards->at, file);
+    else
+        (void)snprintf(file, OWNER_FILE_SIZE, OWNER_LIST_FILE);
+    return shards->step == PLAIN_REMOVE ? "DELETE" : shards->step == PLAIN_TELL ? "PUT" : "GET";
+}
+
+void plain_shards_answered(struct plain_shards *shards, const char *text)
+{
+    struct sharing *found = &shards->found;
+    switch (shards->step) {
+    case PLAIN_REMOVE:
+        remove_next(shards);
+        return;
+    case PLAIN_TELL:
+        shards->step = PLAIN_LIST;
+        return;
+    case PLAIN_LIST:
+        plain_shards_free(shards);
+        buf_adds(&found->list, text);
+        shards->read_ms = loop_now_ms();
+        shards->hash = 0;
+        shards->at = shards->self ? shards->self > 1 : next_listed(&found->list, 1);
+        break;
+    default:
+        sharing_add_other(found, text, true);
+        shards->hash = hash_bytes(shards->hash, text, strlen(text));
+        shards->at = shards->self ? 0 : next_listed(&found->list, shards->at);
+    }
+    shards->step = shards->at ? PLAIN_OWNER : PLAIN_DONE;
+    if (!shards->at && shards->hash != shards->hash_before) {
+        shards->hash_before = shards->hash;
+        shards->changed_ms = loop_now_ms();
+    }
+}
+
+const struct owner *plain_shards_first(const struct plain_shards *shards)
+{
+    return shards->found.other_count ? &shards->found.others->owner : NULL;
+}
+
+/* A shard's own file counts only beside an `owner` of the same store. */
+void plain_shards_report(const struct plain_shards *shards, struct volume_report *report)
+{
+    const struct sharing *found = &shards->found;
+    const struct owner *first = plain_shards_first(shards);
+    struct sharing *to = report->sharing;
+    bool heard = loop_now_ms() - shards->changed_ms < PLAIN_SILENT_MS;
+    buf_adds(&to->list, buf_text(&found->list));
+    to->failed = found->failed || !buf_ok(&found->list);
+    for (size_t i = 0; !shards->self && i < found->other_count; i++) {
+        struct buf line = BUF_INIT;
+        owner_write(&found->others[i].owner, &line);
+        sharing_add_other(to, buf_text(&line), heard);
+        to->failed = to->failed || !buf_ok(&line);
+        buf_free(&line);
+    }
+    if (shards->self > 1 && !first)
+        *report->owners = (struct disk_owner){.heard = false};
+    else if (shards->self > 1 && strcmp(first->store, report->owners->owner.store) != 0)
+        *report->owners = (struct disk_owner){.owner = *first, .heard = heard, .other_shard = true};
+}

@@ -1,0 +1,157 @@
+#include "master/volumes/sharing.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/format/shard_map.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/shards/shards.h"
+
+_Static_assert((int)SHARDS_MAX <= (int)OWNER_SHARDS_MAX, "a list has room for every map");
+
+void sharing_add_other(struct sharing *sharing, const char *line, bool heard)
+{
+    struct disk_owner other = {.other_shard = true};
+    if (!line || !owner_parse(&other.owner, line))
+        return;
+    other.heard = heard && !owner_has_let_go(&other.owner);
+    struct disk_owner *more = realloc(sharing->others, (sharing->other_count + 1) * sizeof *more);
+    if (!more) {
+        sharing->failed = true;
+        return;
+    }
+    sharing->others = more;
+    more[sharing->other_count++] = other;
+}
+
+void sharing_free(struct sharing *sharing)
+{
+    buf_free(&sharing->list);
+    free(sharing->others);
+    *sharing = (struct sharing){.shard = 0};
+}
+
+/* This master may have become a shard since it asked. */
+bool sharing_applies(const struct master *master, const char *name, struct volume_report *report)
+{
+    const struct sharing *found = report->sharing;
+    unsigned self = shards_self(master->shards);
+    if (!report->answered || report->foreign)
+        return true;
+    if (self == (found->shard ? found->shard : 1) && !found->failed && buf_ok(&found->list))
+        return true;
+    if (self > 1 && report->lacks_shards)
+        (void)snprintf(report->why, sizeof report->why,
+                       "the larder-volume at %s is too old for a store with shards: upgrade it",
+                       name);
+    else
+        report->claims = 1;
+    report->waits = true;
+    return false;
+}
+
+/* One judgement, while it is made. */
+struct look {
+    const struct master *master;
+    const char *name;
+    struct volume_report *report;
+    enum ownership root;
+    char store[IDENTITY_SIZE + 1];
+    struct owner_list list; /* the volume's; empty where it is another store's */
+};
+
+/* Such an index takes all files for its own, so it must know all that any shard has written. */
+static enum ownership judge_without_shards(const struct look *look, struct buf *tell)
+{
+    struct volume_report *report = look->report;
+    struct index *index = look->master->index;
+    const struct sharing *found = report->sharing;
+    const struct owner_list *list = &look->list;
+    if (look->root == OWNERSHIP_OURS)
+        return OWNERSHIP_OURS;
+    bool listed = list->count > 1 || owner_has_left(list, 1);
+    bool older = listed && (look->root == OWNERSHIP_OLDER || index_restored(index));
+    bool heard = false;
+    unsigned last = list->last;
+    for (size_t i = 0; i < found->other_count; i++) {
+        const struct owner *other = &found->others[i].owner;
+        uint64_t known;
+        if (strcmp(other->store, look->store) != 0)
+            continue;
+        older =
+            older || index_turn_last(index, other->turn.id, &known) || known < other->turn.number;
+        heard = heard || found->others[i].heard;
+        last = found->highest > last ? found->highest : last;
+    }
+    if (older) {
+        (void)snprintf(report->why, sizeof report->why,
+                       "%s says that the store has shards, of which this index knows nothing: "
+                       "start this master with --join URL of one of them; if all their indexes are "
+                       "lost, 'larder rebuild'",
+                       look->name);
+        report->unknown_shards = true;
+        return index_restored(index) ? OWNERSHIP_WAIT : OWNERSHIP_OLDER;
+    }
+    if (!list->number && last == list->last)
+        return OWNERSHIP_OURS;
+    if (!heard && look->root == OWNERSHIP_FREE)
+        buf_addf(tell, "%s 0 %u 1=", look->store, last);
+    return OWNERSHIP_WAIT;
+}
+
+static bool is_same(const struct owner_shard *a, const struct owner_shard *b)
+{
+    return a && b && a->len == b->len && memcmp(a->masters, b->masters, a->len) == 0;
+}
+
+/* After a rebuild names are given anew: the addresses tell the new shard from the old one, as long
+ * as an owner is there to keep them right. */
+static enum ownership judge_shard(const struct look *look, unsigned self,
+                                  const struct shard_map *map, struct buf *tell)
+{
+    struct volume_report *report = look->report;
+    const struct owner_list *list = &look->list;
+    struct owner_list own = {.number = map->number,
+                             .last = map->last > list->last ? map->last : list->last};
+    memcpy(own.store, look->store, sizeof own.store);
+    bool same = own.number == list->number && map->count == list->count;
+    for (; own.count < map->count; own.count++) {
+        struct owner_shard *shard = &own.shards[own.count];
+        shard->name = map->shards[own.count].name;
+        shard->masters = map->shards[own.count].masters;
+        shard->len = (unsigned)strlen(shard->masters);
+        same = same && is_same(shard, owner_find_shard(list, shard->name));
+    }
+    const struct owner_shard *listed = owner_find_shard(list, self);
+    bool comes = report->owners->other_shard && report->owners->heard;
+    if (owner_has_left(list, self) ||
+        (listed && comes && !is_same(listed, owner_find_shard(&own, self)))) {
+        (void)snprintf(report->why, sizeof report->why,
+                       "%s does not know this master as shard %u: if that has left the store, or "
+                       "the store was rebuilt without it, stop this master",
+                       look->name, self);
+        return OWNERSHIP_WAIT;
+    }
+    if (look->root == OWNERSHIP_OURS && own.number && own.number >= list->number &&
+        !report->lacks_shards && (!same || report->sharing->tell))
+        owner_write_list(&own, tell);
+    return OWNERSHIP_OURS;
+}
+
+enum ownership sharing_judge(const struct master *master, const char *name,
+                             struct volume_report *report, enum ownership root, struct buf *tell)
+{
+    struct look look = {.master = master, .name = name, .report = report, .root = root};
+    index_store(master->index, look.store);
+    if (owner_parse_list(&look.list, buf_text(&report->sharing->list)) &&
+        strcmp(look.list.store, look.store) != 0)
+        memset(&look.list, 0, sizeof look.list);
+    if (!shards_active(master->shards))
+        return judge_without_shards(&look, tell);
+    unsigned self = shards_self(master->shards);
+    enum ownership best = judge_shard(&look, self, shards_hold(master->shards), tell);
+    shards_release(master->shards);
+    return best;
+}

@@ -1,0 +1,168 @@
+"""Volumes that several shards share: one owner a shard, and the list of them."""
+import glob
+import http.client
+import http.server
+import json
+import os
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, ClusterTest, fetch, free_port, poll
+
+STORE, OTHER = "a" * 32, "b" * 32
+
+
+def owner_files(volume, disk=""):
+    return sorted(os.path.basename(p) for p in glob.glob(
+        os.path.join(volume.dir, disk, ".larder", "owner*")) if not p.endswith(".new"))
+
+
+class Turn:
+    """What a master says to a volume in one turn."""
+
+    def __init__(self, volume, shard, store=STORE, host="127.0.0.1"):
+        self.volume, self.store, self.host = volume, store, host
+        self.turn = os.urandom(16).hex() + " 1"
+        self.fields = {"Turn": self.turn, **({"Shard": shard} if shard else {})}
+
+    def ask(self, method, path, body=None, **fields):
+        connection = http.client.HTTPConnection(self.volume.address, timeout=60,
+                                                source_address=(self.host, 0))
+        try:
+            connection.request(method, path, body, {
+                "Larder-" + k.replace("_", "-"): v for k, v in {**self.fields, **fields}.items()})
+            answer = connection.getresponse()
+            self.body = answer.read()
+            return answer.status
+        finally:
+            connection.close()
+
+    def claim(self, **fields):
+        return self.ask("POST", "/admin/owner", Owner="%s %s v:1 m:1" % (self.store, self.turn),
+                        **fields)
+
+    def put(self, name="x", **fields):
+        return self.ask("PUT", "/sv00/aa/bb/" + name, b"value", **fields)
+
+    def tell(self, text):
+        return self.ask("POST", "/admin/shards", self.store + " " + text)
+
+    def health(self, **fields):
+        self.ask("GET", "/admin/health?owners", **fields)
+        return json.loads(self.body)
+
+
+class PlayedMastersTest(ClusterTest):
+    def volume(self, *options):
+        return self.new_cluster(volumes=0, start=False).new_volume(options=options)
+
+    def owners(self, volume, *shards):
+        turns = [Turn(volume, shard) for shard in shards]
+        for turn in turns:
+            self.assertEqual(turn.claim(Empty=1), 200)
+            self.assertIn(turn.put(), (201, 204))
+        return turns
+
+    def test_each_shard_has_its_turn(self):
+        v = self.volume()
+        one, two = self.owners(v, 1, 2)
+        self.assertEqual(owner_files(v, "sv00"), ["owner", "owner.2"])
+        self.assertEqual([two.put(Term=900), one.put(Term=5), two.put(Term=1)], [204] * 3)
+        v.kill()
+        v.start()
+        health = two.health()
+        self.assertEqual(health["shards"], [1, 2])
+        self.assertIn(two.turn, health["subvolumes"]["sv00"]["owner"])
+        again = Turn(v, 2)
+        self.assertEqual([again.claim(), again.put()], [409, 503])
+        poll("shard 2 is silent", 20 * SLOW,
+             lambda: one.put() == 204 and again.claim(Saw=two.turn) == 200)
+        self.assertEqual([two.ask("PUT", "/aa/bb/y", b"late"), one.put()], [503, 204])
+        for turn, status in ((one, 403), (two, 204)):
+            self.assertEqual(turn.ask("POST", "/admin/owner", Owner="gone"), 200)
+            self.expect(fetch("DELETE", v.url + "/sv00/aa/bb/x"), status)
+
+    def test_all_shards_of_one_store_get_a_fresh_disk(self):
+        v = self.volume()
+        turns = [Turn(v, shard, (STORE, OTHER)[shard % 2]) for shard in range(1, 7)]
+        with ThreadPoolExecutor(6) as pool:
+            self.assertIn(list(pool.map(lambda t: t.claim(Empty=1), turns)),
+                          ([200, 409] * 3, [409, 200] * 3))
+
+    def test_another_store_takes_an_empty_disk_from_all(self):
+        v = self.volume()
+        two, _ = self.owners(v, 2, 3)
+        self.assertEqual(two.tell("4 3 2= 3="), 200)
+        other = Turn(v, None, OTHER)
+        poll("values are in the way", 20 * SLOW,
+             lambda: other.claim(Saw=two.turn, Empty=1) == 409 and b"values" in other.body)
+        os.remove(v.dir + "/sv00/aa/bb/x")
+        self.assertEqual(other.claim(Saw=two.turn, Empty=1), 200)
+        self.assertEqual(owner_files(v), ["owner"])
+        self.assertNotIn("list", other.health())
+
+    def test_who_has_left_owns_nothing(self):
+        v = self.volume()
+        one, two = self.owners(v, 1, 2)
+        self.assertEqual([Turn(v, 3).tell("9 3 3="), two.tell("4 1 2="), two.tell("x" * 600000),
+                          Turn(v, "two").claim()], [409, 400, 413, 400])
+        self.assertEqual([two.tell("4 2 2="), two.tell("3 2 1= 2=")], [200, 409])
+        self.assertEqual([one.put(), two.put()], [503, 204])
+        poll("its lines are gone", 20 * SLOW, lambda: two.health()["shards"] == [2])
+        v.kill()
+        v.start()
+        self.assertEqual([Turn(v, shard).claim() for shard in (None, 1, 3)], [409, 409, 200])
+
+    def test_a_known_master_makes_the_others_known(self):
+        first, second = ("127.0.0.%d:%d" % (i, free_port()) for i in (1, 2))
+        v = self.volume("--master", first)
+        (one,), two = self.owners(v, 1), Turn(v, 2, host="127.0.0.2")
+        shards = "2 2 1=%s 2=%s" % (first, second)
+
+        def copy():
+            return two.ask("PUT", "/sv01/aa/bb/L3g=", Copy_From="%s %s/sv00/aa/bb/L3g=" % (
+                "2063c1608d6e0baf80249c42e2be5804", v.url))
+        self.assertEqual([two.claim(), two.put("L3g="), two.tell(shards), copy()],
+                         [200, 201, 200, 403])
+        self.assertTrue(one.health()["tell"])
+        self.assertEqual([one.tell(shards), copy()], [200, 201])
+        v.kill()
+        v.start()
+        self.assertEqual(copy(), 204)
+        self.assertEqual(two.health(Master=":" + second.split(":")[1])["master"], second)
+
+    def test_reports_find_their_shard(self):
+        """--master is gone, the way has three redirects, and one shard is down."""
+        taken = []
+
+        class Master(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                body = self.rfile.read(int(self.headers["Content-Length"]))
+                status = 307 if self.path.count("?") < 3 else 503 if b"down" in body else 200
+                if status == 200:
+                    taken.append(self.path.strip("?"))
+                self.send_response(status)
+                self.send_header("Location", "http://%s%s?" % (self.headers["Host"], self.path))
+                self.send_header("Content-Length", "0")
+                self.end_headers()
+
+            def log_message(self, *_):
+                pass
+        master = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Master)
+        threading.Thread(target=master.serve_forever, daemon=True).start()
+        self.addCleanup(master.server_close)
+        self.addCleanup(master.shutdown)
+        v = self.volume("--master", "127.0.0.1:%d" % free_port())
+        (two,) = self.owners(v, 2)
+        self.assertEqual(two.tell("4 2 2=127.0.0.1:%d" % master.server_port), 200)
+        for name in ["down%d" % i for i in range(10)] + ["up"]:
+            self.assertEqual(two.put(name), 201)
+            os.truncate(v.dir + "/sv00/aa/bb/" + name, 1)
+            two.ask("GET", "/sv00/aa/bb/" + name, Internal=1)
+        poll("both are taken", 20 * SLOW,
+             lambda: sorted(taken) == ["/admin/add-volume", "/admin/damaged"])
+
+
+if __name__ == "__main__":
+    unittest.main()
