@@ -63,6 +63,7 @@ static void finish(struct greeting *greeting, bool down)
     struct greeter *greeter = greeting->greeter;
     (void)pthread_rwlock_wrlock(&greeter->shards->lock);
     struct peer *peer = shards_peer(greeter->shards, greeting->shard);
+    down = down && (!peer || greeting->shard != greeter->shards->map->self);
     if (peer && down && !peer->down)
         log_event(LOG_WARN, "shards", "event=down shard=%u address=%s error=\"%s\"",
                   greeting->shard, greeting->first, greeting->why);
@@ -214,7 +215,8 @@ static void greet(struct greeter *greeter, struct greeting *greeting)
         send_to(greeting, greeting->first);
 }
 
-/* NULL: nobody's time has come. */
+/* NULL: nobody's time has come. Its own shard is greeted by one of several until it is known there.
+ */
 static struct greeting *next_due(struct greeter *greeter, uint64_t now)
 {
     struct shards *shards = greeter->shards;
@@ -227,8 +229,9 @@ static struct greeting *next_due(struct greeter *greeter, uint64_t now)
     }
     for (size_t i = 0; map->number && i < map->count && !greeting; i++) {
         struct peer *peer = &shards->peers[i];
-        if (map->shards[i].name == map->self || peer->greeted || now < peer->due_ms ||
-            !(greeting = calloc(1, sizeof *greeting)))
+        if ((map->shards[i].name == map->self &&
+             shard_has_master(&map->shards[i], shards->address)) ||
+            peer->greeted || now < peer->due_ms || !(greeting = calloc(1, sizeof *greeting)))
             continue;
         greeting->shard = map->shards[i].name;
         peer->greeted = true;

@@ -21,6 +21,7 @@
 #include "common/http/http_request.h"
 #include "master/shards/route.h"
 #include "master/shards/state.h"
+#include "master/volumes/volumes.h"
 
 enum { CALL_BACK_MS = 2000 };
 
@@ -117,6 +118,10 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
         return refuse(posted, ST_CONFLICT,
                       "the store runs with '%s', this master with '%s': they must be the same",
                       posted->shards->settings, report->settings);
+    char volume[VOLUME_NAME_MAX + 1];
+    if (volumes_lack_shards(posted->worker->master->volumes, volume))
+        return refuse(posted, ST_CONFLICT, "the volume %s knows of no shards: upgrade it first",
+                      volume);
     if (map->count == SHARDS_MAX)
         return refuse(posted, ST_CONFLICT, "a store has %d shards at most", SHARDS_MAX);
     enum status st = begin_move(posted, map, map->last + 1, 0);

@@ -86,24 +86,31 @@ static bool is_believed(const struct shard_map *map, const struct shard_report *
            shard_has_master(known, report->address);
 }
 
-/* A copy of an index that runs beside the original does not get its place. */
+/* A shard's writer says which masters it has, and knows them by their greetings. A copy of an index
+ * that runs beside the original does not get its place. */
 static void learn_sender(struct shards *shards, struct shard_map *map,
                          const struct shard_report *report)
 {
     struct shard *known = shard_map_find(map, report->map->self);
     const struct shard *says = shard_map_find(report->map, report->map->self);
-    if (!known || !says || known->name == map->self || says->life < known->life)
+    if (!known || !says || says->life < known->life)
+        return;
+    bool of_group = report->group && !strcmp(known->id, report->id);
+    if (known->name == map->self && of_group && shards->master->cluster)
+        shard_add_master(known, report->address, true);
+    if (known->name == map->self || !report->writes)
         return;
     (void)shards_hold(shards);
     const struct peer *peer = shards_peer(shards, known->name);
     bool vacant = peer && (peer->down || (peer->news.astray && !report->astray));
     shards_release(shards);
+    if (shard_has_master(says, report->address) &&
+        (vacant || of_group || says->life > known->life ||
+         shard_has_master(known, report->address)))
+        memcpy(known->masters, says->masters, SHARD_MASTERS);
     if (says->life > known->life) {
         known->life = says->life;
         memcpy(known->id, report->id, sizeof known->id);
-        shard_add_master(known, report->address, false);
-    } else if (vacant || (report->group && !strcmp(known->id, report->id))) {
-        shard_add_master(known, report->address, report->group);
     }
 }
 

@@ -52,7 +52,7 @@ class Moves(Filled):
         key = store.key_of(store.shards[2])
         self.expect(curl("-L", "-X", "PUT", "-d", "value", store.url + key), 201)
         answer = self.expect(store.at(store.shards[1], "GET", key, follow=False), 307)
-        self.assertEqual(answer.header("location"), store.shards[2].url + key)
+        self.assertEqual(answer.headers.get("location"), store.shards[2].url + key)
         self.expect(store.at(store.shards[2], "GET", key, follow=False), 302)
         self.expect(store.delete(key), 204)
         self.expect(store.get(key), 404)
@@ -75,7 +75,7 @@ class Moves(Filled):
         poll("the taker makes the third copy", 30 * SLOW, lambda: len(store.places_with(key)) == 3)
         for volume in store.volumes:
             volume.kill()
-        self.assertEqual(store.at(second, "HEAD", key, query="relay").header("content-type"), "text/odd")
+        self.assertEqual(store.at(second, "HEAD", key, query="relay").headers.get("content-type"), "text/odd")
 
     def test_a_long_upload_holds_up_the_move_and_nobody_else(self):
         store = self.new_store(**SMALL)
@@ -114,7 +114,7 @@ class Absences(Filled):
         shutil.move(old.dir, new.dir)
         new.start()
         poll("it is found", 20 * SLOW,
-             lambda: store.at(store.master, "GET", key, follow=False).header("location") == new.url + key)
+             lambda: store.at(store.master, "GET", key, follow=False).headers.get("location") == new.url + key)
         self.assert_served(store, [key], [store.master])
 
     def test_an_index_from_before_a_move_serves_nothing(self):
