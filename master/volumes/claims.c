@@ -367,6 +367,8 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
             root = owned;
         else if (owned == OWNERSHIP_EMPTY && root != OWNERSHIP_OURS)
             owned = OWNERSHIP_WAIT; /* the volume first: that one tells whose its values are */
+        if (beside && owned == OWNERSHIP_FREE && root > OWNERSHIP_FREE)
+            owned = OWNERSHIP_WAIT; /* … and which copy of this shard's index is the right one */
         if (plain && owned <= OWNERSHIP_FREE)
             plain_owner_write(claims->plain, self, owned == OWNERSHIP_FREE);
         if (owned == OWNERSHIP_OURS) {
