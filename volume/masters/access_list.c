@@ -311,10 +311,13 @@ void access_list_heard(struct access_list *masters, const char *peer, const char
             listed = true;
         }
     const char *shard = meant_of_shards(masters, address, said);
-    said = shard ? shard : said;
+    if (shard && !listed) {
+        (void)snprintf(masters->told, sizeof masters->told, "%s", shard);
+        masters->told_ms = now;
+        listed = true;
+    }
     /* The address that it comes from may be none for readers, so a list without it is better. */
-    if (!listed && (shard || is_known(masters, address)) &&
-        (said[0] != ':' || !masters->list->count)) {
+    if (!listed && is_known(masters, address) && (said[0] != ':' || !masters->list->count)) {
         bool v6 = strchr(address, ':');
         if (said[0] == ':')
             (void)snprintf(masters->told, sizeof masters->told, "%s%s%s%s", v6 ? "[" : "", address,
