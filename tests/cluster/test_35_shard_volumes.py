@@ -4,11 +4,14 @@ import http.client
 import http.server
 import json
 import os
+import shutil
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, ClusterTest, fetch, free_port, poll
+from layout import file_path
+from shards import ShardsTest
 
 STORE, OTHER = "a" * 32, "b" * 32
 
@@ -119,11 +122,12 @@ class PlayedMastersTest(ClusterTest):
         v = self.volume("--master", first)
         (one,), two = self.owners(v, 1), Turn(v, 2, host="127.0.0.2")
         shards = "2 2 1=%s 2=%s" % (first, second)
+        path = file_path("/x")
 
         def copy():
-            return two.ask("PUT", "/sv01/aa/bb/L3g=", Copy_From="%s %s/sv00/aa/bb/L3g=" % (
-                "2063c1608d6e0baf80249c42e2be5804", v.url))
-        self.assertEqual([two.claim(), two.put("L3g="), two.tell(shards), copy()],
+            return two.ask("PUT", "/sv01" + path, Copy_From="%s %s/sv00%s" % (
+                "2063c1608d6e0baf80249c42e2be5804", v.url, path))
+        self.assertEqual([two.claim(), two.ask("PUT", "/sv00" + path, b"value"), two.tell(shards), copy()],
                          [200, 201, 200, 403])
         self.assertTrue(one.health()["tell"])
         self.assertEqual([one.tell(shards), copy()], [200, 201])
@@ -162,6 +166,128 @@ class PlayedMastersTest(ClusterTest):
             two.ask("GET", "/sv00/aa/bb/" + name, Internal=1)
         poll("both are taken", 20 * SLOW,
              lambda: sorted(taken) == ["/admin/add-volume", "/admin/damaged"])
+
+
+class SharedVolumesTest(ShardsTest):
+    nginx = False
+
+    def store(self, **options):
+        return self.new_store(nginx=self.nginx, **{"volumes": 1, "subvolumes": 2, **options})
+
+    def writes(self, c, server):
+        key = c.key_of(server, self.key("-"))
+        poll(server.name + " writes", 30 * SLOW,
+             lambda: fetch("PUT", server.url + key, b"value").status == 201)
+        return key
+
+    def says(self, c, server, text):
+        poll("%s says %r" % (server.name, text), 20 * SLOW, lambda: all(
+            text in v["why"] for v in c.admin("/admin/volumes", server)["volumes"]))
+
+    def lists(self, volume, *names):
+        def listed():
+            try:
+                with open(volume.dir + "/.larder/shards") as f:
+                    return tuple(int(word.split("=")[0]) for word in f.read().split()[3:])
+            except FileNotFoundError:
+                return ()
+        poll("the volume lists %r" % (names,), 20 * SLOW, lambda: listed() == names)
+
+    def test_a_shard_restarts_and_leaves(self):
+        c = self.store(shards=2)
+        first, second = c.shards
+        self.writes(c, first)
+        self.writes(c, second)
+        second.kill()
+        second.start()
+        poll("it is ready again", 30 * SLOW,
+             lambda: self.expect(c.put(c.key_of(first, self.key("-")), "more"), 201)
+             and fetch("GET", second.url + "/admin/ready").status == 200)
+        self.writes(c, second)
+        self.lists(c.volumes[0], 1, 2)
+        c.remove(second)
+        self.lists(c.volumes[0], 1)
+        poll("its owner is gone", 20 * SLOW, lambda: owner_files(c.volumes[0]) == ["owner"])
+
+    def test_older_copy_of_a_shard(self):
+        c = self.store(shards=2)
+        second = c.shards[1]
+        second.stop()
+        shutil.copytree(second.dir, c.path("copy"))
+        c.client.close()
+        self.writes(c, second.start())
+        c.lose_index(second)
+        os.rename(c.path("copy"), second.dir)
+        self.says(c, second.start(), "this index is older than")
+        self.writes(c, c.master)
+
+    def test_index_from_before_the_shards(self):
+        """Also where its own shard has left, and the other one is stopped."""
+        c = self.store()
+        c.master.stop()
+        shutil.copytree(c.path("index"), c.path("copy"))
+        c.start_master()
+        second = c.join()
+        c.remove(c.master)
+        self.writes(c, second)
+        self.lists(c.volumes[0], 2)
+        second.stop()
+        c.lose_index(c.master)
+        c.master.start()
+        self.says(c, c.master, "belongs to store")
+        c.lose_index(c.master)
+        os.rename(c.path("copy"), c.path("index"))
+        c.master.start()
+        self.says(c, c.master, "--join URL")
+        self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 409)
+        self.expect(fetch("PUT", c.url + "/x", b"value"), 503)
+        self.writes(c, second.start())
+
+    def test_removed_volume_has_no_owner(self):
+        c = self.store(shards=2, volumes=2, replicas=1)
+        leaves = c.volumes[0]
+        poll("both own it", 20 * SLOW, lambda: owner_files(leaves) == ["owner", "owner.2"])
+        self.lists(leaves, 1, 2)
+        self.assertEqual(c.larder("drain", leaves.address).returncode, 0)
+        poll("it can be removed", 30 * SLOW,
+             lambda: c.larder("remove-volume", leaves.address).returncode == 0)
+        poll("it has no owner", 20 * SLOW, lambda: not owner_files(leaves))
+        self.lists(leaves)
+
+    def test_volume_comes_when_the_first_shard_has_left(self):
+        c = self.store(shards=2)
+        second = c.shards[1]
+        c.remove(c.master)
+        new = c.new_volume(nginx=self.nginx)
+        self.expect(fetch("POST", second.url + "/admin/add-volume", new.url.encode()), 200)
+        self.lists(new, 2)
+        self.assertEqual(owner_files(new), ["owner"] * self.nginx + ["owner.2"])
+
+    def test_rebuilt_as_one_and_sharded_anew(self):
+        c = self.store(shards=2)
+        old, volume = c.shards[1], c.volumes[0]
+        keys = [self.writes(c, server) for server in c.shards]
+        self.lists(volume, 1, 2)
+        for server in c.shards:
+            server.stop()
+        shutil.rmtree(c.path("index"))
+        done = c.larder("rebuild", "--db", c.path("index"), "--volumes", volume.address,
+                        "--replicas", "1", "--subvolumes", "2", master=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        c.start_master()
+        poll("it is the only owner", 20 * SLOW, lambda: owner_files(volume) == ["owner"])
+        c.master.stop()  # the volume alone refuses it
+        self.says(c, old.start(), "does not know this master as shard 2")
+        old.stop()
+        c.start_master()
+        keys.append(self.writes(c, c.join()))
+        for key in keys:
+            self.assertEqual(self.expect(fetch("GET", c.url + key), 200).body, b"value")
+
+
+@unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
+class SharedPlainVolumesTest(SharedVolumesTest):
+    nginx = True
 
 
 if __name__ == "__main__":
