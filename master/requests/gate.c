@@ -32,12 +32,12 @@ static bool reads(const struct http_request *req)
     return method == HTTP_GET || method == HTTP_HEAD;
 }
 
-/* What tells of this master itself; `keys` and `volume-keys` are of the index. */
+/* What tells of this master itself; `keys`, `volume-keys` and rows (merge.h) are of the index. */
 static bool is_own_page(const struct http_request *req)
 {
     size_t len;
     const char *path = http_request_path(req, &len);
-    return len > 7 && memcmp(path, "/admin/", 7) == 0 &&
+    return len > 7 && memcmp(path, "/admin/", 7) == 0 && !http_request_has(req, "rows") &&
            !(len == 11 && memcmp(path, "/admin/keys", 11) == 0) &&
            !(len == 18 && memcmp(path, "/admin/volume-keys", 18) == 0);
 }
@@ -135,7 +135,9 @@ static void pass_read(struct worker *worker, struct http_request *req, gate_rout
     const struct master *master = worker->master;
     const char *seen = http_request_field(req, "Larder-Sequence"); /* and is to be seen again */
     const char *empty = cluster_why_void(master->cluster);
-    bool stale = master->config->stale_reads || http_request_has(req, "stale");
+    /* Stale rows could lack keys that their giver has no more. */
+    bool stale = (master->config->stale_reads || http_request_has(req, "stale")) &&
+                 !http_request_has(req, "rows");
     uint64_t least = 0;
     if (seen && !read_sequence(master, seen, &least))
         http_reply_status(req, ST_BAD_REQUEST, "Larder-Sequence takes a number");
