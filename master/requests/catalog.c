@@ -1,9 +1,12 @@
 /*
  * The path: catalog_start → read_page (pool): records and metadata are read side by side →
  * complete: what the index lacks is asked of the volumes, some keys at a time → `done`.
+ * With shards each of them does that for /admin/catalog: merge_pages → take_row → merged → `done`.
  */
 #include "master/requests/catalog.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,6 +23,40 @@ static void describe(struct catalog_entry *entry, const struct meta *meta, const
     entry->time_ms = meta->time_ms;
     memcpy(entry->md5, md5, strlen(md5) + 1);
     meta_etag(meta, md5, entry->etag);
+}
+
+/* When `names` grows no more. */
+static void name_entries(struct catalog *page)
+{
+    const char *name = page->names.data;
+    if (!buf_ok(&page->names) || !buf_ok(&page->next))
+        page->st = ST_NO_MEMORY;
+    for (size_t i = 0; i < page->count && !page->st; name += page->entries[i++].len + 1)
+        page->entries[i].key = name;
+}
+
+/* NULL: the page is full, and the next one begins there. */
+static struct catalog_entry *add_entry(struct catalog *page, const char *key, size_t len,
+                                       bool folder)
+{
+    if (page->count == page->limit) {
+        buf_add(&page->next, key, len);
+        return NULL;
+    }
+    buf_add(&page->names, key, len);
+    buf_addc(&page->names, 0);
+    page->entries[page->count] =
+        (struct catalog_entry){.kind = folder ? CATALOG_FOLDER : CATALOG_NAME, .len = len};
+    return &page->entries[page->count++];
+}
+
+static void clear(struct catalog *page)
+{
+    page->count = page->asked = 0;
+    page->st = ST_OK;
+    buf_clear(&page->names);
+    buf_clear(&page->next);
+    buf_clear(&page->why);
 }
 
 /* --- on the pool --- */
@@ -85,15 +122,9 @@ static bool take(struct scan *scan)
     size_t folder = folder_of(page, at->key, at->key_len);
     if (folder && page->start.len > folder && !memcmp(page->start.data, at->key, folder))
         return pass_over(scan, folder); /* it is before the start, though this key is not */
-    if (page->count == page->limit) {
-        buf_add(&page->next, at->key, folder ? folder : at->key_len);
+    struct catalog_entry *entry = add_entry(page, at->key, folder ? folder : at->key_len, folder);
+    if (!entry)
         return false;
-    }
-    struct catalog_entry *entry = &page->entries[page->count++];
-    *entry = (struct catalog_entry){.kind = folder ? CATALOG_FOLDER : CATALOG_NAME,
-                                    .len = folder ? folder : at->key_len};
-    buf_add(&page->names, at->key, entry->len);
-    buf_addc(&page->names, 0);
     if (!folder && !page->names_only)
         look_up(scan, entry, &view);
     return folder ? pass_over(scan, folder) : index_cursor_next(at);
@@ -116,12 +147,72 @@ static void read_page(void *arg)
     enum status keys = index_cursor_end(&scan.keys), metas = index_cursor_end(&scan.metas);
     if (keys || metas)
         page->st = keys ? keys : metas;
-    if (!buf_ok(&scan.sought) || !buf_ok(&page->names) || !buf_ok(&page->next))
+    if (!buf_ok(&scan.sought))
         page->st = ST_NO_MEMORY;
     buf_free(&scan.sought);
-    const char *name = page->names.data;
-    for (size_t i = 0; i < page->count && !page->st; name += page->entries[i++].len + 1)
-        page->entries[i].key = name;
+    name_entries(page);
+}
+
+/* --- of all shards: a row has "SIZE TIME MD5,ETAG" of a value, "/" of a folder, or nothing --- */
+
+enum { ROW_MAX = 48 + MD5_HEX + META_ETAG };
+
+void catalog_add_rows(const struct catalog *page, struct buf *rows)
+{
+    for (const struct catalog_entry *at = page->entries; at < page->entries + page->count; at++) {
+        char text[ROW_MAX] = {at->kind == CATALOG_FOLDER ? '/' : 0};
+        if (at->kind == CATALOG_VALUE)
+            (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %s,%s", at->size,
+                           at->time_ms, at->md5, at->etag);
+        entry_add_op(rows, "", at->key, at->len, text, strlen(text));
+    }
+    merge_end_rows(rows, &page->next);
+}
+
+static bool take_row(void *arg, const struct entry_op *row)
+{
+    char text[ROW_MAX];
+    (void)snprintf(text, sizeof text, "%.*s", (int)row->value_len, row->value);
+    const char *comma = strchr(text, ',');
+    struct catalog_entry *entry = add_entry(arg, row->key, row->key_len, *text == '/');
+    if (entry && comma &&
+        sscanf(text, "%" SCNu64 " %" SCNu64 " %32[^,]", &entry->size, &entry->time_ms,
+               entry->md5) >= 2) {
+        entry->kind = CATALOG_VALUE;
+        (void)snprintf(entry->etag, sizeof entry->etag, "%s", comma + 1);
+    }
+    return entry != NULL;
+}
+
+static void merged(void *arg, enum status st, const char *why)
+{
+    struct catalog *page = arg;
+    page->st = st;
+    if (why)
+        buf_adds(&page->why, why);
+    name_entries(page);
+    page->done(page->arg, page->st);
+}
+
+/* False where this index alone answers. */
+static bool merge_pages(struct catalog *page)
+{
+    struct buf path = BUF_INIT;
+    if (page->here || !shards_active(page->worker->master->shards))
+        return false;
+    buf_addf(&path, "/admin/catalog?tail=%zu%s%s", page->tail, page->names_only ? "&names" : "",
+             page->own ? "&hidden" : "");
+    merge_add_key(&path, "prefix", &page->prefix);
+    if (page->prefix.len + page->delimiter.len <= KEY_ROOM) /* else it is in no key */
+        merge_add_key(&path, "delimiter", &page->delimiter);
+    clear(page);
+    page->merge = (struct merge){.start = &page->start,
+                                 .expected = page->limit,
+                                 .take = take_row,
+                                 .done = merged,
+                                 .arg = page};
+    merge_start(&page->merge, page->worker, &path);
+    return true;
 }
 
 /* --- on the loop --- */
@@ -177,7 +268,18 @@ static void complete(void *arg)
     if (page->asking)
         return;
     loop_later_clear(page->worker->loop, &page->turn);
-    page->done(page->arg, page->st);
+    if (!merge_pages(page)) /* the store may have got its second shard meanwhile */
+        page->done(page->arg, page->st);
+}
+
+static void settled(void *arg, enum status st, unsigned shard)
+{
+    struct catalog *page = arg;
+    char why[SHARDS_WHY];
+    if (st)
+        buf_adds(&page->why, shards_why(page->worker->master->shards, shard, why));
+    if (st || !pool_submit(page->worker->master->pool, &page->job))
+        page->done(page->arg, st ? st : ST_BUSY);
 }
 
 void catalog_start(struct catalog *page, struct worker *worker,
@@ -186,21 +288,17 @@ void catalog_start(struct catalog *page, struct worker *worker,
     page->worker = worker;
     page->done = done;
     page->arg = arg;
-    page->count = page->asked = 0;
-    page->st = ST_OK;
     page->job =
         (struct pool_job){.run = read_page, .done = complete, .arg = page, .loop = worker->loop};
     page->turn = (struct loop_later){.fn = complete, .arg = page};
-    buf_clear(&page->names);
-    buf_clear(&page->next);
-    buf_clear(&page->why);
+    clear(page);
     free(page->entries);
     page->entries = malloc((page->limit + 1) * sizeof *page->entries);
     if (!page->entries || !buf_ok(&page->prefix) || !buf_ok(&page->start) ||
         !buf_ok(&page->delimiter))
         done(arg, ST_NO_MEMORY);
-    else if (!pool_submit(worker->master->pool, &page->job))
-        done(arg, ST_BUSY);
+    else if (!merge_pages(page))
+        shards_settle(worker, settled, page);
 }
 
 void catalog_free(struct catalog *page)

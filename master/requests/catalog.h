@@ -10,6 +10,7 @@
 #include "common/base/md5.h"
 #include "common/base/pool.h"
 #include "common/format/meta.h"
+#include "master/shards/merge.h"
 
 struct worker;
 
@@ -36,7 +37,8 @@ struct catalog {
     size_t tail;          /* bytes at the end of keys that count neither for that nor as prefix */
     size_t limit;
     bool names_only;
-    bool own; /* the store's own keys, too */
+    bool own;  /* the store's own keys, too */
+    bool here; /* of this shard alone */
     /* What was found, in the order of its bytes: */
     struct catalog_entry *entries;
     size_t count;
@@ -44,6 +46,7 @@ struct catalog {
     /* Its own: */
     struct worker *worker;
     struct pool_job job;
+    struct merge merge;
     struct loop_later turn;
     struct buf names, why;
     size_t asked, asking;
@@ -55,6 +58,8 @@ struct catalog {
 /* Calls `done` once; with an error perhaps before it returns. May be started again then. */
 void catalog_start(struct catalog *page, struct worker *worker,
                    void (*done)(void *arg, enum status st), void *arg);
+/* Appends the page as another master merges it. */
+void catalog_add_rows(const struct catalog *page, struct buf *rows);
 /* All zero again. */
 void catalog_free(struct catalog *page);
 

@@ -30,6 +30,8 @@ void status_page_metrics(struct worker *worker, struct http_request *req);
 /* GET /admin/keys, and GET /KEY?record. */
 void keys_start(struct worker *worker, struct http_request *req);
 void keys_record(struct worker *worker, struct http_request *req, const struct key *key);
+/* GET /admin/catalog. */
+void list_sizes_part(struct worker *worker, struct http_request *req);
 /* GET /admin/checkpoint. */
 void checkpoint_start(struct worker *worker, struct http_request *req);
 /* POST /admin/reconcile. */

@@ -1,7 +1,8 @@
 /*
  * GET /admin/keys and GET /KEY?record: whole records for the tools, without loss: keys are
  * percent-encoded. A page is read on the pool, and sent when it is complete. The path:
- *   keys_start → keys_read (pool) → keys_page_read
+ *   keys_start → keys_read (pool) → keys_page_read → keys_send
+ * With shards keys_merge stands for keys_read, but for ?own.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@
 #include "master/index/index.h"
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
+#include "master/shards/merge.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
@@ -29,18 +31,19 @@ struct keys {
     struct worker *worker;
     struct http_request *req;
     struct pool_job job;
+    struct merge merge;
+    bool own, rows; /* of this shard alone; for the merge of another master */
     bool only_work;
     uint64_t limit;
     uint64_t count;   /* of names */
     struct buf names; /* the keys of the page, each with a NUL behind it, which no key has */
     struct buf start; /* where the page begins */
     struct buf next;  /* where the next one begins; empty: there is none */
-    struct buf text;  /* the answer */
+    struct buf text;  /* the records, with commas between them, or as rows */
     enum status st;
 };
 
-static void keys_read(void *arg);
-static void keys_page_read(void *arg);
+static void keys_send(void *arg, enum status st, const char *why);
 
 /* --- a record as JSON --- */
 
@@ -135,12 +138,32 @@ static bool take_key(void *arg, const char *bytes, size_t len, const struct reco
     return true;
 }
 
-/* Appends the records of the page with commas between them. */
+static void add_row(struct keys *keys, const struct entry_op *row)
+{
+    if (keys->rows) {
+        entry_add_op(&keys->text, "", row->key, row->key_len, row->value, row->value_len);
+    } else {
+        buf_adds(&keys->text, keys->text.len ? ",\n" : "\n");
+        buf_add(&keys->text, row->value, row->value_len);
+    }
+}
+
+static bool take_row(void *arg, const struct entry_op *row)
+{
+    struct keys *keys = arg;
+    bool fits = keys->count++ < keys->limit;
+    if (fits)
+        add_row(keys, row);
+    else
+        buf_add(&keys->next, row->key, row->key_len);
+    return fits;
+}
+
 static enum status add_records(struct keys *keys)
 {
     struct index *index = keys->worker->master->index;
     const char *end = buf_text(&keys->names) + keys->names.len;
-    const char *comma = "\n";
+    struct buf json = BUF_INIT;
     enum status st = ST_OK;
     for (const char *at = buf_text(&keys->names); at < end && !st; at += strlen(at) + 1) {
         struct key key;
@@ -149,12 +172,14 @@ static enum status add_records(struct keys *keys)
         if (st || (st = index_get_all(index, &key, &rec)))
             continue;
         if (rec.state != KEY_ABSENT) { /* it may have gone meanwhile */
-            buf_adds(&keys->text, comma);
-            add_record(keys->worker, &keys->text, &key, &rec);
-            comma = ",\n";
+            buf_clear(&json);
+            add_record(keys->worker, &json, &key, &rec);
+            add_row(keys, &(struct entry_op){key.bytes, key.len, buf_text(&json), json.len});
+            st = buf_ok(&json) ? ST_OK : ST_NO_MEMORY;
         }
         record_free(&rec);
     }
+    buf_free(&json);
     return st;
 }
 
@@ -167,15 +192,45 @@ static void keys_read(void *arg)
     struct buf all = BUF_INIT;
     keys->st = keys->only_work ? index_scan_work(index, &keys->start, take_key, keys)
                                : index_scan(index, &all, &keys->start, take_key, keys);
-    if (!keys->st && (!buf_ok(&keys->names) || !buf_ok(&keys->next)))
-        keys->st = ST_NO_MEMORY;
-    if (keys->st)
-        return;
-    buf_adds(&keys->text, "{\"next\":");
-    add_encoded(&keys->text, buf_text(&keys->next), keys->next.len);
-    buf_adds(&keys->text, ",\"records\":[");
-    keys->st = add_records(keys);
-    buf_adds(&keys->text, "]}\n");
+    if (!keys->st)
+        keys->st = buf_ok(&keys->names) ? add_records(keys) : ST_NO_MEMORY;
+}
+
+/* False where this index alone answers. */
+static bool keys_merge(struct keys *keys)
+{
+    struct buf path = BUF_INIT;
+    if (keys->own || !shards_active(keys->worker->master->shards))
+        return false;
+    buf_adds(&path, keys->only_work ? "/admin/keys?work" : "/admin/keys?all");
+    buf_clear(&keys->text);
+    buf_clear(&keys->next);
+    keys->count = 0;
+    keys->merge = (struct merge){.start = &keys->start,
+                                 .expected = keys->limit,
+                                 .take = take_row,
+                                 .done = keys_send,
+                                 .arg = keys};
+    merge_start(&keys->merge, keys->worker, &path);
+    return true;
+}
+
+/* The store may have got its second shard meanwhile. */
+static void keys_page_read(void *arg)
+{
+    struct keys *keys = arg;
+    if (!keys_merge(keys))
+        keys_send(keys, keys->st, NULL);
+}
+
+static void keys_settled(void *arg, enum status st, unsigned shard)
+{
+    struct keys *keys = arg;
+    char why[SHARDS_WHY];
+    if (st)
+        keys_send(keys, st, shards_why(keys->worker->master->shards, shard, why));
+    else if (!pool_submit(keys->worker->master->pool, &keys->job))
+        keys_send(keys, ST_BUSY, NULL);
 }
 
 /* An empty ?start= is the beginning; one with a broken escape is refused, as it could skip keys. */
@@ -183,6 +238,8 @@ static enum status parse(struct keys *keys)
 {
     keys->limit = LIMIT;
     keys->only_work = http_request_has(keys->req, "work");
+    keys->own = http_request_has(keys->req, "own");
+    keys->rows = keys->own && http_request_has(keys->req, "rows");
     if (!input_number(keys->req, "limit", &keys->limit) || keys->limit < 1 ||
         keys->limit > LIMIT_MAX)
         return ST_BAD_REQUEST;
@@ -201,20 +258,32 @@ void keys_start(struct worker *worker, struct http_request *req)
     keys->job = (struct pool_job){
         .run = keys_read, .done = keys_page_read, .arg = keys, .loop = worker->loop};
     enum status st = parse(keys);
-    if (!st && pool_submit(worker->master->pool, &keys->job))
-        return; /* it is the pool's from here on */
-    keys->st = st ? st : ST_BUSY;
-    keys_page_read(keys);
+    if (st)
+        keys_send(keys, st, NULL);
+    else if (keys->own && http_request_has(req, "restored")) /* it is read to be repaired */
+        keys_settled(keys, ST_OK, 0);
+    else if (!keys_merge(keys))
+        shards_settle(worker, keys_settled, keys);
 }
 
-/* On the loop: the end. */
-static void keys_page_read(void *arg)
+static void keys_send(void *arg, enum status st, const char *why)
 {
     struct keys *keys = arg;
-    if (keys->st)
-        http_reply_status(keys->req, keys->st, NULL);
-    else
-        http_text_reply(keys->req, 200, HTTP_TEXT_JSON, &keys->text);
+    if (st || !buf_ok(&keys->text) || !buf_ok(&keys->next)) {
+        http_reply_status(keys->req, st ? st : ST_NO_MEMORY, why);
+    } else if (keys->rows) {
+        merge_end_rows(&keys->text, &keys->next);
+        http_text_reply(keys->req, 200, MERGE_ROWS, &keys->text);
+    } else {
+        struct buf page = BUF_INIT;
+        buf_adds(&page, "{\"next\":");
+        add_encoded(&page, buf_text(&keys->next), keys->next.len);
+        buf_adds(&page, ",\"records\":[");
+        buf_add(&page, buf_text(&keys->text), keys->text.len);
+        buf_adds(&page, "]}\n");
+        http_text_reply(keys->req, 200, HTTP_TEXT_JSON, &page);
+        buf_free(&page);
+    }
     buf_free(&keys->names);
     buf_free(&keys->start);
     buf_free(&keys->next);

@@ -1,4 +1,7 @@
-/* GET /prefix?list&sizes, with start=, limit= and delimiter=: a page of the catalog, as JSON. */
+/*
+ * GET /prefix?list&sizes, with start=, limit= and delimiter=: a page of the catalog, as JSON.
+ * GET /admin/catalog: this shard's part of any page, as rows for the master that merges it.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -9,10 +12,11 @@
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
 
-enum { LIMIT_MAX = 1000 };
+enum { LIMIT_MAX = 1000, ROWS_MAX = 10000 };
 
 struct list {
     struct http_request *req;
+    bool rows;
     struct catalog page;
 };
 
@@ -39,6 +43,9 @@ static void listed(void *arg, enum status st)
     struct buf text = BUF_INIT;
     if (st) {
         http_reply_status(list->req, st, catalog_why(&list->page));
+    } else if (list->rows) {
+        catalog_add_rows(&list->page, &text);
+        http_text_reply(list->req, 200, MERGE_ROWS, &text);
     } else {
         buf_adds(&text, "{\"next\":\"");
         key_encode(&text, list->page.next.data, list->page.next.len);
@@ -54,24 +61,50 @@ static void listed(void *arg, enum status st)
     free(list);
 }
 
-void list_sizes_start(struct worker *worker, struct http_request *req)
+/* What no client may choose. */
+static enum status parse_part(const struct http_request *req, struct catalog *page)
+{
+    uint64_t tail = 0;
+    enum status st = input_text(req, "prefix", &page->prefix);
+    if (!input_number(req, "tail", &tail) || tail > KEY_ROOM || *buf_text(&page->prefix) != '/')
+        return st ? st : ST_BAD_REQUEST;
+    page->tail = (size_t)tail;
+    page->names_only = http_request_has(req, "names");
+    page->own = http_request_has(req, "hidden");
+    return st;
+}
+
+static void start(struct worker *worker, struct http_request *req, bool rows)
 {
     struct list *list = calloc(1, sizeof *list);
-    uint64_t limit = 0;
+    uint64_t limit = 0, most = rows ? ROWS_MAX : LIMIT_MAX;
     if (!list) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
     list->req = req;
-    enum status st =
-        input_number(req, "limit", &limit) ? input_prefix(req, &list->page.prefix) : ST_BAD_REQUEST;
+    list->rows = rows;
+    list->page.here = rows || http_request_has(req, "own");
+    enum status st = rows ? parse_part(req, &list->page) : input_prefix(req, &list->page.prefix);
+    if (!input_number(req, "limit", &limit))
+        st = ST_BAD_REQUEST;
     if (!st)
         st = input_text(req, "start", &list->page.start);
     if (!st)
         st = input_text(req, "delimiter", &list->page.delimiter);
-    list->page.limit = limit && limit < LIMIT_MAX ? (size_t)limit : LIMIT_MAX;
+    list->page.limit = (size_t)(limit && limit < most ? limit : most);
     if (st)
         listed(list, st);
     else
         catalog_start(&list->page, worker, listed, list);
+}
+
+void list_sizes_start(struct worker *worker, struct http_request *req)
+{
+    start(worker, req, false);
+}
+
+void list_sizes_part(struct worker *worker, struct http_request *req)
+{
+    start(worker, req, true);
 }
