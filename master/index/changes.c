@@ -42,7 +42,7 @@ struct changes {
     bool stopped;
 };
 
-static const char *const texts[] = {"put", "overwrite", "delete", "unlink", "reset"};
+static const char *const texts[] = {"put", "overwrite", "delete", "unlink", "mark", "reset"};
 
 const char *changes_event_text(enum changes_event event)
 {
@@ -165,6 +165,8 @@ void changes_stage(struct changes *changes, const char *key, size_t key_len, con
 
 static bool wants(const struct changes_watcher *watcher, const struct changes_item *item)
 {
+    if (item->event == CHANGES_MARK)
+        return true;
     return item->key_len >= watcher->prefix_len &&
            memcmp(item->key, watcher->prefix, watcher->prefix_len) == 0;
 }

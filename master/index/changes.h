@@ -27,6 +27,8 @@ enum changes_event {
     CHANGES_OVERWRITE, /* a visible key has another value */
     CHANGES_DELETE,
     CHANGES_UNLINK,
+    CHANGES_MARK, /* keys have come or left; for every watcher. Its key is a text: see
+                     shards/follow.h */
     CHANGES_RESET /* more has changed than events could tell: watchers begin anew */
 };
 

@@ -32,6 +32,8 @@ void keys_start(struct worker *worker, struct http_request *req);
 void keys_record(struct worker *worker, struct http_request *req, const struct key *key);
 /* GET /admin/catalog. */
 void list_sizes_part(struct worker *worker, struct http_request *req);
+/* GET /admin/events. */
+void watch_feed(struct worker *worker, struct http_request *req);
 /* GET /admin/checkpoint. */
 void checkpoint_start(struct worker *worker, struct http_request *req);
 /* POST /admin/reconcile. */

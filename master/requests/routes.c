@@ -160,6 +160,8 @@ static void route(struct worker *worker, struct http_request *req)
     if (len >= 7 && memcmp(path, "/admin/", 7) == 0 && !tends_own) {
         if (reads && is_page(path, len, "/admin/catalog"))
             list_sizes_part(worker, req);
+        else if (reads && is_page(path, len, "/admin/events"))
+            watch_feed(worker, req);
         else
             admin_start(worker, req);
         return;

@@ -301,6 +301,8 @@ static enum status decide_given(void *arg, struct shard_map *map, struct index_c
         for (const char *at = buf_text(&part->ops), *end = at + part->ops.len;
              entry_next_op(&at, end, &op);)
             entry_add_op(&change->ops, "", op.key, op.key_len, NULL, 0);
+    /* Watches that stand at the takers' marks learn by this one how far we are. */
+    index_change_event(change, CHANGES_MARK, NULL, 0, "");
     memcpy(map->given, giver->end, SHARD_POSITION);
     map->passed += giver->passed;
     map->moved += giver->moved;
@@ -339,6 +341,9 @@ static enum status send_part(struct giver *giver, struct part *part, const struc
     enum status st = ST_NO_MEMORY;
     buf_addf(&url, "/admin/take?list=%" PRIu64 "&from=%u.%" PRIu64 "&to=%u.%" PRIu64, map->number,
              map->self, shard_map_find(map, map->self)->life, taker->name, taker->life);
+    uint64_t oldest, newest;
+    changes_range(giver->worker->master->changes, &oldest, &newest);
+    buf_addf(&url, "&after=%" PRIu64, newest);
     buf_adds(&range, "Larder-Batch: begin=");
     key_encode(&range, map->given, strlen(map->given));
     buf_adds(&range, "&end=");

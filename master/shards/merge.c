@@ -109,6 +109,7 @@ static void begin_round(struct scan *scan)
     const struct shard_map *map = shards_hold(scan->shards);
     scan->number = map->number;
     scan->merge->last = map->last;
+    scan->merge->leaves = map->leaves;
     if (map->number >= scan->later && (scan->answers = calloc(map->count, sizeof *scan->answers)))
         scan->count = map->count;
     for (size_t i = 0; i < scan->count; i++) {

@@ -24,7 +24,7 @@ struct merge {
     /* Once; with an error perhaps before merge_start() returns. `why` is for people, or NULL. */
     void (*done)(void *arg, enum status st, const char *why);
     void *arg;
-    unsigned last; /* is set: of the map by which the shards were asked */
+    unsigned last, leaves; /* are set: of the map by which the shards were asked */
 };
 
 /* `path` has a query; it is taken over, and empty afterwards. */

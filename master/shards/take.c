@@ -15,6 +15,7 @@ struct take {
     struct master *master;
     struct http_request *req;
     uint64_t number, giver_life, our_life;
+    uint64_t after; /* the giver's events of these keys have no higher numbers */
     unsigned giver, self;
     char begin[SHARD_POSITION], end[SHARD_POSITION];
     struct buf ops;
@@ -36,15 +37,17 @@ static bool is_within(const struct take *take, const struct entry_op *op)
 
 static enum status parse(struct take *take, const struct buf *body)
 {
-    char query[128];
+    char query[160];
     size_t len;
     struct entry entry;
     struct entry_op op;
     const char *raw = http_request_query(take->req, &len);
     const char *range = http_request_field(take->req, "Larder-Batch");
     (void)snprintf(query, sizeof query, "%.*s", (int)len, raw);
-    if (sscanf(query, "list=%19" SCNu64 "&from=%9u.%19" SCNu64 "&to=%9u.%19" SCNu64, &take->number,
-               &take->giver, &take->giver_life, &take->self, &take->our_life) != 5 ||
+    if (sscanf(query,
+               "list=%19" SCNu64 "&from=%9u.%19" SCNu64 "&to=%9u.%19" SCNu64 "&after=%19" SCNu64,
+               &take->number, &take->giver, &take->giver_life, &take->self, &take->our_life,
+               &take->after) < 5 ||
         !range || key_query(range, strlen(range), "begin", take->begin, SHARD_POSITION) < 0 ||
         key_query(range, strlen(range), "end", take->end, SHARD_POSITION) < 0 ||
         strcmp(take->begin, take->end) >= 0 || strcmp(take->end, SHARD_END) > 0 ||
@@ -76,6 +79,10 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     if (take->why)
         return ST_SHARD;
     buf_add(&change->ops, buf_text(&take->ops), take->ops.len);
+    struct key mark;
+    mark.len =
+        (size_t)snprintf(mark.bytes, sizeof mark.bytes, " %u %" PRIu64, take->giver, take->after);
+    index_change_event(change, CHANGES_MARK, &mark, 0, "");
     memcpy(giver->taken, take->end, SHARD_POSITION);
     take->was_last = shard_map_has_taken(map);
     return ST_OK;

@@ -1,14 +1,17 @@
 """Lists and watches are of the whole store, from any master, also while shards come and go."""
 import contextlib
+import http.client
 import json
-import signal
+import re
 import threading
 import unittest
 import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
+from access import Secret, basic, file_with
 from harness import SLOW, fetch, md5, poll, quote
-from shards import ShardsTest
+from masters import have_etcd
+from shards import Groups, ShardsTest
 
 SMALL = dict(volumes=1, subvolumes=1)
 raw = urllib.parse.unquote_to_bytes
@@ -117,13 +120,141 @@ class Lists(Asking):
     def test_a_shard_that_is_down_is_named(self):
         store = self.new_store(shards=2, **SMALL)
         second = store.shards[1]
-        second.process.send_signal(signal.SIGSTOP)
+        second.pause()
         try:
-            for target in "/?list", "/?list&limit=5", "/?list&sizes", "/admin/keys":
+            for target in "/?list", "/?list&limit=5", "/?list&sizes", "/admin/keys", "/?watch":
                 self.assertIn(b"shard 2 (", self.expect(fetch("GET", store.url + target), 503).body)
         finally:
-            second.process.send_signal(signal.SIGCONT)
+            second.resume()
         self.assertEqual(self.page(store.master, "/?list")["keys"], [])
+
+
+class Watch:
+    """Events are read when they are asked for."""
+
+    def __init__(self, test, master, target="/?watch", headers=None):
+        self.connection = http.client.HTTPConnection("127.0.0.1", master.port, timeout=30 * SLOW)
+        test.addCleanup(self.connection.close)
+        self.connection.request("GET", target, headers=headers or {})
+        self.answer = self.connection.getresponse()
+        test.assertEqual(self.answer.status, 200)
+        self.id = self.block()["id"]
+
+    def block(self):
+        lines = iter(lambda: self.answer.readline().decode().rstrip("\n"), "")
+        return dict(line.split(": ", 1) for line in lines)
+
+    def take(self, count):
+        """Fewer where the watch ends, or has been idle for long."""
+        events, idle = [], 0
+        while len(events) < count and idle < 4 and (block := self.block()):
+            self.id = block.get("id", self.id)
+            idle = 0 if "data" in block else idle + (block[""] == "heartbeat")
+            if "data" in block:
+                events.append(dict(json.loads(block["data"]), event=block["event"]))
+        return events
+
+
+class Watches(Asking):
+    def new_store(self, *args, options=(), **more):
+        self.sizes = {"/k%d" % n: 0 for n in range(24)}
+        return super().new_store(*args, master_options=["--overwrite", *options], **SMALL, **more)
+
+    def write(self, master):
+        """The size of a key's value counts its writes."""
+        for key in self.sizes:
+            self.sizes[key] += 1
+            self.ask(master, "PUT", key, b"x" * self.sizes[key], 201)
+
+    def assert_all(self, events):
+        for key, size in self.sizes.items():
+            self.assertEqual([e["size"] for e in events if e.get("key") == key], list(range(1, size + 1)))
+
+    def test_while_shards_come_and_go(self):
+        store = self.new_store()
+        watch, events = Watch(self, store.master, "/k?watch"), []
+        with meanwhile(lambda: self.write(store.master)):
+            store.join()
+            third = store.join()
+            while not re.search(r"-3\.[1-9]", watch.id):  # else it could go before the watch has met it
+                events.append(*watch.take(1))
+            store.remove(third)
+            store.remove(store.master)
+            fourth = store.join()
+        self.write(fourth)
+        events += watch.take(sum(self.sizes.values()) - len(events))
+        self.assertRegex(watch.id, r"^2\.\d+-4\.\d+$")
+        store.master.stop()
+        self.assertEqual(watch.take(1), [])
+        self.ask(fourth, "PUT", "/other", b"x", 201)
+        self.write(fourth)
+        self.assert_all(events + Watch(self, fourth, "/k?watch&since=" + watch.id).take(len(self.sizes)))
+
+    def test_it_resumes_anywhere_in_the_order_of_each_key(self):
+        store = self.new_store()
+        first = since = Watch(self, store.master).id
+        for _ in range(2):
+            self.write(store.master)
+            self.write(store.master)
+            store.join()
+        self.write(store.master)
+        events = []
+        for master in store.shards * 4:
+            events += Watch(self, master, "/?watch&since=0", {"Last-Event-ID": since}).take(10)
+            since = events[-1]["sequence"]
+        self.assert_all(events)
+        line = store.larder("watch", "--since", events[-2]["sequence"], "-n", "1").stdout.decode()
+        self.assertEqual(line.split()[1:3], ["overwrite", events[-1]["key"]])
+        self.assertEqual(len(store.larder("ls").stdout.split()), 24)
+        self.assertIn(b"24", store.larder("du").stdout)
+        self.ask(store.master, "GET", "/?watch&since=1.", status=400)
+        for wrong in since + "-4.0", since + "000", since.split("-", 1)[1]:
+            self.ask(store.master, "GET", "/?watch&since=" + wrong, status=410)
+        store.remove(store.shards[2])
+        self.assertRegex(store.larder("watch", "--since", first).stderr, rb"--since 1\.\d+-2\.\d+-3\.left")
+
+    def test_events_that_are_lost_are_told_of(self):
+        store = self.new_store(shards=2, options=["--max-watchers", "1"])
+        second = store.shards[1]
+        watch = Watch(self, store.master)
+        self.expect(fetch("GET", store.url + "/?watch"), 503)
+        second.kill()
+        second.start()
+        behind, = watch.take(2)
+        self.assertEqual(behind["event"], "behind")
+        self.write(second)
+        self.ask(second, "GET", "/?list")
+        self.assert_all(Watch(self, second, "/?watch&since=" + behind["sequence"]).take(24))
+
+    def test_a_client_has_his_rights_and_no_more(self):
+        secret, app = Secret(), basic("app:pw")
+        accounts = file_with("anonymous - admin\napp pw read /k\nreader pw read\n")
+        store = self.new_store(shards=2, volume_options=secret.options,
+                               options=[*secret.options, "--credentials", accounts])
+        watch = Watch(self, store.master, "/k?watch", app)
+        self.write(store.master)
+        self.assert_all(watch.take(24))
+        page = json.loads(fetch("GET", store.url + "/k1?list&sizes&prefix=/&hidden", None, app).body)
+        self.assertEqual(len(page["values"]), 11)
+        self.expect(fetch("GET", store.url + "/?list&own&rows&limit=9", None, app), 403)
+        for target in "/admin/catalog?prefix=/&hidden", "/admin/events?prefix=/":
+            self.expect(fetch("GET", store.url + target, None, basic("reader:pw")), 403)
+
+    @unittest.skipUnless(have_etcd(), "no etcd")
+    def test_it_outlives_the_writer_of_a_group(self):
+        store = self.new_store(Groups, masters=2, etcds=1)
+        follower = next(m for m in store.masters if not store.report(m)["writes"])
+        self.ask(follower, "GET", "/?list")
+        watch = Watch(self, follower)
+        self.write(follower)
+        group = store.join_group()
+        self.write(follower)
+        events = watch.take(48)
+        next(m for m in group if store.report(m)["writes"]).stop()
+        for master in store.running_masters():
+            self.assertEqual(self.page(master, "/?list")["keys"], sorted(self.sizes))
+        self.write(follower)
+        self.assert_all(events + watch.take(24))
 
 
 if __name__ == "__main__":

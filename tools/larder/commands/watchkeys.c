@@ -14,6 +14,7 @@
 #include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
+#include "common/format/watch_id.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/arguments.h"
@@ -32,13 +33,13 @@ struct watching {
     struct client *client;
     const char *prefix; /* encoded, with its leading '/' */
     bool json;
-    unsigned long long left; /* events to print; 0: no end */
-    bool begun;              /* `seen` is known */
-    uint64_t seen;
+    unsigned long long left;  /* events to print; 0: no end */
+    char seen[WATCH_ID_TEXT]; /* "": not known yet */
+    bool told;                /* of a loss, and nothing new has come since */
     /* of the stream: */
     struct buf line;
     struct buf event, data;
-    uint64_t id;
+    char id[WATCH_ID_TEXT];
     bool has_id;
     bool over;          /* enough was printed */
     bool behind;        /* the master has told that events are missing */
@@ -62,7 +63,7 @@ static void print_event(struct watching *watching)
     } else if (watching->json) {
         say("{\"event\":\"%s\",%s\n", buf_text(&watching->event), buf_text(data) + 1);
     } else {
-        say("%" PRIu64 " %s %s", watching->id, buf_text(&watching->event), key);
+        say("%s %s %s", watching->id, buf_text(&watching->event), key);
         if (size >= 0)
             say(" %" PRId64, size);
         say("%s%s\n", md5 ? " " : "", md5 ? md5 : "");
@@ -80,8 +81,8 @@ static void end_event(struct watching *watching)
     else if (watching->data.len)
         print_event(watching);
     if (watching->has_id && !watching->behind && !watching->broken) {
-        watching->seen = watching->id;
-        watching->begun = true;
+        watching->told = watching->told && !strcmp(watching->seen, watching->id);
+        memcpy(watching->seen, watching->id, strlen(watching->id) + 1);
     }
     watching->has_id = false;
     buf_clear(&watching->event);
@@ -103,7 +104,7 @@ static void take_line(struct watching *watching, const char *line)
     if (!*line) {
         end_event(watching);
     } else if ((value = value_of(line, "id: "))) {
-        watching->id = strtoull(value, NULL, 10);
+        (void)snprintf(watching->id, sizeof watching->id, "%s", value);
         watching->has_id = true;
     } else if ((value = value_of(line, "event: "))) {
         buf_clear(&watching->event);
@@ -143,8 +144,10 @@ static enum status watch_once(struct watching *watching)
 {
     struct buf path = BUF_INIT;
     buf_addf(&path, "%s?watch", watching->prefix);
-    if (watching->begun)
-        buf_addf(&path, "&since=%" PRIu64, watching->seen);
+    if (*watching->seen) {
+        buf_adds(&path, "&since=");
+        key_encode(&path, watching->seen, strlen(watching->seen));
+    }
     buf_clear(&watching->line);
     buf_clear(&watching->event);
     buf_clear(&watching->data);
@@ -163,17 +166,27 @@ static enum status watch_once(struct watching *watching)
 static void explain_gone(const struct watching *watching)
 {
     struct json *json = json_parse(buf_text(&watching->refusal), watching->refusal.len, NULL);
-    int64_t now = json_int(json_member(json, "sequence"), -1);
-    json_free(json);
-    if (now >= 0)
-        say_error("the changes after %" PRIu64 " are not kept any more; list the keys, then watch "
-                  "with --since %" PRId64,
-                  watching->seen, now);
+    const struct json *now = json_member(json, "sequence");
+    char number[24];
+    (void)snprintf(number, sizeof number, "%" PRId64, json_int(now, 0));
+    if (now)
+        say_error(
+            "the changes after %s are not kept any more; list the keys, then watch with --since %s",
+            watching->seen, json_text(now) ? json_text(now) : number);
     else
-        say_error("fell behind after %" PRIu64
-                  ": what follows is not kept any more; list the keys, "
-                  "and watch anew",
+        say_error("fell behind after %s: what follows is not kept any more; list the keys, and "
+                  "watch anew",
                   watching->seen);
+    json_free(json);
+}
+
+/* Of the refusal's first line. */
+static int reason_len(const struct watching *watching)
+{
+    int len = 0;
+    while (isprint((unsigned char)buf_text(&watching->refusal)[len]))
+        len++;
+    return len;
 }
 
 /* True where another connection may do. */
@@ -191,14 +204,11 @@ static bool may_go_on(struct watching *watching, enum status st)
         return false;
     }
     if (http == 401 || http == 403) {
-        const char *why = buf_text(&watching->refusal);
-        int len = 0;
-        while (isprint((unsigned char)why[len]))
-            len++;
-        say_error("could not watch: the master answered %d: %.*s", http, len, why);
+        say_error("could not watch: the master answered %d: %.*s", http, reason_len(watching),
+                  buf_text(&watching->refusal));
         return false;
     }
-    if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || (st && !watching->begun)) {
+    if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || (st && !*watching->seen)) {
         client_explain(watching->client, st, "watch", NULL);
         return false;
     }
@@ -209,18 +219,16 @@ static bool may_go_on(struct watching *watching, enum status st)
  */
 static int watch_all(struct watching *watching)
 {
-    bool told = false;
-    uint64_t seen = watching->seen;
     for (;;) {
         enum status st = watch_once(watching);
         if (!may_go_on(watching, st))
             return watching->over ? EXIT_WELL : EXIT_FAILED;
-        if (watching->seen != seen)
-            told = false;
-        if (!told && st)
+        int len = reason_len(watching);
+        if (!watching->told && st)
             say_error("the connection is lost; trying again");
-        told = told || st;
-        seen = watching->seen;
+        else if (!watching->told && len)
+            say_error("waiting to watch: %.*s", len, buf_text(&watching->refusal));
+        watching->told = watching->told || st || len;
         interrupt_sleep(PAUSE_MS);
     }
 }
@@ -231,12 +239,10 @@ static int watch_prefix(void *arg, char *const *texts, int count)
     int result = EXIT_TROUBLE;
     struct buf bytes = BUF_INIT;
     struct buf path = BUF_INIT;
-    char *end = watching->since;
-    if (end) {
-        watching->seen = strtoull(watching->since, &end, 10);
-        watching->begun = true;
-    }
-    if (end && (*watching->since < '0' || *watching->since > '9' || *end)) {
+    struct watch_id id;
+    (void)snprintf(watching->seen, sizeof watching->seen, "%s",
+                   watching->since ? watching->since : "");
+    if (watching->since && !watch_id_parse(&id, watching->since)) {
         say_error("watch: --since takes the number of a change");
         return EXIT_TROUBLE;
     }

@@ -1,0 +1,55 @@
+#include "common/format/watch_id.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+
+/* One that is too large is the largest, which no shard has come to. */
+static bool take_number(const char **text, uint64_t *number)
+{
+    char *end;
+    bool sound = **text >= '0' && **text <= '9';
+    *number = strtoull(*text, &end, 10);
+    *text = end;
+    return sound;
+}
+
+bool watch_id_parse(struct watch_id *id, const char *text)
+{
+    if (!strchr(text, '.')) {
+        id->count = id->last = id->places[0].shard = 1;
+        return take_number(&text, &id->places[0].seen) && !*text;
+    }
+    id->count = id->last = 0;
+    do {
+        uint64_t shard, seen;
+        if (!take_number(&text, &shard) || shard <= id->last || shard > UINT_MAX || *text++ != '.')
+            return false;
+        id->last = (unsigned)shard;
+        if (!strcmp(text, "left"))
+            return true;
+        if (id->count == SHARDS_MAX || !take_number(&text, &seen))
+            return false;
+        id->places[id->count++] = (struct watch_place){id->last, seen};
+    } while (*text++ == '-');
+    return !text[-1];
+}
+
+void watch_id_write(const struct watch_id *id, struct buf *out)
+{
+    for (size_t i = 0; i < id->count; i++)
+        buf_addf(out, "%s%u.%" PRIu64, i ? "-" : "", id->places[i].shard, id->places[i].seen);
+    if (!watch_id_find(id, id->last))
+        buf_addf(out, "%s%u.left", id->count ? "-" : "", id->last);
+}
+
+const struct watch_place *watch_id_find(const struct watch_id *id, unsigned shard)
+{
+    for (size_t i = 0; i < id->count; i++)
+        if (id->places[i].shard == shard)
+            return &id->places[i];
+    return NULL;
+}

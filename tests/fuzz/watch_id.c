@@ -1,0 +1,24 @@
+/* Ids of watches: what is taken for one is written again as a text that says the same. */
+#include "common/format/watch_id.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "tests/fuzz/fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    struct watch_id id, again;
+    struct buf out = BUF_INIT;
+    char *text = strndup((const char *)bytes, len);
+    if (text && watch_id_parse(&id, text)) {
+        watch_id_write(&id, &out);
+        check(watch_id_parse(&again, buf_text(&out)), "an id is read again");
+        check(id.last == again.last && id.count == again.count, "and has the same shards");
+        for (size_t i = 0; i < id.count; i++)
+            check(id.places[i].seen == again.places[i].seen, "and numbers");
+    }
+    buf_free(&out);
+    free(text);
+    return 0;
+}

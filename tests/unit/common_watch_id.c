@@ -1,0 +1,53 @@
+/* Ids of watches: what was written is read, and nothing else is. */
+#include <stdlib.h>
+
+#include "common/base/buf.h"
+#include "common/format/watch_id.h"
+#include "tests/unit/suite.h"
+
+START_TEST(what_was_written_is_read)
+{
+    unsigned seed = 35;
+    struct buf text = BUF_INIT;
+    for (size_t round = 0; round < 1000; round++) {
+        struct watch_id id = {.count = round % (SHARDS_MAX + 1)}, back;
+        for (size_t i = 0; i < id.count; i++) {
+            id.last += 1 + (unsigned)rand_r(&seed) % 100000;
+            id.places[i] = (struct watch_place){id.last, UINT64_MAX >> rand_r(&seed) % 64};
+        }
+        id.last += !id.count || rand_r(&seed) % 2;
+        buf_clear(&text);
+        watch_id_write(&id, &text);
+        bool same =
+            watch_id_parse(&back, text.data) && back.last == id.last && back.count == id.count;
+        for (size_t i = 0; same && i < id.count; i++)
+            same = back.places[i].shard == id.places[i].shard &&
+                   back.places[i].seen == id.places[i].seen;
+        ck_assert(same && text.len < WATCH_ID_TEXT);
+        buf_addf(&text, "-%u.0", id.last + 1);
+        ck_assert(watch_id_parse(&back, text.data) ==
+                  (id.count < SHARDS_MAX && watch_id_find(&id, id.last)));
+        text.data[(size_t)rand_r(&seed) % text.len] = ' ';
+        ck_assert(!watch_id_parse(&back, text.data));
+    }
+    buf_free(&text);
+}
+END_TEST
+
+START_TEST(what_is_none)
+{
+    static const char *const texts[] = {"",      "-1",      "1.",   "0.1",         "1.1-",
+                                        "1.1-2", "1.1-1.2", "1.+1", "4294967297.1"};
+    struct watch_id id;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        ck_assert_msg(!watch_id_parse(&id, texts[i]), "%s", texts[i]);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {what_was_written_is_read, what_is_none, NULL};
+    Suite *suite = suite_create("watch_id");
+    suite_case(suite, "watch_id", tests);
+    return suite_run(suite);
+}
