@@ -110,8 +110,8 @@ static void begin_round(struct scan *scan)
     scan->number = map->number;
     scan->merge->last = map->last;
     scan->merge->leaves = map->leaves;
-    if (map->number >= scan->later && (scan->answers = calloc(map->count, sizeof *scan->answers)))
-        scan->count = map->count;
+    scan->answers = map->number >= scan->later ? calloc(map->count, sizeof *scan->answers) : NULL;
+    scan->count = scan->answers ? map->count : 0;
     for (size_t i = 0; i < scan->count; i++) {
         unsigned name = map->shards[i].name;
         bool takes = map->joins ? name == map->joins : name != map->leaves;

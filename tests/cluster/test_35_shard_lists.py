@@ -75,8 +75,8 @@ class Lists(Asking):
 
         def lists(master):
             return [self.ask(master, "GET", target).body for target in (
-                "/?list", "/o/?list&limit=70", "/?unlinked", "/none?list", "/%61dmin/?list", "/?list&start=/d4",
-                "/?list&start=/d4" + "!" * 3000, "/admin/keys?work",
+                "/?list", "/o/?list&limit=70", "/?unlinked", "/none?list", "/%61dmin/?list",
+                "/?list&start=/d4", "/?list&start=/d4" + "!" * 3000, "/admin/keys?work",
                 "/%s?list&sizes&start=/%s&delimiter=%s" % (long, long, "!" * 1000))] + [
                 self.paged(master, "/d?list", 7, "keys"), self.paged(master, "/?unlinked", 1, "keys"),
                 self.paged(master, "/?list&sizes", 33, "values"),
@@ -109,7 +109,8 @@ class Lists(Asking):
             self.assertTrue(found == keys, set(found) ^ set(keys))
         with meanwhile(write, lambda: same(self.page(store.master, "/k?list")["keys"]),
                        lambda: same(self.paged(store.master, "/k?list", 900, "keys")),
-                       lambda: same([v["key"] for v in self.paged(store.master, "/k?list&sizes", 1000, "values")])):
+                       lambda: same([v["key"]
+                                     for v in self.paged(store.master, "/k?list&sizes", 1000, "values")])):
             second = store.join()
             store.join()
             store.remove(second)

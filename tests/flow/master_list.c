@@ -2,6 +2,7 @@
 #include "master/requests/flows.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_master.h"
+#include "tests/flow/fake_merge.h"
 #include "tests/flow/fake_pool.h"
 #include "tests/flow/fake_scan.h"
 

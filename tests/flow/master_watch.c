@@ -4,6 +4,7 @@
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
+#include "tests/flow/fake_merge.h"
 
 static enum http_method method;
 

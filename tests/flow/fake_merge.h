@@ -1,0 +1,39 @@
+/* For lists and watches of a store with one master: no other shard is asked. */
+#ifndef LARDER_TESTS_FLOW_FAKE_MERGE_H
+#define LARDER_TESTS_FLOW_FAKE_MERGE_H
+
+#include <check.h>
+
+#include "master/shards/follow.h"
+#include "master/shards/merge.h"
+#include "master/shards/route.h"
+
+void shards_settle(struct worker *worker UNUSED, shards_located *located, void *arg)
+{
+    located(arg, ST_OK, 0);
+}
+
+bool route_if_gone(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                   const struct key *key UNUSED)
+{
+    return false;
+}
+
+void merge_start(struct merge *merge UNUSED, struct worker *worker UNUSED, struct buf *path UNUSED)
+{
+    ck_abort();
+}
+
+void follow_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                  const struct buf *prefix UNUSED, const struct watch_id *since UNUSED,
+                  bool begun UNUSED)
+{
+    ck_abort();
+}
+
+void follow_range(struct worker *worker UNUSED, struct http_request *req UNUSED)
+{
+    ck_abort();
+}
+
+#endif
