@@ -26,6 +26,7 @@ struct http_request;
 struct http_server;
 struct index;
 struct janitor;
+struct key;
 struct keylock;
 struct pool;
 struct registry;
@@ -49,7 +50,7 @@ struct master {
     struct changes *changes;   /* of the index; for watchers */
     struct snapshots *snapshots;
     struct credentials *credentials; /* NULL: all is open */
-    struct expiry *expiry;           /* of uploads in parts; NULL without --s3 */
+    struct expiry *expiry;           /* of uploads in parts */
     struct census *census;           /* counts keys and copies */
     struct janitor *janitor;         /* runs on the first worker's loop */
     struct worker *workers;          /* one a loop; the row stays until all threads have ended */
@@ -66,6 +67,7 @@ struct worker {
     struct loop *loop;
     struct http_server *server;
     struct http_server *s3; /* NULL without --s3 */
+    struct key *witnesses;  /* of buckets (s3/buckets.c); may be NULL */
     struct http_latency *latency, *s3_latency;
     struct http_client *client;    /* for requests to volumes */
     uint64_t random;               /* state of worker_random() */

@@ -17,6 +17,7 @@ struct payload {
     struct http_request *req;
     const struct http_body_sink *sink; /* NULL once it has heard the end */
     void *arg;
+    bool begun;
     bool *freed;    /* set during the sink's `data` */
     uint64_t given; /* bytes that it has taken */
     bool framed;
@@ -135,6 +136,7 @@ static void source_read(struct http_source *source, const struct http_body_sink 
 {
     static const struct http_body_sink own = {on_data, on_end};
     struct payload *p = (struct payload *)source;
+    p->begun = true;
     p->sink = sink;
     p->arg = arg;
     http_request_read_body(p->req, &own, p);
@@ -220,6 +222,11 @@ enum status payload_new(struct payload **made, struct http_request *req,
 struct http_source *payload_source(struct payload *p)
 {
     return &p->source;
+}
+
+bool payload_is_begun(const struct payload *p)
+{
+    return p->begun;
 }
 
 bool payload_checksum(const struct payload *p, const char **name, const char **value)

@@ -20,6 +20,8 @@ enum status payload_new(struct payload **made, struct http_request *req,
                         bool checksums) MUST_CHECK;
 /* It never gives more bytes than its length. */
 struct http_source *payload_source(struct payload *p);
+/* Whether reading has begun. */
+bool payload_is_begun(const struct payload *p) MUST_CHECK;
 /* The checksum's field, in lower case, and its base64, which is the payload's: from the head at
  * once, from a trailer after the end. False: none. */
 bool payload_checksum(const struct payload *p, const char **name, const char **value) MUST_CHECK;

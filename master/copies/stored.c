@@ -1,5 +1,6 @@
 /*
  * The path: stored_find → and, where the index lacks the metadata, ask_next → answered → keep.
+ * For a key of another shard: ask_shard → told.
  *
  * It lacks that of values of minikeyvalue and of older masters, and all after a rebuild. A volume
  * knows it from the file and its attributes.
@@ -13,9 +14,11 @@
 #include "common/http/conditions.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
+#include "master/copies/foreign.h"
 #include "master/index/index.h"
 #include "master/index/keylock.h"
 #include "master/index/record_cache.h"
+#include "master/shards/shards.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
 
@@ -23,7 +26,7 @@ enum { ANSWER_MS = 5000 };
 
 struct search {
     struct worker *worker;
-    struct stored *value;
+    struct stored *value; /* NULL: only whether there is one */
     uint64_t tried;
     struct index_change change;
     void (*found)(void *arg, enum status st);
@@ -36,31 +39,41 @@ void stored_free(struct stored *value)
     buf_free(&value->text);
 }
 
+/* What was not found may have left while it was looked for. */
+static enum status unless_gone(const struct master *master, const struct key *key, enum status st)
+{
+    return !st || shards_is_here(master->shards, key) ? st : ST_SHARD;
+}
+
 enum status stored_exists(struct worker *worker, const struct key *key)
 {
     struct record_view view;
     struct record_cache_ticket ticket;
+    if (!shards_is_here(worker->master->shards, key))
+        return ST_SHARD;
     enum status st = index_look(worker->master->index, key, &worker->texts[0], &view, &ticket);
-    return st || view.state == KEY_LIVE ? st : ST_NOT_FOUND;
+    return unless_gone(worker->master, key, st || view.state == KEY_LIVE ? st : ST_NOT_FOUND);
 }
 
-enum status stored_read(struct index *index, struct stored *value)
+enum status stored_read(const struct master *master, struct stored *value)
 {
     stored_free(value);
-    enum status st = index_get(index, &value->key, &value->rec);
+    if (!shards_is_here(master->shards, &value->key))
+        return ST_SHARD;
+    enum status st = index_get(master->index, &value->key, &value->rec);
     if (st || value->rec.state != KEY_LIVE)
-        return st ? st : ST_NOT_FOUND;
-    st = index_get_meta(index, &value->key, &value->rec, &value->text, &value->meta);
-    return st == ST_NOT_FOUND ? ST_UNKNOWN : st;
+        return unless_gone(master, &value->key, st ? st : ST_NOT_FOUND);
+    st = index_get_meta(master->index, &value->key, &value->rec, &value->text, &value->meta);
+    return unless_gone(master, &value->key, st == ST_NOT_FOUND ? ST_UNKNOWN : st);
 }
 
-bool stored_is_outdated(struct index *index, const struct stored *value)
+bool stored_may_be_outdated(const struct master *master, const struct stored *value)
 {
     struct record now;
-    enum status st = index_get(index, &value->key, &now);
+    enum status st = index_get(master->index, &value->key, &now);
     bool outdated = st == ST_NOT_FOUND || (!st && !stored_is_in(value, &now));
     record_free(&now);
-    return outdated;
+    return outdated || !shards_is_here(master->shards, &value->key);
 }
 
 const char *stored_next_place(struct worker *worker, const struct stored *value, uint64_t *tried)
@@ -97,14 +110,56 @@ bool stored_is_answered(const struct stored *value, const struct http_call *call
     return !is_md5 || !value->rec.md5[0] || !strncmp(tag + 1, value->rec.md5, MD5_HEX);
 }
 
-/* --- asking the volumes --- */
-
 static void finish(struct search *search, enum status st)
 {
     search->found(search->arg, st);
     index_change_free(&search->change);
     free(search);
 }
+
+/* --- asking another shard --- */
+
+enum status stored_encode(const struct stored *value, struct buf *out)
+{
+    if (!record_encode(&value->rec, &value->key, out))
+        return ST_INTERNAL;
+    buf_addc(out, '\n');
+    meta_encode(out, &value->meta, value->rec.generation, value->rec.md5);
+    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+}
+
+static enum status decode(struct stored *value, const char *text)
+{
+    const char *end = strchr(text, '\n');
+    stored_free(value);
+    enum status st =
+        end ? record_decode(&value->rec, text, (size_t)(end - text), NULL, 0) : ST_CORRUPT;
+    if (st)
+        return st;
+    buf_adds(&value->text, end + 1);
+    if (!buf_ok(&value->text))
+        return ST_NO_MEMORY;
+    bool sound =
+        meta_look(&value->meta, buf_text(&value->text), value->rec.generation, value->rec.md5);
+    return sound ? ST_OK : ST_CORRUPT;
+}
+
+static void told(void *arg, enum status st, const char *text)
+{
+    struct search *search = arg;
+    if (search->value)
+        finish(search, st ? st : decode(search->value, text));
+    else
+        finish(search, st == ST_UNAVAILABLE ? ST_OK : st); /* it has a record */
+}
+
+static void ask_shard(struct search *search, const struct key *key)
+{
+    if (foreign_ask(search->worker, "GET", key, "", told, search))
+        finish(search, ST_NO_MEMORY);
+}
+
+/* --- asking the volumes --- */
 
 static void kept(void *arg, enum status st UNUSED)
 {
@@ -174,19 +229,38 @@ static void ask_next(struct search *search)
     const char *place = stored_next_place(search->worker, search->value, &search->tried);
     if (place && stored_call(search->worker, search->value, place, &spec))
         return;
-    enum status st = stored_read(search->worker->master->index, search->value); /* it may be gone */
-    finish(search, st == ST_UNKNOWN ? ST_UNAVAILABLE : st);
+    enum status st = stored_read(search->worker->master, search->value); /* it may be gone */
+    if (st == ST_SHARD)
+        ask_shard(search, &search->value->key);
+    else
+        finish(search, st == ST_UNKNOWN ? ST_UNAVAILABLE : st);
+}
+
+static void find(struct worker *worker, const struct key *key, struct stored *value,
+                 void (*found)(void *arg, enum status st), void *arg)
+{
+    enum status st = value ? stored_read(worker->master, value) : stored_exists(worker, key);
+    bool asks = st == ST_SHARD || (value && st == ST_UNKNOWN);
+    struct search *search = asks ? malloc(sizeof *search) : NULL;
+    if (!search) {
+        found(arg, asks ? ST_NO_MEMORY : st);
+        return;
+    }
+    *search = (struct search){.worker = worker, .value = value, .found = found, .arg = arg};
+    if (st == ST_SHARD)
+        ask_shard(search, key);
+    else
+        ask_next(search);
+}
+
+void stored_check(struct worker *worker, const struct key *key,
+                  void (*found)(void *arg, enum status st), void *arg)
+{
+    find(worker, key, NULL, found, arg);
 }
 
 void stored_find(struct worker *worker, struct stored *value,
                  void (*found)(void *arg, enum status st), void *arg)
 {
-    enum status st = stored_read(worker->master->index, value);
-    struct search *search = st == ST_UNKNOWN ? calloc(1, sizeof *search) : NULL;
-    if (!search) {
-        found(arg, st == ST_UNKNOWN ? ST_NO_MEMORY : st);
-        return;
-    }
-    *search = (struct search){.worker = worker, .value = value, .found = found, .arg = arg};
-    ask_next(search);
+    find(worker, &value->key, value, found, arg);
 }

@@ -12,7 +12,7 @@
 
 struct http_call;
 struct http_call_spec;
-struct index;
+struct master;
 struct worker;
 
 #define STORED_OUT_OF_REACH "no volume with a copy of it is up; try again later"
@@ -25,14 +25,21 @@ struct stored {
     struct buf text; /* that `meta` points into */
 };
 
-/* ST_OK, ST_NOT_FOUND, or why the index cannot tell. */
+/* ST_OK, ST_NOT_FOUND, or why the index cannot tell. ST_SHARD: the key is another shard's. */
 enum status stored_exists(struct worker *worker, const struct key *key) MUST_CHECK;
-/* Fills it from the index; any thread. ST_NOT_FOUND; ST_UNKNOWN: only the record is there. */
-enum status stored_read(struct index *index, struct stored *value) MUST_CHECK;
-/* The same, and asks the volumes for what the index lacks: ST_UNAVAILABLE where none tells. Calls
- * `found` once, as a rule before it returns. */
+/* Fills it from the index; any thread. The same errors; ST_UNKNOWN: only the record is there. */
+enum status stored_read(const struct master *master, struct stored *value) MUST_CHECK;
+
+/* The same two for a key of any shard; ST_SHARD: that does not answer. They call `found` once, for
+ * a key of this shard as a rule before they return. */
+void stored_check(struct worker *worker, const struct key *key,
+                  void (*found)(void *arg, enum status st), void *arg);
+/* Asks the volumes for what the index lacks: ST_UNAVAILABLE where none tells. */
 void stored_find(struct worker *worker, struct stored *value,
                  void (*found)(void *arg, enum status st), void *arg);
+
+/* As it is sent to another shard: the record in a line, then the metadata. */
+enum status stored_encode(const struct stored *value, struct buf *out) MUST_CHECK;
 /* It can be filled again. */
 void stored_free(struct stored *value);
 /* True where a record of its key shows readers this very version. */
@@ -41,8 +48,8 @@ static inline bool stored_is_in(const struct stored *value, const struct record 
     return rec->state == KEY_LIVE && rec->generation == value->rec.generation &&
            strcmp(rec->md5, value->rec.md5) == 0;
 }
-/* True where the key has another value by now, or none. */
-bool stored_is_outdated(struct index *index, const struct stored *value);
+/* True where the key has another value by now, or none, or only another shard could tell. */
+bool stored_may_be_outdated(const struct master *master, const struct stored *value);
 
 /* Where a copy can be read, at random; NULL where all were tried. *tried is 0 at first. */
 const char *stored_next_place(struct worker *worker, const struct stored *value, uint64_t *tried);

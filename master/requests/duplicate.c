@@ -17,6 +17,7 @@
 #include "master/requests/flows.h"
 #include "master/requests/put.h"
 #include "master/requests/reader.h"
+#include "master/shards/route.h"
 
 enum status duplicate_fields(struct put_order *put, const struct stored *of, struct buf *text)
 {
@@ -49,11 +50,11 @@ struct duplicate {
 static void duplicate_stored(void *arg, enum status st, const char *why, const char *md5)
 {
     struct duplicate *copy = arg;
-    if (st) {
-        http_reply_status(copy->req, st == ST_DIGEST ? ST_CORRUPT : st, why);
-    } else {
+    if (!st) {
         http_reply_field(copy->req, "Content-Md5", md5);
         http_reply(copy->req, 201, NULL, 0);
+    } else if (st != ST_SHARD || !route_if_gone(copy->worker, copy->req, &copy->key)) {
+        http_reply_status(copy->req, st == ST_DIGEST ? ST_CORRUPT : st, why);
     }
     reader_free(copy->put.source);
     stored_free(&copy->original);

@@ -37,6 +37,7 @@
 #include "master/copies/stored.h"
 #include "master/requests/edit.h"
 #include "master/requests/flows.h"
+#include "master/shards/shards.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -339,10 +340,12 @@ static size_t set_due(struct put *put, uint64_t due)
     return count;
 }
 
+/* A move that waits for the key would take it away, and the value could not follow. */
 static void put_paused(void *arg)
 {
     struct put *put = arg;
-    if (put->received != put->received_then) {
+    if (put->received != put->received_then ||
+        !shards_may_change(put->edit.worker->master->shards, &put->edit.key)) {
         watch_pauses(put);
     } else if (!put->ended) {
         (void)set_due(put, loop_wall_ms() + put->edit.worker->master->config->upload_pause_ms +

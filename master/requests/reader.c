@@ -17,8 +17,10 @@
 #include "common/base/md5.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
+#include "master/copies/foreign.h"
 #include "master/copies/stored.h"
 #include "master/repair/flag.h"
+#include "master/shards/shards.h"
 #include "master/volumes/volumes.h"
 
 enum { WATCH_MS = 250, STALL_MS = 30000 };
@@ -112,26 +114,34 @@ static bool arrived(void *arg, const char *data, size_t len)
 
 static void turned(void *arg);
 
+static void report_failure(const struct reader *reader, int http, enum status st)
+{
+    const struct reader_spec *spec = &reader->spec;
+    const struct master *master = spec->worker->master;
+    unsigned shard = shards_other(master->shards, &spec->value->key);
+    if (!shard && stored_may_be_outdated(master, spec->value))
+        return;
+    log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
+              spec->request, reader->place, http, reader->received,
+              st && st != ST_CLOSED ? status_text(st) : "it has not got the value");
+    if (st == ST_UNAVAILABLE)
+        volumes_failed(master->volumes, reader->place);
+    else if (http && http < 500 && shard)
+        foreign_suspect(spec->worker, shard, &spec->value->key);
+    else if (http && http < 500 && master_may_write(master))
+        (void)flag_start(spec->worker, &spec->value->key, FLAG_SUSPECT, NULL, NULL);
+}
+
 static void answered(void *arg, struct http_call *call, enum status st)
 {
     struct reader *reader = arg;
-    const struct reader_spec *spec = &reader->spec;
-    int http = http_call_status(call);
     reader->call = NULL;
     if (reader->freed) {
         reader_free(&reader->source);
         return;
     }
-    if (reader->received < spec->length &&
-        !stored_is_outdated(spec->worker->master->index, spec->value)) {
-        log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
-                  spec->request, reader->place, http, reader->received,
-                  st && st != ST_CLOSED ? status_text(st) : "it has not got the value");
-        if (st == ST_UNAVAILABLE)
-            volumes_failed(spec->worker->master->volumes, reader->place);
-        else if (http && http < 500 && master_may_write(spec->worker->master))
-            (void)flag_start(spec->worker, &spec->value->key, FLAG_SUSPECT, NULL, NULL);
-    }
+    if (reader->received < reader->spec.length)
+        report_failure(reader, http_call_status(call), st);
     turned(reader);
 }
 

@@ -15,8 +15,10 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/stored.h"
+#include "master/requests/cors.h"
 #include "master/requests/flows.h"
 #include "master/requests/reader.h"
+#include "master/shards/route.h"
 
 enum { TRIES = 3 }; /* with a key that is replaced under the reader's hands */
 
@@ -99,7 +101,7 @@ static void relay_ended(void *arg, enum status st)
 {
     struct relay *relay = arg;
     if (relay->started || ++relay->tries == TRIES ||
-        !stored_is_outdated(relay->worker->master->index, &relay->value)) {
+        !stored_may_be_outdated(relay->worker->master, &relay->value)) {
         relay_end(relay, st);
         return;
     }
@@ -163,8 +165,23 @@ void relay_start(struct worker *worker, struct http_request *req, const struct k
 
 /* --- the plain API's door --- */
 
-static void plain_describe(void *req, const struct stored *value, char *lines, int status)
+struct plain {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+};
+
+/* A browser would have to be let in by the volumes, too. */
+bool relay_is_wanted(const struct config *config, const struct http_request *req)
 {
+    return (config->relay && !http_request_has(req, "redirect") &&
+            !http_request_has(req, "avoid")) ||
+           http_request_has(req, "relay") || cors_origin(config, req);
+}
+
+static void plain_describe(void *arg, const struct stored *value, char *lines, int status)
+{
+    struct http_request *req = ((struct plain *)arg)->req;
     if (status == 200 && value->rec.md5[0])
         http_reply_field(req, "Content-MD5", value->rec.md5);
     for (const char *name, *text; kept_fields_next(&lines, &name, &text);)
@@ -172,17 +189,24 @@ static void plain_describe(void *req, const struct stored *value, char *lines, i
             http_reply_field(req, name, text);
 }
 
-static void plain_over(void *req, enum status st)
+static void plain_over(void *arg, enum status st)
 {
-    if (st)
-        http_reply_status(req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+    struct plain *plain = arg;
+    if (st == ST_NOT_FOUND && plain->worker->master->config->fallback)
+        route_by_key(plain->worker, plain->req, &plain->key, get_start);
+    else if (st)
+        http_reply_status(plain->req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+    free(plain);
 }
 
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
 {
     static const struct relay_door door = {.describe = plain_describe, .over = plain_over};
-    if (worker->master->config->fallback && stored_exists(worker, key) == ST_NOT_FOUND)
-        get_start(worker, req, key);
-    else
-        relay_start(worker, req, key, &door, req);
+    struct plain *plain = malloc(sizeof *plain);
+    if (!plain) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *plain = (struct plain){worker, req, *key};
+    relay_start(worker, req, key, &door, plain);
 }

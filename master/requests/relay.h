@@ -2,9 +2,12 @@
 #ifndef LARDER_MASTER_RELAY_H
 #define LARDER_MASTER_RELAY_H
 
+#include <stdbool.h>
+
 #include "common/base/status.h"
 
 struct conditions;
+struct config;
 struct http_request;
 struct key;
 struct stored;
@@ -22,5 +25,8 @@ struct relay_door {
 
 void relay_start(struct worker *worker, struct http_request *req, const struct key *key,
                  const struct relay_door *door, void *arg);
+
+/* Whether a read of the plain API is to be relayed. */
+bool relay_is_wanted(const struct config *config, const struct http_request *req);
 
 #endif

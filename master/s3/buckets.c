@@ -2,6 +2,9 @@
  * A bucket is the first part of keys. It exists where it has a mark (names.h), or any key: what the
  * plain API has stored is there without anybody's having made a bucket for it. The first change
  * through S3 gives it its mark, so that it does not vanish with its last key.
+ *
+ * So where the mark is another shard's, a key of the bucket in this index, a witness, proves as
+ * much: it saves the question, and answers it while that shard is down.
  */
 #include <arpa/inet.h>
 #include <stdlib.h>
@@ -9,30 +12,33 @@
 
 #include "master/context.h"
 #include "master/copies/stored.h"
+#include "master/requests/anywhere.h"
 #include "master/requests/catalog.h"
-#include "master/requests/edit.h"
-#include "master/requests/flows.h"
 #include "master/requests/input.h"
 #include "master/requests/put.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
+#include "master/shards/shards.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz0123456789"
 
 enum {
+    WITNESSES = 61, /* that a loop remembers */
     PAGE = 1000,
     PAGES_MAX = 100 /* of marks, and of names at the top: a store may have all its keys there */
 };
 
-static void change_mark(struct s3 *s3, const struct edit_flow *flow, edit_done *done, void *arg)
+static void change_mark(struct s3 *s3, bool exists, edit_done *done, void *arg)
 {
     static const struct put_order empty = {.overwrite = false};
-    const struct edit_order order = {
-        .request = http_request_id(s3->req), .put = &empty, .done = done, .arg = arg};
+    const struct edit_order order = {.request = http_request_id(s3->req),
+                                     .put = exists ? &empty : NULL,
+                                     .done = done,
+                                     .arg = arg};
     struct key mark;
     names_bucket(&mark, &s3->key);
-    enum status st = edit_order(s3->worker, &mark, flow, &order);
+    enum status st = anywhere_order(s3->worker, &mark, &order);
     if (st)
         done(arg, st, NULL, NULL);
 }
@@ -43,6 +49,7 @@ struct search {
     struct s3 *s3;
     struct catalog page;
     bool marks;
+    enum status mark; /* what its shard has said of it */
     void (*found)(struct s3 *s3, enum status st);
 };
 
@@ -63,22 +70,69 @@ static void searched(void *arg, enum status st)
 {
     struct search *search = arg;
     if (!st && search->page.next.len && search->marks)
-        change_mark(search->s3, &put_flow, marked, search);
+        change_mark(search->s3, true, marked, search);
     else
         search_end(search, st || search->page.next.len ? st : ST_NOT_FOUND);
 }
 
-static void find_any_key(struct s3 *s3, const struct key *of, bool marks,
-                         void (*found)(struct s3 *s3, enum status st))
+/* Of "/BUCKET/". */
+static size_t prefix_len(const char *key)
+{
+    return strcspn(key + 1, "/") + 2;
+}
+
+/* NULL: no memory, which `found` was told. */
+static struct search *search_new(struct s3 *s3, const struct key *of, bool marks,
+                                 void (*found)(struct s3 *s3, enum status st))
 {
     struct search *search = malloc(sizeof *search);
     if (!search) {
         found(s3, ST_NO_MEMORY);
-        return;
+        return NULL;
     }
     *search = (struct search){.s3 = s3, .marks = marks, .found = found};
-    buf_add(&search->page.prefix, of->bytes, strcspn(of->bytes + 1, "/") + 2);
-    catalog_start(&search->page, s3->worker, searched, search);
+    buf_add(&search->page.prefix, of->bytes, prefix_len(of->bytes));
+    return search;
+}
+
+/* Where the witness of a key's bucket is kept; buckets share these. NULL: no memory. */
+static struct key *witness_of(struct worker *worker, const char *key)
+{
+    size_t hash = 0;
+    for (size_t i = prefix_len(key); i-- > 0;)
+        hash = (hash * 31 + (unsigned char)key[i]) % WITNESSES;
+    if (!worker->witnesses)
+        worker->witnesses = calloc(WITNESSES, sizeof *worker->witnesses);
+    return worker->witnesses ? &worker->witnesses[hash] : NULL;
+}
+
+static bool has_witness(struct worker *worker, const struct key *of)
+{
+    const struct key *witness = witness_of(worker, of->bytes);
+    return witness && !strncmp(witness->bytes, of->bytes, prefix_len(of->bytes)) &&
+           !stored_exists(worker, witness);
+}
+
+/* It is remembered only for a bucket that has its mark: else that would never get one. */
+static void witness_sought(void *arg, enum status st)
+{
+    struct search *search = arg;
+    const struct buf *first = &search->page.next;
+    struct key key;
+    bool found = !st && first->len && !key_from_bytes(&key, first->data, first->len);
+    struct key *witness = found && !search->mark ? witness_of(search->s3->worker, key.bytes) : NULL;
+    if (witness)
+        *witness = key;
+    search_end(search, found ? ST_OK : search->mark);
+}
+
+static void mark_sought(void *arg, enum status st)
+{
+    struct search *search = arg;
+    search->mark = st;
+    search->page.here = st != ST_NOT_FOUND;
+    catalog_start(&search->page, search->s3->worker, search->page.here ? witness_sought : searched,
+                  search);
 }
 
 void s3_find_bucket(struct s3 *s3, const struct key *of, bool marks,
@@ -87,10 +141,18 @@ void s3_find_bucket(struct s3 *s3, const struct key *of, bool marks,
     struct key mark;
     names_bucket(&mark, of);
     enum status st = stored_exists(s3->worker, &mark);
-    if (st == ST_NOT_FOUND)
-        find_any_key(s3, of, marks, found);
-    else
+    /* CreateBucket must make sure of the mark. */
+    if (st == ST_SHARD && (!marks || of->len > s3->bucket_len) && has_witness(s3->worker, of))
+        st = ST_OK;
+    if (st != ST_NOT_FOUND && st != ST_SHARD) {
         found(s3, st);
+        return;
+    }
+    struct search *search = search_new(s3, of, marks, found);
+    if (search && st == ST_SHARD)
+        stored_check(s3->worker, &mark, mark_sought, search);
+    else if (search)
+        mark_sought(search, st);
 }
 
 static void tell_missing(struct s3 *s3, enum status st)
@@ -147,7 +209,7 @@ static void create_missing(struct s3 *s3, enum status st)
     else if (!is_good_name(s3))
         s3_refuse(s3, S3_InvalidBucketName, NULL);
     else
-        change_mark(s3, &put_flow, created, s3);
+        change_mark(s3, true, created, s3);
 }
 
 void s3_create_bucket(struct s3 *s3)
@@ -158,7 +220,7 @@ void s3_create_bucket(struct s3 *s3)
 static void delete_empty(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND)
-        change_mark(s3, &delete_flow, s3_deleted, s3);
+        change_mark(s3, false, s3_deleted, s3);
     else if (st)
         s3_fail(s3, st, NULL);
     else
@@ -167,7 +229,9 @@ static void delete_empty(struct s3 *s3, enum status st)
 
 void s3_delete_bucket(struct s3 *s3)
 {
-    find_any_key(s3, &s3->key, false, delete_empty);
+    struct search *search = search_new(s3, &s3->key, false, delete_empty);
+    if (search)
+        catalog_start(&search->page, s3->worker, searched, search);
 }
 
 /* --- ListBuckets: the marks, then the folders at the top --- */

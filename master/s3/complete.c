@@ -3,6 +3,7 @@
  *   document_read   the client has named the parts
  *   upload_found    the upload is open
  *   parts_listed    they are there, and what he says
+ *   gather          where there are shards: their records are fetched
  *   locate (pool)   which places have all of them
  *   located         a PUT has those volumes join them
  *   joined          … or, where too few can (nginx; parts that have moved), reads them through here
@@ -33,13 +34,15 @@
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
+#include "master/shards/shards.h"
 
-enum { PART_MIN = 5 * 1024 * 1024 };
+enum { PART_MIN = 5 * 1024 * 1024, ASKED_AT_ONCE = 16 };
 
 struct part {
     unsigned number;
     char md5[MD5_HEX + 1];
     uint64_t size;
+    size_t record; /* where it begins in `records` */
 };
 
 struct complete {
@@ -50,8 +53,11 @@ struct complete {
     char joined[META_ETAG + UPLOAD_ID]; /* how the value's KEPT_JOINED begins */
     struct stored upload;
     struct catalog page;
+    struct buf records; /* that were gathered, each with a NUL */
+    size_t asked, asking;
+    struct loop_later turn;
     struct pool_job job;
-    enum status st;     /* of the job */
+    enum status st;     /* of gathering, and of the job */
     struct buf list;    /* of the parts, for volumes */
     struct record at;   /* the places that have them all */
     struct stored part; /* that is being looked at, or read */
@@ -69,6 +75,7 @@ static void complete_clear(void *state)
     stored_free(&complete->part);
     record_free(&complete->at);
     buf_free(&complete->parts);
+    buf_free(&complete->records);
     buf_free(&complete->list);
     buf_free(&complete->kept);
     buf_free(&complete->fields);
@@ -106,20 +113,22 @@ static void closed(void *arg, enum status st UNUSED, const char *why UNUSED, con
     s3_answer(s3, 200);
 }
 
-/* Goes on to the answer where the key has this very value already. */
+/* Goes on to the answer where the key has this very value already; or to the shard that can tell.
+ */
 static bool was_completed(struct complete *complete)
 {
     struct s3 *s3 = complete->s3;
     struct stored value = {.key = s3->key};
     size_t len = 0;
-    const char *joined = stored_read(s3->worker->master->index, &value)
-                             ? NULL
-                             : kept_fields_find(value.meta.fields, KEPT_JOINED, &len);
+    enum status st = stored_read(s3->worker->master, &value);
+    const char *joined = st ? NULL : kept_fields_find(value.meta.fields, KEPT_JOINED, &len);
     bool same = joined && !strncmp(joined, complete->joined, strlen(complete->joined));
     stored_free(&value);
     if (same)
         s3_edit(s3, &complete->upload.key, NULL, closed, complete);
-    return same;
+    else if (st == ST_SHARD)
+        s3_follow(s3, &s3->key);
+    return same || st == ST_SHARD;
 }
 
 static void stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
@@ -127,6 +136,8 @@ static void stored(void *arg, enum status st, const char *why, const char *md5 U
     struct complete *complete = arg;
     if (!st)
         s3_edit(complete->s3, &complete->upload.key, NULL, closed, complete);
+    else if (st == ST_SHARD)
+        s3_follow(complete->s3, &complete->s3->key);
     else if (!was_completed(complete))
         s3_fail_writing(complete->s3, st, why);
 }
@@ -144,7 +155,10 @@ static enum status read_part(struct complete *complete, size_t i)
 {
     const struct part *part = part_at(complete, i);
     names_part(&complete->part.key, &complete->upload.key, part->number);
-    enum status st = stored_read(complete->s3->worker->master->index, &complete->part);
+    const char *record = buf_text(&complete->records) + part->record;
+    stored_free(&complete->part);
+    enum status st = *record ? record_decode(&complete->part.rec, record, strlen(record), NULL, 0)
+                             : stored_read(complete->s3->worker->master, &complete->part);
     complete->part.meta.size = part->size;
     if (st && st != ST_UNKNOWN)
         return st == ST_NOT_FOUND ? ST_CONFLICT : st;
@@ -230,6 +244,56 @@ static void located(void *arg)
         s3_edit(s3, &s3->key, put, joined, complete);
 }
 
+/* --- parts on any shard --- */
+
+struct question {
+    struct complete *complete;
+    struct part *part;
+    struct stored value;
+};
+
+static void gathered(void *arg, enum status st)
+{
+    struct question *question = arg;
+    struct complete *complete = question->complete;
+    question->part->record = complete->records.len;
+    if (st || !record_encode(&question->value.rec, &question->value.key, &complete->records))
+        complete->st = st && st != ST_NOT_FOUND ? st : ST_CONFLICT;
+    buf_addc(&complete->records, 0);
+    stored_free(&question->value);
+    free(question);
+    complete->asking--;
+    loop_later(complete->s3->worker->loop, &complete->turn);
+}
+
+static void gather(void *arg)
+{
+    struct complete *complete = arg;
+    struct worker *worker = complete->s3->worker;
+    for (size_t n = complete->asking; !complete->st && complete->asked < part_count(complete);
+         n++) {
+        if (n == ASKED_AT_ONCE)
+            return;
+        struct question *question = calloc(1, sizeof *question);
+        if (!question) {
+            complete->st = ST_NO_MEMORY;
+            break;
+        }
+        question->complete = complete;
+        question->part = part_at(complete, complete->asked++);
+        names_part(&question->value.key, &complete->upload.key, question->part->number);
+        complete->asking++;
+        stored_find(worker, &question->value, gathered, question);
+    }
+    if (complete->asking)
+        return;
+    loop_later_clear(worker->loop, &complete->turn);
+    if (complete->st || !buf_ok(&complete->records))
+        refuse(complete, s3_error_of(complete->st ? complete->st : ST_NO_MEMORY));
+    else
+        pool_continue(worker->master->pool, &complete->job);
+}
+
 /* --- what can be refused --- */
 
 static enum s3_error compare_parts(const struct complete *complete)
@@ -258,8 +322,11 @@ static void parts_listed(void *arg, enum status st)
     catalog_free(&complete->page);
     complete->job =
         (struct pool_job){.run = locate, .done = located, .arg = complete, .loop = worker->loop};
+    complete->turn = (struct loop_later){.fn = gather, .arg = complete};
     if (error)
         refuse(complete, error);
+    else if (shards_active(worker->master->shards))
+        gather(complete);
     else
         pool_continue(worker->master->pool, &complete->job);
 }
@@ -337,6 +404,7 @@ void s3_complete_upload(struct s3 *s3)
 {
     static const struct s3_document document = {
         .expected = "the body must name 1 to 10000 <Part>s, each with <PartNumber> and <ETag>",
+        .kept = true,
         .element = element,
         .read = document_read};
     struct complete *complete = s3_state(s3, sizeof *complete, complete_clear);

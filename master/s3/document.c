@@ -1,4 +1,4 @@
-/* The body goes through expat as it comes: only what the operation takes of it is kept. */
+/* The body goes through expat as it comes: the operation keeps what it needs. */
 #include "master/s3/document.h"
 
 #include <expat.h>
@@ -101,6 +101,8 @@ static size_t came(void *arg, const char *data, size_t len)
 {
     struct document *doc = arg;
     md5_run_add(&(struct md5_more){&doc->md5, data, len});
+    if (doc->kind->kept)
+        buf_add(&doc->s3->document, data, len);
     doc->bytes += len;
     doc->unended += len;
     if (doc->bytes > BYTES_MAX ||

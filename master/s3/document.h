@@ -11,6 +11,7 @@ struct s3_document {
     const char *root;     /* NULL: any */
     const char *expected; /* what the client is told where it is malformed; may be NULL */
     bool checksums;       /* x-amz-checksum-… is of the body */
+    bool kept;            /* in s3->document */
     /* An element has ended; it only takes note, since the body is not verified yet. False: the
      * document is malformed. */
     bool (*element)(void *state, const char *name, const char *text);

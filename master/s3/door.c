@@ -2,8 +2,10 @@
  * From a request of S3 to its operation:
  *   door_open      bucket and key are read, the signature is checked, the operation is chosen, and
  *                  the account has the right to it
- *   door_passed    of several masters this one is up to date, or writes; else see forward.c
+ *   door_passed    of several masters this one is up to date, or writes and has the key; else
+ *                  see forward.c
  *   door_entered   the bucket exists
+ *   door_ready     … and the value, where that is needed
  */
 #include "master/s3/door.h"
 
@@ -14,15 +16,20 @@
 #include "common/http/http_latency.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/stored.h"
 #include "master/requests/cors.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
+#include "master/shards/shards.h"
 
 enum target { STORE, BUCKET, OBJECT };
 enum needs {
-    READS = 1,    /* the right to read its key; without either, some right in the bucket: */
-    WRITES = 2,   /* … the operation looks closer */
-    NO_BUCKET = 4 /* it sees to that itself */
+    READS = 1,     /* the right to read its key; without either, some right in the bucket: */
+    WRITES = 2,    /* … the operation looks closer */
+    NO_BUCKET = 4, /* it sees to that itself */
+    VALUE = 8,     /* its key has one */
+    AT_KEY = 16,   /* it runs at the shard of its key, */
+    AT_PART = 32   /* … of its part */
 };
 
 /* The first that fits is meant. Parameters that are not named here or in settings.c mean nothing.
@@ -35,18 +42,18 @@ static const struct s3_operation {
     void (*start)(struct s3 *s3);
 } operations[] = {
     {OBJECT, HTTP_GET, "uploadId", WRITES, s3_list_parts},
-    {OBJECT, HTTP_GET, "acl", READS, s3_get_setting},
-    {OBJECT, HTTP_GET, "tagging", READS, s3_get_setting},
+    {OBJECT, HTTP_GET, "acl", READS | VALUE, s3_get_setting},
+    {OBJECT, HTTP_GET, "tagging", READS | VALUE, s3_get_setting},
     {OBJECT, HTTP_GET, "attributes", READS | NO_BUCKET, s3_get_attributes},
     {OBJECT, HTTP_GET, NULL, READS | NO_BUCKET, s3_get_object},
-    {OBJECT, HTTP_PUT, "uploadId", WRITES, s3_upload_part},
+    {OBJECT, HTTP_PUT, "uploadId", WRITES | AT_PART, s3_upload_part},
     {OBJECT, HTTP_PUT, "partNumber", WRITES, s3_upload_part},
-    {OBJECT, HTTP_PUT, "acl", WRITES, s3_put_acl},
-    {OBJECT, HTTP_PUT, NULL, WRITES, s3_put_object},
+    {OBJECT, HTTP_PUT, "acl", WRITES | VALUE, s3_put_acl},
+    {OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY, s3_put_object},
     {OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload},
-    {OBJECT, HTTP_POST, "uploadId", WRITES, s3_complete_upload},
+    {OBJECT, HTTP_POST, "uploadId", WRITES | AT_KEY, s3_complete_upload},
     {OBJECT, HTTP_DELETE, "uploadId", WRITES, s3_abort_upload},
-    {OBJECT, HTTP_DELETE, NULL, WRITES, s3_delete_object},
+    {OBJECT, HTTP_DELETE, NULL, WRITES | AT_KEY, s3_delete_object},
     {BUCKET, HTTP_HEAD, NULL, 0, s3_head_bucket},
     {BUCKET, HTTP_GET, "uploads", 0, s3_list_uploads},
     {BUCKET, HTTP_GET, "versions", 0, s3_list_versions},
@@ -131,14 +138,23 @@ static bool is_allowed(const struct s3 *s3)
     return !s3->bucket_len || account_sees(s3->signer.account, s3->key.bytes, s3->bucket_len);
 }
 
+static void door_ready(void *arg, enum status st)
+{
+    struct s3 *s3 = arg;
+    if (st)
+        s3_fail(s3, st, NULL);
+    else
+        s3->operation->start(s3);
+}
+
 static void door_entered(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
-    else if (st)
-        s3_fail(s3, st, NULL);
+    else if (!st && s3->operation->needs & VALUE)
+        stored_check(s3->worker, &s3->key, door_ready, s3);
     else
-        s3->operation->start(s3);
+        door_ready(s3, st);
 }
 
 static void door_passed(void *arg, enum status st)
@@ -150,12 +166,23 @@ static void door_passed(void *arg, enum status st)
         s3_find_bucket(s3, &s3->key, !reads(s3), door_entered);
 }
 
+/* 0: it runs at this one. */
+static unsigned other_shard(const struct s3 *s3)
+{
+    struct shards *shards = s3->worker->master->shards;
+    struct key part;
+    if (s3->operation->needs & AT_PART && s3_name_part(s3, &part))
+        return shards_other(shards, &part);
+    return s3->operation->needs & AT_KEY ? shards_other(shards, &s3->key) : 0;
+}
+
 static void pass_gate(struct s3 *s3)
 {
     const struct master *master = s3->worker->master;
     struct cluster *cluster = master->cluster;
-    if (cluster && !reads(s3) && !cluster_may_write(cluster)) {
-        s3_forward(s3);
+    unsigned shard = other_shard(s3);
+    if (shard || (cluster && !reads(s3) && !cluster_may_write(cluster))) {
+        s3_forward(s3, shard);
     } else if (cluster && cluster_why_void(cluster)) {
         s3_fail(s3, ST_LAGGING, cluster_why_void(cluster));
     } else if (!cluster || !reads(s3) || master->config->stale_reads) {
@@ -172,12 +199,14 @@ static void pass_gate(struct s3 *s3)
 static void door_open(struct s3 *s3)
 {
     struct credentials *credentials = s3->worker->master->credentials;
-    char bucket[KEY_BUCKET_MAX + 1];
+    char *bucket = s3->host_bucket;
     char version[8];
-    bucket_of_host(s3->worker, s3->head, bucket);
+    if (!s3->hops) /* else the first master has seen to the host, and to the connection */
+        bucket_of_host(s3->worker, s3->head, bucket);
     const struct signature_context context = {.now_ms = loop_wall_ms(),
                                               .host_bucket = bucket[0] ? bucket : NULL,
-                                              .basic = http_request_is_private(s3->req)};
+                                              .basic =
+                                                  s3->hops || http_request_is_private(s3->req)};
     enum status st =
         credentials ? signature_check(credentials, s3->head, &context, &s3->signer) : ST_OK;
     enum s3_error error = read_target(s3, bucket);
@@ -227,7 +256,7 @@ void s3_answering(struct http_request *req, void *arg)
 
 bool s3_handle_forwarded(struct http_request *req, struct worker *worker)
 {
-    if (strncmp(http_request_head(req)->path, S3_FORWARDED "/", strlen(S3_FORWARDED "/")) != 0)
+    if (!s3_is_wrapped(worker, req))
         return false;
     struct s3 *s3 = s3_new(worker, req);
     if (s3 && s3_unwrap(s3))

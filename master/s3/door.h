@@ -15,7 +15,7 @@ struct worker;
 void s3_handle(struct http_request *req, void *arg);
 /* Its http_server_options.answering. */
 void s3_answering(struct http_request *req, void *arg);
-/* False, and nothing was done, for a request that is not below S3_FORWARDED. */
+/* False, and nothing was done, for a request that no master has passed on. */
 bool s3_handle_forwarded(struct http_request *req, struct worker *worker) MUST_CHECK;
 
 #endif

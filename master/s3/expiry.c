@@ -1,11 +1,16 @@
 /*
- * The path: tick → read_on → page_read: what has expired in it is deleted → read_on …
+ * The path: tick → read_on → page_read → judge, for each key → what has expired is deleted →
+ * read_on …
  *
  * The parts come before the marks in the index. Of an upload that is open only one page is read.
+ *
+ * Each shard goes through its own keys; after the end of an upload, through those of all. Only the
+ * shard that has an upload's mark goes by its age.
  */
 #include "master/s3/expiry.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "master/config.h"
 #include "master/context.h"
@@ -14,6 +19,7 @@
 #include "master/requests/catalog.h"
 #include "master/s3/names.h"
 #include "master/s3/removal.h"
+#include "master/shards/shards.h"
 
 enum { TICK_MS = 500, ROUND_MS = 10 * 60 * 1000, PAGE = 128 };
 
@@ -21,35 +27,62 @@ struct expiry {
     struct worker *worker;
     struct loop_timer *timer;
     struct catalog page;
+    size_t next;       /* of its entries, to be judged */
+    struct key upload; /* that was looked for last, */
+    bool open;         /* … and may be there */
     struct removal removal;
     atomic_bool woken;
     uint64_t due_ms; /* of loop_now_ms(): the next round */
     bool running, stopped;
 };
 
-static bool has_expired(const struct expiry *expiry, const struct key *upload)
+static bool is_abandoned(const struct expiry *expiry, const struct key *upload)
 {
-    uint64_t end = names_time(upload->bytes + upload->len - UPLOAD_ID) +
-                   expiry->worker->master->config->abandon_after_ms;
-    return loop_wall_ms() > end || stored_exists(expiry->worker, upload) == ST_NOT_FOUND;
+    const struct master *master = expiry->worker->master;
+    uint64_t began = names_time(upload->bytes + upload->len - UPLOAD_ID);
+    return loop_wall_ms() > began + master->config->abandon_after_ms &&
+           shards_is_here(master->shards, upload);
+}
+
+static void judge(struct expiry *expiry);
+
+/* The index of a master that has ceased to write may lack a new mark. */
+static void looked(void *arg, enum status st)
+{
+    struct expiry *expiry = arg;
+    expiry->open = st != ST_NOT_FOUND || !master_may_write(expiry->worker->master);
+    judge(expiry);
+}
+
+static void judge(struct expiry *expiry)
+{
+    struct catalog *page = &expiry->page;
+    for (; expiry->next < page->count && !expiry->stopped; expiry->next++) {
+        const struct catalog_entry *at = &page->entries[expiry->next];
+        struct key upload;
+        bool known = names_upload_of(&upload, at->key, at->len);
+        bool abandoned = known && is_abandoned(expiry, &upload);
+        if (known && !abandoned && strcmp(upload.bytes, expiry->upload.bytes) != 0) {
+            expiry->upload = upload;
+            stored_check(expiry->worker, &upload, looked, expiry);
+            return;
+        }
+        bool open = known && !abandoned && expiry->open;
+        if (known && !open)
+            removal_add(&expiry->removal, at->key, "");
+        if (expiry->next + 1 == page->count && page->next.len) /* '0' is behind '/' */
+            buf_addf(&page->start, "%.*s0", (int)(open ? upload.len : at->len), at->key);
+    }
+    removal_start(&expiry->removal);
 }
 
 static void page_read(void *arg, enum status st)
 {
     struct expiry *expiry = arg;
-    struct catalog *page = &expiry->page;
-    buf_clear(&page->start);
-    for (size_t i = 0; i < page->count && !st; i++) {
-        const struct catalog_entry *at = &page->entries[i];
-        struct key upload;
-        bool known = names_upload_of(&upload, at->key, at->len);
-        bool open = known && !has_expired(expiry, &upload);
-        if (known && !open)
-            removal_add(&expiry->removal, at->key, "");
-        if (i + 1 == page->count && page->next.len) /* '0' is behind '/' */
-            buf_addf(&page->start, "%.*s0", (int)(open ? upload.len : at->len), at->key);
-    }
-    removal_start(&expiry->removal);
+    buf_clear(&expiry->page.start);
+    expiry->next = st ? expiry->page.count : 0;
+    expiry->upload.bytes[0] = 0;
+    judge(expiry);
 }
 
 static void read_on(void *arg, enum status st UNUSED)
@@ -66,10 +99,14 @@ static void tick(void *arg)
     const struct master *master = expiry->worker->master;
     unsigned life = master->config->abandon_after_ms;
     loop_timer_set(expiry->timer, TICK_MS);
-    if (expiry->running || !master_may_write(master) || index_restored(master->index) ||
-        (!atomic_exchange(&expiry->woken, false) && loop_now_ms() < expiry->due_ms))
+    if (expiry->running || (!master->config->s3 && !shards_active(master->shards)) ||
+        !master_may_write(master) || index_restored(master->index))
         return;
-    expiry->due_ms = loop_now_ms() + (life < ROUND_MS ? life : ROUND_MS);
+    expiry->page.here = !atomic_exchange(&expiry->woken, false);
+    if (expiry->page.here && loop_now_ms() < expiry->due_ms)
+        return;
+    if (expiry->page.here)
+        expiry->due_ms = loop_now_ms() + (life < ROUND_MS ? life : ROUND_MS);
     buf_clear(&expiry->page.start);
     buf_adds(&expiry->page.start, NAMES_PARTS);
     read_on(expiry, ST_OK);

@@ -3,6 +3,9 @@
  * one that does: to its plain port, the only one that it knows, below S3_FORWARDED, and with WRAP
  * before the name of each field. The writer unwraps the request and checks its signature itself.
  *
+ * So does a master whose shard has not the key. Where the key has moved on, the next one passes the
+ * request on in turn: no body is sent twice.
+ *
  * The path: s3_forward → body_came, body_wanted: the body, a piece at a time → answer_came →
  * answered.
  */
@@ -10,16 +13,22 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/payload.h"
+#include "common/access/secret.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/foreign.h"
 #include "master/requests/verdict.h"
 #include "master/s3/door.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
+#include "master/shards/shards.h"
 
-#define WRAP "S3-"
+#define WRAP   "S3-"
+#define HOPS   "Larder-Hops"
+#define BUCKET "Larder-Bucket"
 
 enum {
     WATCH_MS = 500,
@@ -29,7 +38,8 @@ enum {
 
 struct forward {
     struct s3 *s3;
-    char writer[CLUSTER_ADDRESS_MAX];
+    unsigned shard; /* 0: this one */
+    char writer[SHARD_ADDRESS];
     struct http_call *call;
     struct loop_timer *watch;
     struct buf piece; /* of the body */
@@ -80,7 +90,7 @@ static size_t body_wanted(void *arg, char *to, size_t max)
         return forward->ended ? 0 : HTTP_READ_PAUSE;
     memcpy(to, forward->piece.data + forward->sent, len);
     forward->sent += len;
-    if (len == left)
+    if (len == left && !forward->ended)
         http_request_resume_body(forward->s3->req);
     return len;
 }
@@ -104,7 +114,10 @@ static void pass_field(void *req, const char *name, const char *value)
 static void give_up(struct forward *forward, const char *what)
 {
     char why[VERDICT_TEXT];
-    (void)snprintf(why, sizeof why, "the master that writes, %s, %s", forward->writer, what);
+    if (forward->shard)
+        (void)snprintf(why, sizeof why, "shard %u (%s) %s", forward->shard, forward->writer, what);
+    else
+        (void)snprintf(why, sizeof why, "the master that writes, %s, %s", forward->writer, what);
     s3_fail(forward->s3, ST_NOT_WRITER, why);
 }
 
@@ -116,7 +129,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
     forward->call = NULL;
     loop_timer_clear(forward->watch);
     if (st || !http_call_field(call, "x-amz-request-id")) {
-        give_up(forward, st || http_call_status(call) >= 500
+        give_up(forward, st || forward->shard || http_call_status(call) >= 500
                              ? "has not answered; try again"
                              : "does not take the request: does it run with --s3?");
         return;
@@ -132,17 +145,28 @@ static void answered(void *arg, struct http_call *call, enum status st)
     s3_answer(s3, http_call_status(call));
 }
 
-/* A writer that is frozen is replaced long before STALL_MS are over. */
+/* A shard that was removed meanwhile has no address any more, and still passes the request on. */
+static bool is_lost(const struct forward *forward)
+{
+    const struct master *master = forward->s3->worker->master;
+    char now[SHARD_ADDRESS];
+    if (!forward->shard)
+        return cluster_may_write(master->cluster) ||
+               (cluster_writer(master->cluster, now) && strcmp(now, forward->writer) != 0);
+    bool up = shards_address(master->shards, forward->shard, now);
+    return now[0] && (!up || strcmp(now, forward->writer) != 0);
+}
+
+/* A writer that is frozen is missed long before STALL_MS are over. */
 static void watched(void *arg)
 {
     struct forward *forward = arg;
-    struct cluster *cluster = forward->s3->worker->master->cluster;
-    char writer[CLUSTER_ADDRESS_MAX];
-    if (cluster_may_write(cluster) ||
-        (cluster_writer(cluster, writer) && strcmp(writer, forward->writer) != 0))
-        give_up(forward, "was replaced before it answered; try again");
-    else
+    if (!is_lost(forward))
         loop_timer_set(forward->watch, WATCH_MS);
+    else if (forward->shard)
+        give_up(forward, "has not answered; try again");
+    else
+        give_up(forward, "was replaced before it answered; try again");
 }
 
 static struct http_call *call_writer(struct forward *forward)
@@ -155,6 +179,9 @@ static struct http_call *call_writer(struct forward *forward)
     for (size_t i = 0; i < head->field_count; i++)
         buf_addf(&lines, "%s" WRAP "%s: %s", i ? "\r\n" : "", head->fields[i].name,
                  head->fields[i].value);
+    if (s3->hops || shards_active(s3->worker->master->shards))
+        buf_addf(&lines, "%s" HOPS ": %u\r\n" BUCKET ": /%s", lines.len ? "\r\n" : "", s3->hops + 1,
+                 s3->host_bucket);
     const char *const fields[] = {lines.data, NULL};
     const struct http_call_spec spec = {.method = head->method_name,
                                         .url = url.data,
@@ -173,27 +200,89 @@ static struct http_call *call_writer(struct forward *forward)
     return call;
 }
 
-void s3_forward(struct s3 *s3)
+static void begin(struct forward *forward, unsigned shard)
 {
     static const struct http_body_sink sink = {body_came, body_ended};
+    struct s3 *s3 = forward->s3;
     struct master *master = s3->worker->master;
-    char text[VERDICT_TEXT];
-    struct forward *forward = s3_state(s3, sizeof *forward, forward_clear);
-    if (!forward)
-        return;
-    if (s3->unwrapped || !cluster_writer(master->cluster, forward->writer)) {
+    char text[VERDICT_TEXT], why[SHARDS_WHY];
+    forward->shard = shard;
+    if (s3->hops >= FOREIGN_HOPS) {
+        s3_fail(s3, ST_SHARD, NULL);
+    } else if (shard && !shards_address(master->shards, shard, forward->writer)) {
+        s3_fail(s3, ST_SHARD, shards_why(master->shards, shard, why));
+    } else if (!shard && ((s3->unwrapped && !s3->hops) ||
+                          !cluster_writer(master->cluster, forward->writer))) {
         s3_fail(s3, ST_NOT_WRITER, verdict_why(master, ST_NOT_WRITER, text));
     } else if (!(forward->watch = loop_timer_new(s3->worker->loop, watched, forward)) ||
                !(forward->call = call_writer(forward))) {
         s3_fail(s3, ST_NO_MEMORY, NULL);
     } else {
         loop_timer_set(forward->watch, WATCH_MS);
-        http_request_read_body(s3->req, &sink, forward);
+        if (!forward->ended)
+            http_request_read_body(s3->req, &sink, forward);
     }
+}
+
+void s3_forward(struct s3 *s3, unsigned shard)
+{
+    struct forward *forward = s3_state(s3, sizeof *forward, forward_clear);
+    if (forward)
+        begin(forward, shard);
+}
+
+/* Where the key is here after all, this master passes the request to itself. */
+static void located(void *arg, enum status st, unsigned shard)
+{
+    struct forward *forward = arg;
+    if (!shard)
+        shard = shards_self(forward->s3->worker->master->shards);
+    if (st || !shard)
+        s3_fail(forward->s3, st ? st : ST_SHARD, NULL);
+    else
+        begin(forward, shard);
+}
+
+void s3_follow(struct s3 *s3, const struct key *key)
+{
+    const struct key sought = *key; /* it may be a part of the state */
+    bool was_read = s3->payload && payload_is_begun(s3->payload);
+    if (was_read && (int64_t)s3->document.len != http_request_body_length(s3->req)) {
+        s3_fail(s3, ST_SHARD, "the key has moved to another shard meanwhile; try again");
+        return;
+    }
+    struct forward *forward = s3_state(s3, sizeof *forward, forward_clear);
+    if (!forward)
+        return;
+    forward->ended = was_read;
+    forward->piece = s3->document;
+    s3->document = (struct buf)BUF_INIT;
+    shards_locate(s3->worker, &sought, located, forward);
+}
+
+/* --- at the next master --- */
+
+/* The client has not signed HOPS and BUCKET, so a master must have. */
+bool s3_is_wrapped(const struct worker *worker, const struct http_request *req)
+{
+    const struct master *master = worker->master;
+    const struct http_head *head = http_request_head(req);
+    bool in_group = master->config->s3 && master->cluster;
+    if ((!in_group && !shards_active(master->shards)) ||
+        strncmp(head->path, S3_FORWARDED "/", strlen(S3_FORWARDED "/")) != 0)
+        return false;
+    if (!http_head_field(head, HOPS))
+        return in_group;
+    return !master->credentials || (secret_is_set() && !secret_refusal(head, TICKET_FOR_MASTER));
 }
 
 bool s3_unwrap(struct s3 *s3)
 {
+    const char *hops = s3_field(s3, HOPS), *bucket = s3_field(s3, BUCKET);
+    if (hops && bucket && *bucket) {
+        s3->hops = (unsigned)strtoul(hops, NULL, 10);
+        (void)snprintf(s3->host_bucket, sizeof s3->host_bucket, "%s", bucket + 1);
+    }
     struct http_head *head = malloc(sizeof *head);
     if (!head) {
         s3_fail(s3, ST_NO_MEMORY, NULL);

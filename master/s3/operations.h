@@ -42,7 +42,8 @@ void s3_put_object(struct s3 *s3);
 void s3_create_upload(struct s3 *s3);
 void s3_upload_part(struct s3 *s3);
 /* Stores `put`, or deletes the key where that is NULL; a client's key under the request's
- * conditions and --overwrite. Calls `done` once; with an error perhaps before it returns. */
+ * conditions and --overwrite. Calls `done` once; with an error perhaps before it returns. ST_SHARD,
+ * where `put` has a source: see s3_follow(). */
 void s3_edit(struct s3 *s3, const struct key *key, struct put_order *put, edit_done *done,
              void *arg);
 /* s3_fail() for that: an If-Match where there is no value is a missing key. */
@@ -59,13 +60,23 @@ void s3_abort_upload(struct s3 *s3);
 void s3_complete_upload(struct s3 *s3);
 /* The mark of the upload that the request names. False: that is no upload's id. */
 bool s3_name_upload(const struct s3 *s3, struct key *upload) MUST_CHECK;
-/* The same. False: it is not open, which was answered. */
-bool s3_open_upload(struct s3 *s3, struct key *upload) MUST_CHECK;
+/* The part that it names. False: it names none. */
+bool s3_name_part(const struct s3 *s3, struct key *part) MUST_CHECK;
+/* Looks for that mark; `found` gets the struct s3, perhaps before this returns. */
+void s3_find_upload(struct s3 *s3, void (*found)(void *s3, enum status st));
+/* For `found`. False: the request was answered. */
+bool s3_is_open(struct s3 *s3, enum status st) MUST_CHECK;
 /* Has a catalog ask for its parts behind that number. */
 void s3_want_parts(struct catalog *page, const struct key *upload, uint64_t after);
 
 /* forward.c */
-void s3_forward(struct s3 *s3);
+/* To that shard; 0: to the writer of this one. */
+void s3_forward(struct s3 *s3, unsigned shard);
+/* The key that the operation writes has left: it is dropped here, and begins anew at the key's
+ * shard. 503 where its body is gone. */
+void s3_follow(struct s3 *s3, const struct key *key);
+/* Whether this master takes it as one that was passed on. */
+bool s3_is_wrapped(const struct worker *worker, const struct http_request *req) MUST_CHECK;
 /* Gives a request that was passed on the head that its client sent. False: it was answered. */
 bool s3_unwrap(struct s3 *s3) MUST_CHECK;
 

@@ -3,7 +3,7 @@
  * CreateMultipartUpload, whose value is the empty mark of the upload. The path:
  *   take_body, or find_original → original_found     where the bytes come from
  *   store                                            a PUT (requests/put.c)
- *   stored
+ *   stored → part_checked                            the upload of a part is open still
  */
 #include <stdio.h>
 #include <string.h>
@@ -15,6 +15,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/stored.h"
+#include "master/requests/anywhere.h"
 #include "master/requests/duplicate.h"
 #include "master/requests/edit.h"
 #include "master/requests/flows.h"
@@ -36,6 +37,7 @@ struct writing {
     struct buf fields;
     bool copies;
     struct stored original;
+    char md5[MD5_HEX + 1]; /* of a part that was stored */
 };
 
 static void writing_clear(void *state)
@@ -70,17 +72,35 @@ static void answer(const struct writing *writing, const char *md5)
     s3_answer(s3, 200);
 }
 
+static void part_checked(void *arg, enum status st)
+{
+    struct s3 *s3 = arg;
+    const struct writing *writing = s3->state;
+    if (st == ST_NOT_FOUND) /* the upload has ended while this part came */
+        expiry_wake(s3->worker->master->expiry);
+    if (s3_is_open(s3, st))
+        answer(writing, writing->md5);
+}
+
+/* An error is answered at once: the source may still have bytes for the PUT, which is gone. */
 static void stored(void *arg, enum status st, const char *why, const char *md5)
 {
-    const struct writing *writing = arg;
-    struct expiry *expiry = writing->s3->worker->master->expiry;
+    struct writing *writing = arg;
+    struct s3 *s3 = writing->s3;
     struct key upload;
-    if (writing->kind == PART && !s3_open_upload(writing->s3, &upload))
-        expiry_wake(expiry); /* the upload has ended while this part came */
-    else if (st)
-        s3_fail_writing(writing->s3, st == ST_DIGEST && writing->copies ? ST_CORRUPT : st, why);
-    else
+    if (st == ST_SHARD && writing->kind != UPLOAD) {
+        s3_follow(s3, &writing->key);
+    } else if (writing->kind == PART && !st) {
+        (void)snprintf(writing->md5, sizeof writing->md5, "%s", md5);
+        s3_find_upload(s3, part_checked);
+    } else if (writing->kind == PART && s3_name_upload(s3, &upload) &&
+               stored_exists(s3->worker, &upload) == ST_NOT_FOUND) {
+        part_checked(s3, ST_NOT_FOUND);
+    } else if (st) {
+        s3_fail_writing(s3, st == ST_DIGEST && writing->copies ? ST_CORRUPT : st, why);
+    } else {
         answer(writing, md5);
+    }
 }
 
 void s3_fail_writing(struct s3 *s3, enum status st, const char *why)
@@ -102,7 +122,8 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_order *put, edit_d
         if (put)
             put->overwrite = s3->worker->master->config->s3_overwrite;
     }
-    enum status st = edit_order(s3->worker, key, put ? &put_flow : &delete_flow, &order);
+    enum status st = put && put->source ? edit_order(s3->worker, key, &put_flow, &order)
+                                        : anywhere_order(s3->worker, key, &order);
     if (st)
         done(arg, st, NULL, "");
 }
@@ -297,26 +318,40 @@ void s3_put_object(struct s3 *s3)
     begin(s3, OBJECT, &s3->key);
 }
 
-void s3_create_upload(struct s3 *s3)
+/* `st`: of the look for a value that is in the way. */
+static void create_upload(void *arg, enum status st)
 {
+    struct s3 *s3 = arg;
     char id[UPLOAD_ID + 1];
     struct key upload;
-    if (!s3->worker->master->config->s3_overwrite && !stored_exists(s3->worker, &s3->key))
-        s3_fail(s3, ST_EXISTS, NULL);
+    if (st != ST_NOT_FOUND)
+        s3_fail(s3, st ? st : ST_EXISTS, NULL);
     else if (names_new_id(id) && names_upload(&upload, &s3->key, id))
         begin(s3, UPLOAD, &upload);
     else
         s3_fail(s3, ST_IO, "the kernel gives no random bytes");
 }
 
+void s3_create_upload(struct s3 *s3)
+{
+    if (s3->worker->master->config->s3_overwrite)
+        create_upload(s3, ST_NOT_FOUND);
+    else
+        stored_check(s3->worker, &s3->key, create_upload, s3);
+}
+
+static void upload_part(void *s3, enum status st)
+{
+    struct key part;
+    if (s3_is_open(s3, s3_name_part(s3, &part) ? st : ST_NOT_FOUND))
+        begin(s3, PART, &part);
+}
+
 void s3_upload_part(struct s3 *s3)
 {
-    struct key upload, part;
     uint64_t number = 0;
-    if (!input_number(s3->req, "partNumber", &number) || !number || number > PARTS_MAX) {
+    if (!input_number(s3->req, "partNumber", &number) || !number || number > PARTS_MAX)
         s3_refuse(s3, S3_InvalidArgument, "partNumber must be 1 to 10000");
-    } else if (s3_open_upload(s3, &upload)) {
-        names_part(&part, &upload, (unsigned)number);
-        begin(s3, PART, &part);
-    }
+    else
+        s3_find_upload(s3, upload_part);
 }

@@ -3,8 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/requests/edit.h"
-#include "master/requests/flows.h"
+#include "master/requests/anywhere.h"
 
 enum { AT_ONCE = 32 };
 
@@ -41,7 +40,7 @@ static enum status begin(struct removal *removal, const char *text, const char *
     const struct edit_order order = {
         .request = removal->request, .match = *match ? match : NULL, .done = deleted, .arg = item};
     enum status st = key_from_bytes(&key, text, strlen(text));
-    if (st || (st = edit_order(removal->worker, &key, &delete_flow, &order)))
+    if (st || (st = anywhere_order(removal->worker, &key, &order)))
         free(item);
     return st;
 }

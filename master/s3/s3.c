@@ -26,6 +26,13 @@ struct s3 *s3_new(struct worker *worker, struct http_request *req)
     return s3;
 }
 
+static void drop_state(struct s3 *s3)
+{
+    if (s3->clear)
+        s3->clear(s3->state);
+    free(s3->state);
+}
+
 void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state))
 {
     struct s3 **state = calloc(1, size);
@@ -33,6 +40,7 @@ void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state))
         s3_fail(s3, ST_NO_MEMORY, NULL);
         return NULL;
     }
+    drop_state(s3);
     *state = s3;
     s3->state = state;
     s3->clear = clear;
@@ -41,9 +49,8 @@ void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state))
 
 void s3_free(struct s3 *s3)
 {
-    if (s3->clear)
-        s3->clear(s3->state);
-    free(s3->state);
+    drop_state(s3);
+    buf_free(&s3->document);
     payload_free(s3->payload);
     account_release(s3->signer.account);
     loop_timer_free(s3->timer);

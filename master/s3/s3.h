@@ -21,12 +21,15 @@ struct s3 {
     struct http_request *req;
     const struct http_head *head; /* as the client sent it: path and fields are taken from here */
     struct http_head *unwrapped;  /* the same, where another master has passed it on; else NULL */
+    unsigned hops;                /* masters of a store with shards that have passed it on */
+    char host_bucket[KEY_BUCKET_MAX + 1]; /* where the host names it; else "" */
     struct signer signer;
     struct key key;    /* "/BUCKET/NAME"; of a bucket "/BUCKET/" */
     size_t bucket_len; /* of "/BUCKET/"; 0: it names none */
     const struct s3_operation *operation;
     struct read_index_wait wait;
     struct payload *payload;                      /* its body, once that is wanted */
+    struct buf document;                          /* that body, where it is kept for s3_follow() */
     char match[META_ETAG], none_match[META_ETAG]; /* room for s3_quoted() */
     void *state;                                  /* the operation's */
     void (*clear)(void *state);
@@ -40,7 +43,8 @@ struct s3 {
 /* NULL: no memory, which was answered. */
 struct s3 *s3_new(struct worker *worker, struct http_request *req) MUST_CHECK;
 /* `size` zeroed bytes for the operation's struct, whose first member is set to `s3`. They are freed
- * with the request, after `clear` (may be NULL). NULL: no memory, which was answered. */
+ * with the request or by the next call, after `clear` (may be NULL). NULL: no memory, which was
+ * answered. */
 void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state)) MUST_CHECK;
 /* For a request that was answered by other means than those below. */
 void s3_free(struct s3 *s3);

@@ -4,7 +4,6 @@
  */
 #include <string.h>
 
-#include "master/copies/stored.h"
 #include "master/s3/document.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -59,20 +58,9 @@ bool s3_names_setting(const struct s3 *s3)
     return s3->head->query_len && find(s3);
 }
 
-/* Answers where it is about a key that has no value. */
-static bool is_missing(struct s3 *s3)
-{
-    enum status st = s3->key.len > s3->bucket_len ? stored_exists(s3->worker, &s3->key) : ST_OK;
-    if (st)
-        s3_fail(s3, st, NULL);
-    return st != ST_OK;
-}
-
 void s3_get_setting(struct s3 *s3)
 {
     const struct setting *setting = find(s3);
-    if (is_missing(s3))
-        return;
     if (!setting->root || (setting->error && s3->key.len == s3->bucket_len)) {
         s3_refuse(s3, setting->error, NULL);
         return;
@@ -125,7 +113,7 @@ void s3_put_acl(struct s3 *s3)
     static const struct s3_document document = {
         .root = "AccessControlPolicy", .checksums = true, .element = acl_element, .read = acl_read};
     const char *canned = s3_field(s3, "x-amz-acl");
-    struct acl *acl = is_missing(s3) ? NULL : s3_state(s3, sizeof *acl, NULL);
+    struct acl *acl = s3_state(s3, sizeof *acl, NULL);
     if (acl && !canned && http_request_has_body(s3->req)) {
         s3_read_document(s3, &document);
     } else if (acl) {

@@ -17,9 +17,28 @@ bool s3_name_upload(const struct s3 *s3, struct key *upload)
            names_upload(upload, &s3->key, id);
 }
 
-bool s3_open_upload(struct s3 *s3, struct key *upload)
+bool s3_name_part(const struct s3 *s3, struct key *part)
 {
-    enum status st = s3_name_upload(s3, upload) ? stored_exists(s3->worker, upload) : ST_NOT_FOUND;
+    struct key upload;
+    uint64_t number = 0;
+    if (!input_number(s3->req, "partNumber", &number) || number > PARTS_MAX ||
+        !s3_name_upload(s3, &upload))
+        return false;
+    names_part(part, &upload, (unsigned)number);
+    return true;
+}
+
+void s3_find_upload(struct s3 *s3, void (*found)(void *s3, enum status st))
+{
+    struct key upload;
+    if (s3_name_upload(s3, &upload))
+        stored_check(s3->worker, &upload, found, s3);
+    else
+        found(s3, ST_NOT_FOUND);
+}
+
+bool s3_is_open(struct s3 *s3, enum status st)
+{
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchUpload, NULL);
     else if (st)
@@ -43,11 +62,16 @@ static void aborted(void *arg, enum status st, const char *why, const char *md5)
     s3_deleted(s3, st, why, md5);
 }
 
-void s3_abort_upload(struct s3 *s3)
+static void abort_open(void *s3, enum status st)
 {
     struct key upload;
-    if (s3_open_upload(s3, &upload))
+    if (s3_is_open(s3, s3_name_upload(s3, &upload) ? st : ST_NOT_FOUND))
         s3_edit(s3, &upload, NULL, aborted, s3);
+}
+
+void s3_abort_upload(struct s3 *s3)
+{
+    s3_find_upload(s3, abort_open);
 }
 
 struct parts {
@@ -98,10 +122,11 @@ static void parts_listed(void *arg, enum status st)
     s3_answer(s3, 200);
 }
 
-void s3_list_parts(struct s3 *s3)
+static void list_open(void *arg, enum status st)
 {
+    struct s3 *s3 = arg;
     struct parts *parts = s3_state(s3, sizeof *parts, parts_clear);
-    if (!parts || !s3_open_upload(s3, &parts->upload))
+    if (!parts || !s3_is_open(s3, s3_name_upload(s3, &parts->upload) ? st : ST_NOT_FOUND))
         return;
     parts->most = LISTED_MAX;
     if (!input_number(s3->req, "part-number-marker", &parts->after) ||
@@ -112,4 +137,9 @@ void s3_list_parts(struct s3 *s3)
     s3_want_parts(&parts->page, &parts->upload, parts->after);
     parts->page.limit = parts->most < LISTED_MAX ? (size_t)parts->most : LISTED_MAX;
     catalog_start(&parts->page, s3->worker, parts_listed, parts);
+}
+
+void s3_list_parts(struct s3 *s3)
+{
+    s3_find_upload(s3, list_open);
 }
