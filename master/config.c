@@ -14,6 +14,8 @@
 #include "common/format/placement.h"
 #include "common/format/scheme.h"
 
+enum { ABANDON_AFTER_MS = 7 * 86400000 };
+
 /* The table needs the addresses of the config's members; there is one in a process. */
 static struct config the;
 static enum option_switch overwrite; /* unsaid, each door has a default of its own */
@@ -122,7 +124,7 @@ static const struct config defaults = {
     .pool_threads = 8,
     .down_after_ms = 600000,
     .orphan_after_ms = 3600000,
-    .abandon_after_ms = 7 * 86400000,
+    .abandon_after_ms = ABANDON_AFTER_MS,
     .grace_ms = 3000,
     .max_connections = 4096,
     .upload_pause_ms = 600000,
@@ -226,14 +228,16 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
  * own; a shard without one would be an open door. */
 void config_settings(const struct config *config, char *text, size_t size)
 {
-    char least[32] = "", largest[40] = "";
+    char least[32] = "", largest[40] = "", abandon[40] = "";
     if (config->min_replicas != config->replicas / 2 + 1)
         (void)snprintf(least, sizeof least, " --min-replicas=%u", config->min_replicas);
     if (config->max_value)
         (void)snprintf(largest, sizeof largest, " --max-value=%llu", config->max_value);
+    if (config->abandon_after_ms != ABANDON_AFTER_MS)
+        (void)snprintf(abandon, sizeof abandon, " --abandon-after=%ums", config->abandon_after_ms);
     (void)snprintf(
-        text, size, "--replicas=%u --subvolumes=%u%s%s%s%s%s%s%s%s%s", config->replicas,
-        config->subvolumes, least, largest, config->overwrite ? " --overwrite" : "",
+        text, size, "--replicas=%u --subvolumes=%u%s%s%s%s%s%s%s%s%s%s", config->replicas,
+        config->subvolumes, least, largest, abandon, config->overwrite ? " --overwrite" : "",
         config->s3_overwrite ? "" : " --overwrite=false", config->protect ? " --protect" : "",
         config->md5sum ? "" : " --md5sum=false", config->credentials ? " --credentials" : "",
         config->fallback ? " --fallback=" : "", config->fallback ? config->fallback : "");
@@ -241,8 +245,9 @@ void config_settings(const struct config *config, char *text, size_t size)
 
 bool config_adopt(struct config *config, const char *settings)
 {
-    static const char *const names[] = {"replicas",  "subvolumes", "min-replicas", "max-value",
-                                        "overwrite", "protect",    "md5sum",       "fallback"};
+    static const char *const names[] = {"replicas",  "subvolumes", "min-replicas",
+                                        "max-value", "overwrite",  "protect",
+                                        "md5sum",    "fallback",   "abandon-after"};
     bool good = true;
     if (!options_said(&program, "min-replicas"))
         the.min_replicas = 0;

@@ -38,6 +38,7 @@
 #include "master/index/keylock.h"
 #include "master/repair/census.h"
 #include "master/repair/janitor.h"
+#include "master/requests/anywhere.h"
 #include "master/requests/input.h"
 #include "master/requests/routes.h"
 #include "master/requests/snapshots.h"
@@ -164,7 +165,7 @@ static void *run_loop(void *arg)
 
 static void handle_or_unwrap(struct http_request *req, void *worker)
 {
-    if (!s3_handle_forwarded(req, worker))
+    if (!s3_handle_forwarded(req, worker) && !anywhere_handle(req, worker))
         routes_handle(req, worker);
 }
 
@@ -187,7 +188,7 @@ static enum status start_worker(struct server *server, size_t i, uint16_t port)
         .listen = config->listen,
         .port = port,
         .exclusive = i == 0,
-        .handler = config->s3 && server->master.cluster ? handle_or_unwrap : routes_handle,
+        .handler = handle_or_unwrap,
         .answering = routes_answering,
         .arg = worker,
         .name = "larder-master",
@@ -231,10 +232,9 @@ static enum status start_workers(struct server *server)
     server->health = health_new(&server->master.workers[0]);
     server->master.snapshots = snapshots_new(&server->master.workers[0]);
     server->master.census = census_new(&server->master.workers[0]);
-    if (config->s3 && !(server->master.expiry = expiry_new(&server->master.workers[0])))
-        return ST_NO_MEMORY;
+    server->master.expiry = expiry_new(&server->master.workers[0]);
     bool made = server->master.janitor && server->health && server->master.snapshots &&
-                server->master.census;
+                server->master.census && server->master.expiry;
     return made ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -419,6 +419,7 @@ static void free_parts(struct server *server)
         loop_free(master->workers[i].loop);
         free(master->workers[i].latency);
         free(master->workers[i].s3_latency);
+        free(master->workers[i].witnesses);
         buf_free(&master->workers[i].texts[0]);
         buf_free(&master->workers[i].texts[1]);
     }
