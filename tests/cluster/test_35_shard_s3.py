@@ -71,7 +71,8 @@ class AtRest(Door):
 
     def test_credentials_and_a_domain(self):
         folder, options = self.enterContext(tempfile.TemporaryDirectory()), []
-        for name, content in ("secret", "s" * 32), ("credentials", "%s %s admin\n%s %s read\n" % (*ROOT, *READER)):
+        accounts = "%s %s admin\n%s %s read\n" % (*ROOT, *READER)
+        for name, content in ("secret", "s" * 32), ("credentials", accounts):
             options += ["--" + name, os.path.join(folder, name)]
             with open(os.open(options[-1], os.O_CREAT | os.O_WRONLY, 0o600), "w") as file:
                 file.write(content)
