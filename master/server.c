@@ -38,7 +38,6 @@
 #include "master/index/keylock.h"
 #include "master/repair/census.h"
 #include "master/repair/janitor.h"
-#include "master/requests/anywhere.h"
 #include "master/requests/input.h"
 #include "master/requests/routes.h"
 #include "master/requests/snapshots.h"
@@ -165,7 +164,7 @@ static void *run_loop(void *arg)
 
 static void handle_or_unwrap(struct http_request *req, void *worker)
 {
-    if (!s3_handle_forwarded(req, worker) && !anywhere_handle(req, worker))
+    if (!s3_handle_forwarded(req, worker))
         routes_handle(req, worker);
 }
 

@@ -1,6 +1,6 @@
 /*
  * An order: anywhere_order → tried_here → where the key is another shard's: order_end.
- * At that shard: anywhere_handle → route_asked → serve → visit_end. It answers for its own keys
+ * At that shard: anywhere_asked → serve → visit_end. It answers for its own keys
  * only, and redirects for others.
  */
 #include "master/requests/anywhere.h"
@@ -15,12 +15,8 @@
 #include "master/copies/foreign.h"
 #include "master/copies/stored.h"
 #include "master/repair/flag.h"
-#include "master/requests/cors.h"
 #include "master/requests/flows.h"
-#include "master/requests/gate.h"
-#include "master/requests/permit.h"
 #include "master/requests/put.h"
-#include "master/requests/relay.h"
 #include "master/shards/route.h"
 
 /* --- who orders --- */
@@ -175,7 +171,7 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         visit_end(visit, ST_BAD_REQUEST, NULL, NULL);
 }
 
-static void route_asked(struct worker *worker, struct http_request *req)
+void anywhere_asked(struct worker *worker, struct http_request *req)
 {
     size_t len;
     struct key key;
@@ -185,45 +181,4 @@ static void route_asked(struct worker *worker, struct http_request *req)
         foreign_reply(req, st, NULL);
     else
         route_by_key(worker, req, &key, serve);
-}
-
-/* --- relayed reads: their clients follow no redirect to another shard either --- */
-
-static bool is_relayed_read(const struct worker *worker, const struct http_request *req,
-                            struct key *key)
-{
-    const struct http_head *head = http_request_head(req);
-    return (head->method == HTTP_GET || head->method == HTTP_HEAD) &&
-           relay_is_wanted(worker->master->config, req) && !http_request_has(req, "list") &&
-           !http_request_has(req, "unlinked") && !http_request_has(req, "watch") &&
-           !http_request_has(req, "record") && !key_from_path(key, head->path, head->path_len) &&
-           strncmp(key->bytes, "/admin/", 7) != 0;
-}
-
-static void route(struct worker *worker, struct http_request *req)
-{
-    struct key key;
-    if (is_relayed_read(worker, req, &key))
-        get_relayed(worker, req, &key);
-    else
-        route_asked(worker, req);
-}
-
-bool anywhere_handle(struct http_request *req, struct worker *worker)
-{
-    const struct master *master = worker->master;
-    struct key key;
-    if (!shards_active(master->shards) ||
-        (strncmp(http_request_head(req)->path, FOREIGN_PATH "/", strlen(FOREIGN_PATH "/")) != 0 &&
-         !is_relayed_read(worker, req, &key)))
-        return false;
-    atomic_fetch_add_explicit(&worker->requests, 1, memory_order_relaxed);
-    if (cors_answer(master->config, req) ||
-        (master->credentials && !permit_request(master->credentials, req)))
-        return true;
-    if (master->cluster)
-        gate_start(worker, req, route);
-    else
-        route(worker, req);
-    return true;
 }

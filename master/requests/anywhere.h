@@ -9,8 +9,7 @@
 enum status anywhere_order(struct worker *worker, const struct key *key,
                            const struct edit_order *order) MUST_CHECK;
 
-/* Answers what other shards ask below FOREIGN_PATH, and relayed reads of any key. False, and
- * nothing was done, for other requests. */
-bool anywhere_handle(struct http_request *req, struct worker *worker) MUST_CHECK;
+/* Answers what other shards ask below FOREIGN_PATH. */
+void anywhere_asked(struct worker *worker, struct http_request *req);
 
 #endif

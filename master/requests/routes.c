@@ -13,7 +13,9 @@
 #include "common/http/http_server.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/foreign.h"
 #include "master/index/index.h"
+#include "master/requests/anywhere.h"
 #include "master/requests/cors.h"
 #include "master/requests/duplicate.h"
 #include "master/requests/edit.h"
@@ -21,6 +23,7 @@
 #include "master/requests/gate.h"
 #include "master/requests/input.h"
 #include "master/requests/permit.h"
+#include "master/requests/relay.h"
 #include "master/requests/welcome.h"
 #include "master/shards/route.h"
 
@@ -86,14 +89,6 @@ static void route_copy(struct worker *worker, struct http_request *req, const st
         http_reply_status(req, ST_BAD_REQUEST, "from= takes the key that is to be copied");
 }
 
-/* A browser would have to be let in by the volumes, too. */
-static bool is_relayed(const struct config *config, const struct http_request *req)
-{
-    return (config->relay && !http_request_has(req, "redirect") &&
-            !http_request_has(req, "avoid")) ||
-           http_request_has(req, "relay") || cors_origin(config, req);
-}
-
 static void route_change(struct worker *worker, struct http_request *req, const struct key *key)
 {
     const struct edit_flow *flow = NULL;
@@ -131,8 +126,6 @@ static void route_key(struct worker *worker, struct http_request *req, const str
         route_change(worker, req, key);
     else if (http_request_has(req, "record"))
         keys_record(worker, req, key);
-    else if (is_relayed(worker->master->config, req))
-        get_relayed(worker, req, key);
     else
         get_start(worker, req, key);
 }
@@ -162,6 +155,8 @@ static void route(struct worker *worker, struct http_request *req)
             list_sizes_part(worker, req);
         else if (reads && is_page(path, len, "/admin/events"))
             watch_feed(worker, req);
+        else if (!strncmp(path, FOREIGN_PATH "/", strlen(FOREIGN_PATH "/")))
+            anywhere_asked(worker, req);
         else
             admin_start(worker, req);
         return;
@@ -186,6 +181,9 @@ static void route(struct worker *worker, struct http_request *req)
                           st == ST_BAD_REQUEST
                               ? "a key has 2 to 1024 bytes, no NUL, and no broken escapes"
                               : NULL);
+    else if (reads && relay_is_wanted(worker->master->config, req) &&
+             !http_request_has(req, "record"))
+        get_relayed(worker, req, &key); /* of any shard: such clients follow no redirects */
     else
         route_by_key(worker, req, &key, route_key);
 }

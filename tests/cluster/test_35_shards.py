@@ -75,14 +75,16 @@ class Moves(Filled):
         poll("the taker makes the third copy", 30 * SLOW, lambda: len(store.places_with(key)) == 3)
         for volume in store.volumes:
             volume.kill()
-        self.assertEqual(store.at(second, "HEAD", key, query="relay").headers.get("content-type"), "text/odd")
+        answer = store.at(second, "HEAD", key, query="relay")
+        self.assertEqual(answer.headers.get("content-type"), "text/odd")
 
     def test_a_long_upload_holds_up_the_move_and_nobody_else(self):
         store = self.new_store(**SMALL)
         before, slow, behind = [k for k in map("/k{:02}".format, range(99)) if owner(k, [1, 2]) == 2][:3]
         with socket.create_connection(("127.0.0.1", store.port), 30) as upload:
             upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n/k" % slow.encode())
-            poll("the key is locked", 10 * SLOW, lambda: store.admin("/admin/status")["queues"]["locked_keys"])
+            poll("the key is locked", 10 * SLOW,
+                 lambda: store.admin("/admin/status")["queues"]["locked_keys"])
             second = store.new_shard().start()
             poll("the move has come to it", 30 * SLOW, lambda: store.map(store.master)["given"] == slow)
             self.fill(store, [before, behind])
@@ -113,8 +115,8 @@ class Absences(Filled):
         old.stop()
         shutil.move(old.dir, new.dir)
         new.start()
-        poll("it is found", 20 * SLOW,
-             lambda: store.at(store.master, "GET", key, follow=False).headers.get("location") == new.url + key)
+        poll("it is found", 20 * SLOW, lambda: store.at(
+            store.master, "GET", key, follow=False).headers.get("location") == new.url + key)
         self.assert_served(store, [key], [store.master])
 
     def test_an_index_from_before_a_move_serves_nothing(self):
@@ -176,7 +178,8 @@ class Joining(Filled):
     def test_requests_that_make_no_sense(self):
         store = self.new_store(**SMALL)
         for page, body, status in [("shards?remove", store.url, 409), ("shards?remove", "7", 404),
-                                   ("shards?join", store.url, 400), ("shards", "{}", 400), ("take", "x", 400)]:
+                                   ("shards?join", store.url, 400), ("shards", "{}", 400),
+                                   ("take", "x", 400)]:
             self.expect(fetch("POST", store.url + "/admin/" + page, body.encode()), status)
 
 

@@ -6,18 +6,7 @@
 
 #include "master/shards/follow.h"
 #include "master/shards/merge.h"
-#include "master/shards/route.h"
-
-void shards_settle(struct worker *worker UNUSED, shards_located *located, void *arg)
-{
-    located(arg, ST_OK, 0);
-}
-
-bool route_if_gone(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                   const struct key *key UNUSED)
-{
-    return false;
-}
+#include "tests/flow/fake_route.h"
 
 void merge_start(struct merge *merge UNUSED, struct worker *worker UNUSED, struct buf *path UNUSED)
 {

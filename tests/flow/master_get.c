@@ -5,6 +5,7 @@
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
+#include "tests/flow/fake_route.h"
 #include "tests/flow/fake_volumes.h"
 
 #define VALUE  "HASH00000000000000000000000000000001v1:1,v2:1,v3:1"

@@ -11,6 +11,7 @@
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_replicate.h"
+#include "tests/flow/fake_route.h"
 #include "tests/flow/fake_verdict.h"
 #include "tests/flow/fake_volumes.h"
 

@@ -7,6 +7,7 @@
 #include "tests/flow/fake_keylock.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
+#include "tests/flow/fake_route.h"
 #include "tests/flow/fake_verdict.h"
 #include "tests/flow/fake_volumes.h"
 

@@ -1,0 +1,26 @@
+/* A store with one master: nobody is sent to another shard. */
+#ifndef LARDER_TESTS_FLOW_FAKE_ROUTE_H
+#define LARDER_TESTS_FLOW_FAKE_ROUTE_H
+
+#include <check.h>
+
+#include "master/shards/route.h"
+
+void shards_settle(struct worker *at UNUSED, shards_located *located, void *arg)
+{
+    located(arg, ST_OK, 0);
+}
+
+bool route_if_gone(struct worker *at UNUSED, struct http_request *req UNUSED,
+                   const struct key *which UNUSED)
+{
+    return false;
+}
+
+void route_to_shard(struct worker *at UNUSED, struct http_request *req UNUSED,
+                    unsigned shard UNUSED)
+{
+    ck_abort();
+}
+
+#endif
