@@ -8,6 +8,9 @@
  * a request. From then on another is asked only where there was no connection at all: whatever else
  * failed may have been done already, and a PUT's body may have been read up.
  *
+ * A master of another shard gets the one request that was redirected there, and never becomes
+ * `current`.
+ *
  * Messages are made here too, so that all commands say alike what was asked, who answered, and what
  * can be done.
  */
@@ -42,6 +45,7 @@ enum {
     SILENT_MS = 250,           /* and where nobody did, nobody is asked for so long */
     ELECTION_MS = 30 * 1000,   /* masters take --session-ttl to replace one that writes (10 s) */
     ELECTION_PAUSE_MS = 250,
+    HOPS = 8, /* between shards, before a request begins anew */
     RETRIES = 9,
     RETRY_PAUSE_MS = 50, /* before the first; doubled each time */
     GONE_MS = 25 * 1000, /* of silence, after which nothing is tried again */
@@ -58,6 +62,10 @@ struct client {
     uint64_t silent_until;      /* up to which all are believed not to */
     uint64_t silent_since;      /* 0: the last search found one */
     const char *post_fields[2];
+    bool sharded;          /* the store is, by the last answer of `current` */
+    char other[WHY];       /* "http://host:port" that got the last request; "": `current` did */
+    struct buf living;     /* such ones that have answered, each with a '/' behind, */
+    uint64_t living_until; /* and are believed to live up to then */
 };
 
 /* --- who to ask --- */
@@ -118,6 +126,7 @@ void client_free(struct client *client)
     for (size_t i = 0; i < client->count; i++)
         free(client->masters[i]);
     http_fetcher_free(client->fetcher);
+    buf_free(&client->living);
     free(client);
 }
 
@@ -128,6 +137,11 @@ const char *const *client_masters(struct client *client)
     client->masters[0] = first;
     client->current = 0;
     return (const char *const *)client->masters;
+}
+
+const char *client_answerer(const struct client *client)
+{
+    return client->other[0] ? client->other : client->masters[client->current];
 }
 
 /* --- who lives --- */
@@ -183,6 +197,7 @@ static enum found look(struct client *client, size_t i)
     enum found found = judge(client, why);
     if (found == FOUND_MASTER) {
         client->current = i;
+        client->sharded = client_field(client, "Larder-Shard") != NULL;
         client->silent_since = 0;
         client->lives_until = loop_now_ms() + LIVES_MS;
     }
@@ -258,14 +273,25 @@ static bool go_to(struct client *client, const char *url)
     return look(client, i) == FOUND_MASTER;
 }
 
-static enum status send_to_current(struct client *client, struct http_call_spec *spec,
-                                   const char *path)
+/* To client_answerer(). */
+static enum status send_once(struct client *client, struct http_call_spec spec, const char *path)
 {
     struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s", client->masters[client->current], path);
-    spec->url = buf_text(&url);
-    enum status st = buf_ok(&url) ? http_fetch(client->fetcher, spec) : ST_NO_MEMORY;
+    buf_addf(&url, "%s%s", client_answerer(client), path);
+    spec.url = buf_text(&url);
+    spec.connect_timeout_ms = CONNECT_MS;
+    enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
     buf_free(&url);
+    return st;
+}
+
+static enum status send_to_current(struct client *client, const struct http_call_spec *spec,
+                                   const char *path)
+{
+    client->other[0] = 0;
+    enum status st = send_once(client, *spec, path);
+    if (!st)
+        client->sharded = client_field(client, "Larder-Shard") != NULL;
     client->lives_until = st ? 0 : loop_now_ms() + LIVES_MS;
     if (st)
         (void)snprintf(client->why[client->current], WHY, "%s", http_fetch_why(client->fetcher));
@@ -290,33 +316,100 @@ static enum status follow_redirect(struct client *client, bool before, uint64_t 
     return interrupt_seen() ? ST_CLOSED : ST_OK;
 }
 
-/* A spec without limits of its own for the whole call has none; upload.c and rebalance.c set
- * theirs.
- */
-enum status client_send(struct client *client, const struct http_call_spec *spec, const char *path)
+static unsigned long shard_of_answer(const struct client *client)
 {
-    struct http_call_spec own = *spec;
-    bool repeatable = !spec->has_body || spec->body;
+    const char *field = client_field(client, "Larder-Shard");
+    return field ? strtoul(field, NULL, 10) : 0;
+}
+
+/* Makes `other` the master that the last answer points to; false where it does not live. One of
+ * the shard `home` is its writer, and becomes `current` instead. */
+static bool turn_to_other(struct client *client, unsigned long home)
+{
+    const struct http_call_spec health = {.method = "GET", .timeout_ms = LOOK_MS};
+    const char *url = client_field(client, "Location");
+    size_t scheme = url ? url_scheme_in(url) : 0;
+    char entry[WHY + 1];
+    if (!scheme)
+        return false;
+    (void)snprintf(client->other, WHY, "%s%.*s", url_scheme(), (int)strcspn(url + scheme, "/?"),
+                   url + scheme);
+    (void)snprintf(entry, sizeof entry, "%s/", client->other);
+    if (loop_now_ms() >= client->living_until) {
+        buf_clear(&client->living);
+        client->living_until = loop_now_ms() + LIVES_MS;
+    }
+    if (strstr(buf_text(&client->living), entry))
+        return true;
+    if (send_once(client, health, "/admin/health"))
+        return false;
+    if (shard_of_answer(client) == home)
+        return go_to(client, entry);
+    buf_adds(&client->living, entry);
+    return true;
+}
+
+/* ST_SHARD: nothing was done, as the way has led in circles or to one that does not answer. */
+static enum status follow_shards(struct client *client, const struct http_call_spec *spec,
+                                 const char *path)
+{
+    unsigned long home = shard_of_answer(client);
+    for (int hop = 0; hop < HOPS && turn_to_other(client, home); hop++) {
+        enum status st = send_once(client, *spec, path);
+        if (st || client_status(client) != 307)
+            return st == ST_UNAVAILABLE ? ST_SHARD : st;
+    }
+    return ST_SHARD;
+}
+
+static bool is_repeatable(const struct http_call_spec *spec)
+{
+    return !spec->has_body || spec->body;
+}
+
+static enum status send_following(struct client *client, const struct http_call_spec *spec,
+                                  const char *path)
+{
     uint64_t until = loop_now_ms() + ELECTION_MS;
     size_t dead = 0;
     bool redirected = false;
     enum status st = ST_OK;
-    own.connect_timeout_ms = CONNECT_MS;
     while (!st) {
         if (find_master(client) != FOUND_MASTER)
             return interrupt_seen() ? ST_CLOSED : ST_UNAVAILABLE;
-        st = send_to_current(client, &own, path);
+        st = send_to_current(client, spec, path);
         /* There was no connection, so nothing of the body is gone yet. */
         if (st == ST_UNAVAILABLE && dead++ < client->count) {
             st = ST_OK;
-        } else if (st || client_status(client) != 307 || !repeatable) {
+        } else if (st || client_status(client) != 307 || !is_repeatable(spec)) {
             break;
-        } else {
+        } else if (!client->sharded) {
             st = follow_redirect(client, redirected, until);
             redirected = true;
+        } else {
+            st = follow_shards(client, spec, path);
+            if (st != ST_SHARD || loop_now_ms() > until)
+                break;
+            interrupt_sleep(ELECTION_PAUSE_MS); /* the shards miss one of them within seconds */
+            st = interrupt_seen() ? ST_CLOSED : ST_OK;
         }
     }
     return st;
+}
+
+/* A spec without limits of its own for the whole call has none; upload.c and rebalance.c set
+ * theirs. The way of a body that is read in pieces is found by a POST, which needs the same right
+ * and is redirected alike, but does nothing to a key. */
+enum status client_send(struct client *client, const struct http_call_spec *spec, const char *path)
+{
+    const struct http_call_spec probe = {.method = "POST", .timeout_ms = ANSWER_MS};
+    if (!client->sharded || is_repeatable(spec))
+        return send_following(client, spec, path);
+    enum status st = send_following(client, &probe, path);
+    if (st || client_status(client) != 405)
+        return st;
+    st = send_once(client, *spec, path);
+    return st == ST_UNAVAILABLE ? ST_SHARD : st;
 }
 
 bool client_again(const struct client *client, enum status st, unsigned *tries)
@@ -354,7 +447,8 @@ bool client_is_writer(const struct json *status)
 /* "http://host:port" of the master that writes; "": there is none, or one master only. */
 static enum status ask_for_writer(struct client *client, struct buf *url)
 {
-    enum status st = client_request(client, "GET", "/admin/status");
+    enum status st =
+        client_request(client, "GET", client->sharded ? "/admin/status?own" : "/admin/status");
     /* Without the right admin: the others redirect any POST, and this one does nothing. */
     if (!st && (client_status(client) == 401 || client_status(client) == 403))
         st = client_request(client, "POST", "/admin/health");
@@ -462,7 +556,7 @@ bool client_reason(const struct client *client, struct buf *out)
 void client_why(const struct client *client, enum status st, struct buf *out)
 {
     struct buf reason = BUF_INIT;
-    const char *master = client->masters[client->current];
+    const char *master = client_answerer(client);
     if (st == ST_UNAVAILABLE) {
         buf_addf(out, ": no master answers at");
         for (size_t i = 0; i < client->count; i++)
@@ -472,6 +566,11 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         buf_addf(out, ": %s did not answer in time", master);
     } else if (st == ST_PEER) {
         buf_addf(out, ": the connection to %s broke off; try again", master);
+    } else if (st == ST_SHARD) {
+        buf_addf(out,
+                 ": the store points to its master at %s, which does not serve this machine; see "
+                 "'larder status', and that master's --advertise",
+                 master);
     } else if (st) {
         buf_addf(out, ": %s", status_text(st));
     } else {
@@ -479,9 +578,10 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         buf_addf(out, ": %s answered %d (%s)", master, http, status_reason(http));
         if (client_reason(client, &reason))
             buf_addf(out, ": %s", buf_text(&reason));
-        if (http == 409) /* what the reader can do; the master says what went wrong */
+        if (http == 307 ||
+            http == 409) /* what the reader can do; the master says what went wrong */
             buf_adds(out, "; try again in a moment");
-        else if (http == 503)
+        else if (http == 503 && !strstr(buf_text(&reason), "shard"))
             buf_adds(out, "; 'larder status' shows the volumes");
     }
     buf_free(&reason);

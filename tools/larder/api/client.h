@@ -39,8 +39,8 @@ enum status client_post(struct client *client, const char *path, const char *tex
 /* From now on this header ("Name: value", the caller's) goes with each client_post(). */
 void client_post_with(struct client *client, const char *field);
 /* As client_request; all but the URL is in the spec. A 307, by which one of several masters points
- * to the one that writes, is followed, but for one whose body is read in pieces:
- * client_find_writer() first. */
+ * to the one that writes or to another shard, is followed. A body that is read in pieces is sent
+ * once, to the key's shard: client_find_writer() first. ST_SHARD: that cannot be reached. */
 enum status client_send(struct client *client, const struct http_call_spec *spec,
                         const char *path) MUST_CHECK;
 
@@ -60,6 +60,7 @@ bool client_is_writer(const struct json *status);
 void client_find_writer(struct client *client);
 
 /* Of the last answer; they stay until the next request. */
+const char *client_answerer(const struct client *client); /* "http://host:port" */
 int client_status(const struct client *client);
 const char *client_field(const struct client *client, const char *name);
 const char *client_body(const struct client *client, size_t *len);

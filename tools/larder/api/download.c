@@ -341,7 +341,7 @@ static void keep_tag(struct get *get)
 static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
 {
     struct buf url = BUF_INIT;
-    buf_adds(&url, client_masters(get->client)[0]);
+    buf_adds(&url, client_answerer(get->client));
     key_encode(&url, get->key.bytes, get->key.len);
     buf_adds(&url, "?relay");
     spec.url = buf_text(&url);

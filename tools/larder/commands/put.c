@@ -52,7 +52,12 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
         say_error("reading the value from the keyboard; Ctrl-D ends it, Ctrl-C stores nothing.\n"
                   "A file is stored by 'larder put KEY FILE' or 'larder put FILE PREFIX/'.");
     share = (struct progress_share){.progress = typed ? NULL : progress_of_bytes("storing", total)};
-    enum status st = upload_send(upload, client, key, type_of(put, key, upload->file), &share);
+    enum status st;
+    unsigned tries = 0;
+    do /* the key may have moved to another shard just now */
+        st = upload_send(upload, client, key, type_of(put, key, upload->file), &share);
+    while (!st && client_status(client) == 307 && upload->length > 0 &&
+           client_again(client, st, &tries));
     progress_free(share.progress);
     good = !st && client_status(client) == 201;
     if (!good && !upload->failed)
