@@ -82,6 +82,8 @@ static void replace(struct shards *shards, struct shard_map *map, struct peer *p
                   "event=%s number=%" PRIu64 " shard=%u shards=%zu joins=%u leaves=%u",
                   shard_map_find(map, map->self) ? "list" : "removed", map->number, map->self,
                   map->count, map->joins, map->leaves);
+    if (!old || map->number != old->number || strcmp(map->given, old->given) != 0)
+        shards->advanced_ms = loop_now_ms();
     free(old);
     free(shards->peers);
     shards->map = map;

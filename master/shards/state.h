@@ -35,6 +35,7 @@ struct shards {
     pthread_rwlock_t lock;       /* over what follows */
     struct shard_map *map;       /* as the index has it */
     struct peer *peers;          /* of map->shards, in their order */
+    uint64_t advanced_ms;        /* loop_now_ms() of the last new list or batch given */
     bool unread;                 /* the index may have another one by now: no key is served */
     bool restored;               /* index_restored(), as of the map */
     char closed[SHARD_POSITION]; /* keys before it that are to leave get no lock */
