@@ -2,8 +2,8 @@
  * The path: census_tick → begin → count_key for each key (key_walk.h) → counted.
  *
  * A rest of many times what it took follows each page of the index, so that clients do not notice.
- * An index without changes is not read again. Where a volume has come or gone, what was counted is
- * of the past, and the counting begins anew.
+ * An index without changes is not read again. Where a volume or shard has come or gone, what was
+ * counted is of the past, and the counting begins anew.
  */
 #include "master/repair/census.h"
 
@@ -19,12 +19,20 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/repair/key_walk.h"
+#include "master/shards/shards.h"
 #include "master/volumes/volumes.h"
 
 enum {
     REST = 49,         /* times what a page took: a fiftieth of a core */
+    REST_MOVED = 4,    /* after keys have moved between shards, when the last count is far off */
     CHECK_MS = 1000,   /* between two looks at the volumes */
     REST_MIN_MS = 2000 /* between two counts; and at least as long as the last one took */
+};
+
+/* Of the map of shards; all zero without one. */
+struct sharding {
+    uint64_t list; /* the last by which no keys moved */
+    uint64_t given;
 };
 
 struct census {
@@ -37,6 +45,7 @@ struct census {
     uint64_t state;             /* of the index when this count began, */
     uint64_t began_ms, next_ms; /* of loop_now_ms(): then; none begins before the other */
     pthread_mutex_t lock;       /* over what follows */
+    uint64_t list;              /* see struct sharding: of this count, or the last */
     struct census_count now, own_now;
     struct census_report report;  /* but for its age; its count is that of the last whole one */
     uint64_t told_ms, told_state; /* `began_ms` and `state` of what is in it */
@@ -91,13 +100,25 @@ static uint64_t state_of(struct index *index)
     return index_sequence(index) + changes;
 }
 
-static void begin(struct census *census, uint64_t reach)
+static struct sharding sharding_of(struct shards *shards)
 {
-    bool moved = reach != census->reach;
+    if (!shards_active(shards))
+        return (struct sharding){0};
+    const struct shard_map *map = shards_hold(shards);
+    struct sharding now = {map->number - shard_map_moves(map), map->moved};
+    shards_release(shards);
+    return now;
+}
+
+static void begin(struct census *census, uint64_t reach, uint64_t list)
+{
+    bool moved = reach != census->reach || list != census->list;
+    census->walk.rest = list != census->list && census->began_ms ? REST_MOVED : REST;
     census->reach = reach;
     census->began_ms = loop_now_ms();
     census->state = state_of(census->worker->master->index);
     (void)pthread_mutex_lock(&census->lock);
+    census->list = list;
     census->now = census->own_now = (struct census_count){0};
     census->report.whole = census->report.whole && !moved;
     if (!census->report.whole)
@@ -128,7 +149,9 @@ static void counted(void *arg, enum status st)
     census->next_ms = now + (took > REST_MIN_MS ? took : REST_MIN_MS);
     if (st)
         return;
+    uint64_t given = sharding_of(census->worker->master->shards).given;
     (void)pthread_mutex_lock(&census->lock);
+    census->report.given = given;
     census->report.count = census->now;
     census->report.own = census->own_now;
     census->report.whole = true;
@@ -143,13 +166,14 @@ static void census_tick(void *arg)
     struct census *census = arg;
     const struct master *master = census->worker->master;
     uint64_t reach = volumes_reach_stamp(master->volumes);
-    bool moved = reach != census->reach;
+    uint64_t list = sharding_of(master->shards).list;
+    bool moved = reach != census->reach || list != census->list;
     bool news = !census->report.whole || census->told_state != state_of(master->index);
     if (moved)
         key_walk_stop(&census->walk);
     if (!census->walk.running && !index_warming(master->index) &&
         (moved || (news && loop_now_ms() >= census->next_ms)))
-        begin(census, reach);
+        begin(census, reach, list);
     loop_timer_set(census->timer, CHECK_MS);
 }
 
@@ -205,8 +229,10 @@ void census_free(struct census *census)
 void census_look(struct census *census, struct census_report *report)
 {
     uint64_t state = state_of(census->worker->master->index);
+    uint64_t list = sharding_of(census->worker->master->shards).list;
     (void)pthread_mutex_lock(&census->lock);
     *report = census->report;
+    report->whole &= list == census->list;
     if (!report->whole) {
         report->count = census->now;
         report->own = census->own_now;

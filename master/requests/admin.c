@@ -25,8 +25,10 @@
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
 #include "master/requests/verdict.h"
+#include "master/shards/ask.h"
 #include "master/shards/members.h"
 #include "master/shards/route.h"
+#include "master/shards/view.h"
 #include "master/volumes/volumes.h"
 
 static void health(struct worker *worker, struct http_request *req)
@@ -45,27 +47,54 @@ static void ready(struct worker *worker, struct http_request *req)
     http_reply_status(req, verdict_is_ready(&verdict) ? ST_OK : ST_UNAVAILABLE, text);
 }
 
+/* To a shard that was removed they all look read-only. */
 static void list_volumes(struct worker *worker, struct http_request *req)
 {
     struct buf text = BUF_INIT;
+    struct shard_view view;
+    if (shards_are_meant(worker, req) && shards_view(worker->master->shards, &view) &&
+        view.removed && route_to_first(worker, req))
+        return;
     volumes_json(worker->master->volumes, &text);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
     buf_free(&text);
+}
+
+static void demanded(void *req, const struct shard_answers *all)
+{
+    if (!all)
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+    else if (all->why[0])
+        http_reply_status(req, ST_SHARD, all->why);
+    else
+        http_reply(req, 204, NULL, 0);
+}
+
+/* Of this janitor, or by `own_path` of each shard's. PUT is sent again where a kept connection
+ * turns out to be closed. */
+static void demand(struct worker *worker, struct http_request *req, const char *own_path,
+                   void (*begin)(struct janitor *janitor))
+{
+    enum { ANSWER_MS = 4000 };
+    if (shards_are_meant(worker, req)) {
+        shards_ask_all(worker, "PUT", own_path, ANSWER_MS, demanded, req);
+        return;
+    }
+    begin(worker->master->janitor);
+    http_reply(req, 204, NULL, 0);
 }
 
 /* A sweep of the index now: keys with copies on volumes that no longer count are found and
  * repaired. */
 static void repair(struct worker *worker, struct http_request *req)
 {
-    janitor_demand_sweep(worker->master->janitor);
-    http_reply(req, 204, NULL, 0);
+    demand(worker, req, "/admin/repair?own", janitor_demand_sweep);
 }
 
 /* An audit now: index and volumes are compared, and what differs is repaired. */
 static void scrub(struct worker *worker, struct http_request *req)
 {
-    janitor_demand_audit(worker->master->janitor);
-    http_reply(req, 204, NULL, 0);
+    demand(worker, req, "/admin/scrub?own", janitor_demand_audit);
 }
 
 /* --- GET /admin/digest: a digest of this index at one moment, with its sequence, by which those of

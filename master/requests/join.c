@@ -34,6 +34,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/requests/flows.h"
+#include "master/shards/ask.h"
 #include "master/volumes/probe.h"
 #include "master/volumes/registry.h"
 #include "master/volumes/volumes.h"
@@ -375,7 +376,10 @@ static void join_finish(struct join *join, enum status st, const char *format, .
     if (format)
         (void)vsnprintf(text, sizeof text, format, values);
     va_end(values);
-    http_reply_status(join->req, st, format ? text : NULL);
+    if (st || !format)
+        http_reply_status(join->req, st, format ? text : NULL);
+    else
+        shards_reply_when_known(join->worker, join->req, text);
     registry_change_free(&join->change);
     loop_timer_free(join->timer);
     free(join);

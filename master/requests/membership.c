@@ -9,6 +9,9 @@
  * For all:
  *   member_recorded   index and table have it
  *   member_finish
+ *
+ * With shards the first one makes all changes. Each flushes and counts for itself, when it is asked
+ * for volume-keys?own[&work]: count_everywhere → member_summed → member_counted.
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -17,6 +20,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/format/key.h"
@@ -32,10 +36,15 @@
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
 #include "master/requests/verdict.h"
+#include "master/shards/ask.h"
+#include "master/shards/members.h"
+#include "master/shards/route.h"
 #include "master/volumes/registry.h"
 #include "master/volumes/volumes.h"
 
 #define NO_SUCH_VOLUME "the store has no such volume"
+
+enum { COUNT_MS = 280 * 1000 }; /* for a shard to look through its index */
 
 enum wish { WISH_ADD, WISH_DRAIN, WISH_KEEP, WISH_REMOVE, WISH_REMOVE_LOST, WISH_COUNT };
 
@@ -45,6 +54,7 @@ struct member {
     struct http_request *req;
     enum wish wish;
     char name[VOLUME_NAME_MAX + 1];
+    bool with_work; /* that is counted too, after a flush */
     bool draining;  /* when the removal was asked for */
     unsigned turns; /* of its facts, then */
     struct flush_loops flush;
@@ -135,7 +145,7 @@ static void count_keys(void *arg)
     struct member *member = arg;
     struct index *index = member->worker->master->index;
     struct buf all = BUF_INIT;
-    if (member->wish != WISH_COUNT)
+    if (member->with_work)
         member->st = index_scan_work(index, &all, count_work, member);
     if (!member->st)
         member->st = index_scan_naming(index, member->name, count_key, member);
@@ -155,9 +165,14 @@ static void member_flushed(void *arg, enum status st)
 static void reply_count(struct member *member)
 {
     struct buf text = BUF_INIT;
-    buf_addf(&text, "{\"keys\":%" PRIu64 "}\n", member->keys);
+    buf_addf(&text, "{\"keys\":%" PRIu64, member->keys);
+    if (member->with_work)
+        buf_addf(&text, ",\"work\":%" PRIu64 ",\"draining\":%s", member->work,
+                 member->draining ? "true" : "false");
+    buf_adds(&text, "}\n");
     http_text_reply(member->req, 200, HTTP_TEXT_JSON, &text);
     buf_free(&text);
+    flush_loops_free(&member->flush);
     free(member);
 }
 
@@ -185,6 +200,69 @@ static void member_counted(void *arg)
         submit(member);
 }
 
+/* --- the same of all shards --- */
+
+static void member_summed(void *arg, const struct shard_answers *all)
+{
+    struct member *member = arg;
+    if (!all || all->why[0]) {
+        member_finish(member, all ? ST_SHARD : ST_NO_MEMORY, "%s",
+                      all ? all->why : status_text(ST_NO_MEMORY));
+        return;
+    }
+    for (size_t i = 0; i < all->map->count; i++) {
+        const struct json *count = all->list[i].json;
+        if (!count)
+            member->st = ST_PEER;
+        member->keys += (uint64_t)json_int(json_member(count, "keys"), 0);
+        member->work += (uint64_t)json_int(json_member(count, "work"), 0);
+        member->draining &= json_bool(json_member(count, "draining"), false);
+    }
+    if (!all->agree || (member->with_work && shard_map_moves(all->map)))
+        member_finish(
+            member, ST_SHARD,
+            "keys are moving between shards; try again when 'larder status' shows the end");
+    else
+        member_counted(member);
+}
+
+static void count_everywhere(struct member *member)
+{
+    struct shards *shards = member->worker->master->shards;
+    unsigned unaware = member->wish == WISH_REMOVE ? shards_unaware(shards, true) : 0;
+    char why[SHARDS_WHY];
+    struct buf path = BUF_INIT;
+    buf_addf(&path, "/admin/volume-keys?own%s&volume=", member->with_work ? "&work" : "");
+    key_encode(&path, member->name, strlen(member->name));
+    if (unaware)
+        member_finish(member, ST_SHARD, "all shards must know of the draining, and %s",
+                      shards_why(shards, unaware, why));
+    else if (buf_ok(&path))
+        shards_ask_all(member->worker, "GET", buf_text(&path), COUNT_MS, member_summed, member);
+    else
+        member_finish(member, ST_NO_MEMORY, NULL);
+    buf_free(&path);
+}
+
+/* A removal is never judged by one shard, nor by an index that is out of date. */
+static void member_count(struct member *member)
+{
+    struct worker *worker = member->worker;
+    struct master *master = worker->master;
+    bool sharded = shards_active(master->shards);
+    member->with_work = member->wish == WISH_REMOVE || http_request_has(member->req, "work");
+    if (sharded && (member->wish == WISH_REMOVE || !http_request_has(member->req, "own")))
+        count_everywhere(member);
+    else if (sharded && index_restored(master->index))
+        member_finish(member, ST_SHARD, "its index is out of date: run 'larder verify --repair'");
+    else if (sharded && member->with_work && !master_may_write(master))
+        member_finish(member, ST_NOT_WRITER, NULL);
+    else if (member->with_work)
+        flush_loops_start(&member->flush, master, worker->loop, member_flushed, member);
+    else
+        member_flushed(member, ST_OK);
+}
+
 /* --- the way of a request --- */
 
 /* Only a count is also of a volume that is not in the store (any more): it may have keys, too. A
@@ -208,12 +286,10 @@ static void member_start(struct worker *worker, struct http_request *req, enum w
     (void)volumes_facts(volumes, member->name, &facts);
     member->draining = facts.draining;
     member->turns = facts.turns;
-    if (wish == WISH_COUNT)
-        member_flushed(member, ST_OK);
-    else if (!known)
+    if (!known && wish != WISH_COUNT)
         member_finish(member, ST_NOT_FOUND, NO_SUCH_VOLUME);
-    else if (wish == WISH_REMOVE)
-        flush_loops_start(&member->flush, worker->master, worker->loop, member_flushed, member);
+    else if (wish == WISH_REMOVE || wish == WISH_COUNT)
+        member_count(member);
     else
         submit(member);
 }
@@ -236,6 +312,8 @@ static void member_named(struct worker *worker, struct http_request *req, enum s
                           "that is no base URL of a volume: http://host:port[/path]");
     else if (st)
         http_reply_status(req, st, NULL);
+    else if (route_to_first(worker, req))
+        return;
     else if (wish == WISH_ADD)
         join_start(worker, req, name);
     else
@@ -318,7 +396,10 @@ static void member_finish(struct member *member, enum status st, const char *for
     if (format)
         (void)vsnprintf(text, sizeof text, format, values);
     va_end(values);
-    http_reply_status(member->req, st, format ? text : NULL);
+    if (st || !format)
+        http_reply_status(member->req, st, format ? text : NULL);
+    else
+        shards_reply_when_known(member->worker, member->req, text);
     registry_change_free(&member->change);
     flush_loops_free(&member->flush);
     free(member);

@@ -2,6 +2,7 @@
  * other: a page is not of one instant. */
 #include <inttypes.h>
 #include <stdbool.h>
+#include <stdlib.h>
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
@@ -18,17 +19,12 @@
 #include "master/repair/census.h"
 #include "master/repair/janitor.h"
 #include "master/requests/flows.h"
+#include "master/requests/status_shards.h"
 #include "master/requests/verdict.h"
+#include "master/shards/view.h"
 #include "master/volumes/volumes_state.h"
 
-static void reply(struct worker *worker, struct http_request *req, const char *type,
-                  void (*write)(struct master *master, struct buf *out))
-{
-    struct buf text = BUF_INIT;
-    write(worker->master, &text);
-    http_text_reply(req, 200, type, &text);
-    buf_free(&text);
-}
+enum { SHARD_MS = 1500 }; /* for a shard to tell its part of the status */
 
 /* Of all loops together. */
 static struct http_server_stats add_requests(const struct master *master)
@@ -122,7 +118,9 @@ static void look_at_room(struct master *master, const struct census_report *cens
 
 /* --- GET /admin/status --- */
 
-static void write_status(struct master *master, struct buf *out)
+/* `all`: NULL where it is of this master alone. `part`: see STATUS_PART. */
+static void write_status(struct master *master, const struct shard_answers *all, bool part,
+                         struct buf *out)
 {
     struct http_server_stats sum = add_requests(master);
     const struct config *config = master->config;
@@ -134,9 +132,20 @@ static void write_status(struct master *master, struct buf *out)
     struct capacity capacity;
     janitor_counters(master->janitor, &waiting, &settled);
     index_id(master->index, id);
-    verdict_look(master, &verdict);
+    (all || part ? verdict_of_master : verdict_look)(master, &verdict);
     census_look(master->census, &census);
     look_at_room(master, &census, &capacity);
+    if (all) {
+        waiting = status_fold(all, NULL, "work", STATUS_SUM);
+        settled = status_fold(all, NULL, "settled", STATUS_SUM);
+        /* What goes by the room that is taken is of all shards already. */
+        capacity.at_most = status_fold(all, "room", "at_most", STATUS_MOST);
+        capacity.values = status_fold(all, "room", "values_estimate",
+                                      capacity.at_most ? STATUS_MOST : STATUS_SUM);
+        status_sum_census(all, &census);
+        status_add_problems(all, &verdict);
+        verdict_of_copies(&census, config->replicas, &verdict);
+    }
     buf_addc(out, '{');
     verdict_json(&verdict, out);
     buf_addf(out,
@@ -162,13 +171,58 @@ static void write_status(struct master *master, struct buf *out)
              ",\"at_most\":%s,\"exact\":%s},\n",
              capacity.total, capacity.free, capacity.values, capacity.at_most ? "true" : "false",
              census.exact ? "true" : "false");
-    janitor_json(master->janitor, out);
+    if (all)
+        status_write_shards(all, out);
+    else
+        janitor_json(master->janitor, out);
+    if (part)
+        status_write_part(master, &census, out);
+    if (shards_active(master->shards))
+        buf_addf(out, "\"shard\":%u,", shards_self(master->shards));
     cluster_json(master->cluster, out);
     buf_addf(out,
              "\"requests\":{\"connections\":%" PRIu64 ",\"total\":%" PRIu64 ",\"refused\":%" PRIu64
              ",\"2xx\":%" PRIu64 ",\"3xx\":%" PRIu64 ",\"4xx\":%" PRIu64 ",\"5xx\":%" PRIu64 "}}\n",
              sum.connections, sum.requests, sum.refused, sum.answers[2], sum.answers[3],
              sum.answers[4], sum.answers[5]);
+}
+
+static void reply_status(struct master *master, struct http_request *req,
+                         const struct shard_answers *all)
+{
+    struct buf text = BUF_INIT;
+    write_status(master, all, http_request_has(req, "part"), &text);
+    http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
+    buf_free(&text);
+}
+
+struct status_request {
+    struct master *master;
+    struct http_request *req;
+};
+
+/* A master that has not joined yet knows of no shards. */
+static void status_gathered(void *arg, const struct shard_answers *all)
+{
+    struct status_request *request = arg;
+    if (all)
+        reply_status(request->master, request->req, all->map->self ? all : NULL);
+    else
+        http_reply_status(request->req, ST_NO_MEMORY, NULL);
+    free(request);
+}
+
+void status_page_start(struct worker *worker, struct http_request *req)
+{
+    struct status_request *request;
+    if (!shards_are_meant(worker, req)) {
+        reply_status(worker->master, req, NULL);
+    } else if ((request = malloc(sizeof *request))) {
+        *request = (struct status_request){worker->master, req};
+        shards_ask_all(worker, "GET", STATUS_PART, SHARD_MS, status_gathered, request);
+    } else {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+    }
 }
 
 /* --- GET /admin/metrics --- */
@@ -179,6 +233,27 @@ static void add_metric(struct buf *out, const char *name, const char *type, cons
 {
     buf_addf(out, "# HELP %s %s\n# TYPE %s %s\n%s %" PRIu64 "\n", name, help, name, type, name,
              value);
+}
+
+/* Of one shard's keys: where there are shards it has a label, by which they can be added up. */
+static void add_shard_gauge(struct buf *out, unsigned shard, const char *name, const char *help,
+                            uint64_t value)
+{
+    if (shard)
+        buf_addf(out, "# HELP %s %s\n# TYPE %s gauge\n%s{shard=\"%u\"} %" PRIu64 "\n", name, help,
+                 name, name, shard, value);
+    else
+        add_metric(out, name, "gauge", help, value);
+}
+
+static void add_shard_metrics(const struct shard_view *view, struct buf *out)
+{
+    add_metric(out, "larder_shards", "gauge", "Shards of the store.", view->count);
+    add_metric(out, "larder_shards_away", "gauge", "Others that are down or restored.", view->away);
+    add_shard_gauge(out, view->name, "larder_shard_moved_keys",
+                    "Keys that have left this shard in the move under way.", view->moved);
+    add_shard_gauge(out, view->name, "larder_shard_stalled_seconds",
+                    "Since it last gave keys, while it has some to give.", view->still_ms / 1000);
 }
 
 static void add_request_metrics(const struct http_server_stats *sum, struct buf *out)
@@ -224,20 +299,21 @@ static void add_latency_metrics(const struct master *master, struct buf *out)
         http_latency_metrics(&s3, name, "api=\"s3\",", out);
 }
 
-static void add_census_metrics(const struct census_report *census, unsigned wanted, struct buf *out)
+static void add_census_metrics(const struct census_report *census, unsigned shard, unsigned wanted,
+                               struct buf *out)
 {
-    add_metric(out, "larder_keys", "gauge", "Keys that readers see, as last counted.",
-               census->keys);
-    add_metric(out, "larder_keys_unsized", "gauge", "Keys whose size the index lacks.",
-               census->keys - census->sized);
-    add_metric(out, "larder_own_keys", "gauge", "The store's own: buckets, uploads, parts.",
-               census->own.keys);
+    add_shard_gauge(out, shard, "larder_keys", "Keys that readers see, as last counted.",
+                    census->keys);
+    add_shard_gauge(out, shard, "larder_keys_unsized", "Keys whose size the index lacks.",
+                    census->keys - census->sized);
+    add_shard_gauge(out, shard, "larder_own_keys", "The store's own: buckets, uploads, parts.",
+                    census->own.keys);
     add_metric(out, "larder_copies_wanted", "gauge", "Copies that each value should have.", wanted);
-    add_metric(out, "larder_keys_below", "gauge",
-               "Keys with fewer copies within reach than are wanted, the store's own too.",
-               census_below(&census->count, wanted) + census_below(&census->own, wanted));
-    add_metric(out, "larder_keys_unreadable", "gauge", "Those without any.",
-               census->count.copies[0] + census->own.copies[0]);
+    add_shard_gauge(out, shard, "larder_keys_below",
+                    "Keys with fewer copies within reach than are wanted, the store's own too.",
+                    census_below(&census->count, wanted) + census_below(&census->own, wanted));
+    add_shard_gauge(out, shard, "larder_keys_unreadable", "Those without any.",
+                    census->count.copies[0] + census->own.copies[0]);
     add_metric(out, "larder_census_whole", "gauge", "0 while only some keys were counted.",
                census->whole);
     add_metric(out, "larder_census_age_seconds", "gauge", "How old the count may be.",
@@ -252,14 +328,18 @@ static void add_store_metrics(struct master *master, struct buf *out)
     verdict_look(master, &verdict);
     census_look(master->census, &census);
     look_at_room(master, &census, &capacity);
+    struct shard_view view;
+    if (shards_view(master->shards, &view))
+        add_shard_metrics(&view, out);
     add_metric(out, "larder_ready", "gauge", "1 where this master takes PUTs.",
                verdict_is_ready(&verdict));
-    add_census_metrics(&census, master->config->replicas, out);
+    add_census_metrics(&census, view.name, master->config->replicas, out);
     add_metric(out, "larder_room_bytes", "gauge", "Room of the volumes within reach.",
                capacity.total);
     add_metric(out, "larder_free_bytes", "gauge", "What of it is free.", capacity.free);
-    add_metric(out, "larder_values_bytes", "gauge",
-               "All values, one copy of each; estimated for larder_keys_unsized.", capacity.values);
+    add_shard_gauge(out, view.name, "larder_values_bytes",
+                    "All values, one copy of each; estimated for larder_keys_unsized.",
+                    capacity.values);
 }
 
 static void write_metrics(struct master *master, struct buf *out)
@@ -300,12 +380,10 @@ static void write_metrics(struct master *master, struct buf *out)
     volumes_metrics(master->volumes, out);
 }
 
-void status_page_start(struct worker *worker, struct http_request *req)
-{
-    reply(worker, req, HTTP_TEXT_JSON, write_status);
-}
-
 void status_page_metrics(struct worker *worker, struct http_request *req)
 {
-    reply(worker, req, HTTP_TEXT_METRICS, write_metrics);
+    struct buf text = BUF_INIT;
+    write_metrics(worker->master, &text);
+    http_text_reply(req, 200, HTTP_TEXT_METRICS, &text);
+    buf_free(&text);
 }

@@ -20,6 +20,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/repair/census.h"
+#include "master/shards/view.h"
 #include "master/volumes/volumes_state.h"
 
 void verdict_add(struct verdict *verdict, enum verdict_effect effect, const char *advice,
@@ -70,10 +71,10 @@ static void add_text(struct buf *out, const char *name, const char *text)
     json_add_string(out, text, strlen(text));
 }
 
+static const char *const effects[] = {"", "nothing", "some reads", "some writes", "writes", "all"};
+
 void verdict_json(const struct verdict *verdict, struct buf *out)
 {
-    static const char *const effects[] = {"",       "nothing", "some reads", "some writes",
-                                          "writes", "all"};
     char sentence[VERDICT_TEXT];
     verdict_sentence(verdict, sentence);
     buf_addf(out, "\"ready\":%s,", verdict_is_ready(verdict) ? "true" : "false");
@@ -90,12 +91,75 @@ void verdict_json(const struct verdict *verdict, struct buf *out)
     buf_adds(out, "],\n");
 }
 
+void verdict_adopt(struct verdict *verdict, const struct json *problems, unsigned shard,
+                   const char *address)
+{
+    for (size_t i = 0; i < json_count(problems); i++) {
+        const struct json *problem = json_item(problems, i);
+        const char *what = json_text(json_member(problem, "problem"));
+        const char *refuses = json_text(json_member(problem, "refuses"));
+        bool news = what && refuses;
+        for (size_t n = 0; news && n < verdict->count; n++)
+            news = !strstr(verdict->list[n].what, what);
+        if (!news)
+            continue;
+        enum verdict_effect effect = VERDICT_CARE;
+        while (effect < VERDICT_SOME_WRITES && strcmp(effects[effect], refuses) != 0)
+            effect++;
+        verdict_add(verdict, effect, json_text(json_member(problem, "advice")), "shard %u (%s): %s",
+                    shard, address, what);
+    }
+}
+
+/* --- shards --- */
+
+/* A move stands still after so long without a batch: where it waits for a shard; where not. */
+enum { AWAITED_MS = 3000, STILL_MS = 60 * 1000 };
+
+static void look_at_shard(struct master *master, struct verdict *verdict)
+{
+    struct shard_view view;
+    char why[SHARDS_WHY];
+    if (!shards_view(master->shards, &view))
+        return;
+    if (!view.serves && !index_restored(master->index))
+        verdict_add(verdict, VERDICT_ALL, "Ask another master meanwhile", "%s",
+                    shards_why(master->shards, 0, why));
+    if (view.removed)
+        verdict_add(verdict, VERDICT_CARE,
+                    "Give clients and volumes another master, and stop this one",
+                    "this master has no keys: its shard %u was removed", view.name);
+    if (view.wanted[0])
+        verdict_add(verdict, VERDICT_CARE,
+                    "Restart that shard's master, without options that differ",
+                    "shard %u runs with '%s', the first shard with '%s'", view.name, view.settings,
+                    view.wanted);
+    if (view.awaited && view.still_ms >= AWAITED_MS)
+        verdict_add(
+            verdict, VERDICT_CARE,
+            "It goes on by itself when that shard is up, and reaches the volumes and all masters",
+            "the move of keys waits for shard %u", view.awaited);
+    else if (view.still_ms >= STILL_MS)
+        verdict_add(verdict, VERDICT_CARE,
+                    "A long upload holds it up until it ends; else that master's log says why",
+                    "the move of keys from shard %u has stood still for over a minute", view.name);
+}
+
+static void look_at_other_shards(struct master *master, struct verdict *verdict)
+{
+    struct shard_view view;
+    char why[SHARDS_WHY];
+    if (shards_view(master->shards, &view) && view.away)
+        verdict_add(verdict, view.away < view.count ? VERDICT_SOME_WRITES : VERDICT_ALL, NULL, "%s",
+                    shards_why(master->shards, view.first_away, why));
+}
+
 /* --- the index, and other masters --- */
 
 static void look_at_backup(struct master *master, struct verdict *verdict)
 {
     if (index_restored(master->index))
-        verdict_add(verdict, VERDICT_WRITES,
+        verdict_add(verdict, shards_active(master->shards) ? VERDICT_ALL : VERDICT_WRITES,
                     "Where a newer index is left, stop this master and use that; else run 'larder "
                     "verify --repair', which brings the two together",
                     "the index was restored from a backup or is an older copy, and may not be what "
@@ -458,22 +522,30 @@ static void judge_copies(const struct census_count *count, const char *what, uns
 }
 
 /* A part of the keys tells as well how many copies are away as long as not all were counted. */
-static void look_at_copies(struct master *master, struct verdict *verdict)
+void verdict_of_copies(const struct census_report *census, unsigned wanted, struct verdict *verdict)
 {
-    struct census_report report;
-    census_look(master->census, &report);
-    judge_copies(&report.count, "keys", master->config->replicas, verdict);
-    judge_copies(&report.own, "buckets and parts of uploads", master->config->replicas, verdict);
+    judge_copies(&census->count, "keys", wanted, verdict);
+    judge_copies(&census->own, "buckets and parts of uploads", wanted, verdict);
 }
 
-void verdict_look(struct master *master, struct verdict *verdict)
+void verdict_of_master(struct master *master, struct verdict *verdict)
 {
     verdict->count = 0;
     look_at_backup(master, verdict);
     look_at_cluster(master, verdict);
+    look_at_shard(master, verdict);
     look_at_index(master, verdict);
-    look_at_volumes(master, verdict);
-    look_at_copies(master, verdict);
+    if (shards_self(master->shards)) /* else it only redirects */
+        look_at_volumes(master, verdict);
+}
+
+void verdict_look(struct master *master, struct verdict *verdict)
+{
+    struct census_report census;
+    census_look(master->census, &census);
+    verdict_of_master(master, verdict);
+    look_at_other_shards(master, verdict);
+    verdict_of_copies(&census, master->config->replicas, verdict);
 }
 
 const char *verdict_why(struct master *master, enum status st, char text[VERDICT_TEXT])
@@ -481,7 +553,7 @@ const char *verdict_why(struct master *master, enum status st, char text[VERDICT
     struct verdict verdict;
     if (status_http(st) < 500)
         return NULL;
-    verdict_look(master, &verdict);
+    verdict_of_master(master, &verdict);
     if (verdict_effect(&verdict) < VERDICT_SOME_WRITES)
         return NULL;
     const char *advice = verdict.list[0].advice;

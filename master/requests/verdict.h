@@ -13,6 +13,8 @@
 #include "common/base/status.h"
 
 struct buf;
+struct census_report;
+struct json;
 struct master;
 struct volumes;
 
@@ -43,6 +45,9 @@ struct verdict {
 /* Looks at everything. On any loop: it asks nobody who would have to be waited for. */
 void verdict_look(struct master *master, struct verdict *verdict);
 
+/* The same without the other shards, and without the count of copies. */
+void verdict_of_master(struct master *master, struct verdict *verdict);
+
 /* The worst that was found; VERDICT_WELL where nothing was. */
 enum verdict_effect verdict_effect(const struct verdict *verdict);
 /* True where the master should get requests: it takes PUTs, if not those of all keys. */
@@ -64,5 +69,11 @@ void verdict_add(struct verdict *verdict, enum verdict_effect effect, const char
                  const char *format, ...) PRINTF_LIKE(4, 5);
 /* Adds whether volumes that are drained have no others to which their copies can go. */
 void verdict_of_draining(struct volumes *volumes, unsigned replicas, struct verdict *verdict);
+/* Adds how many keys lack copies. */
+void verdict_of_copies(const struct census_report *census, unsigned wanted,
+                       struct verdict *verdict);
+/* Adds those of a shard's "problems" that are new. They concern only some keys. */
+void verdict_adopt(struct verdict *verdict, const struct json *problems, unsigned shard,
+                   const char *address);
 
 #endif

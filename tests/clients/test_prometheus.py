@@ -8,21 +8,22 @@ import subprocess
 from urllib.parse import urlencode
 
 from certificates import Authority
-from harness import ROOT, SLOW, ClusterTest, Server, fetch, free_port, poll
+from harness import ROOT, SLOW, Server, fetch, free_port, poll
 from s3 import with_door
+from shards import ShardsTest
 
 FILES = pathlib.Path(ROOT, "tools/monitoring")
 RULES = (FILES / "larder-alerts.yml").read_text()
 
 
-class Prometheus(ClusterTest):
+class Prometheus(ShardsTest):
     def promtool(self, *args, data=b""):
         done = subprocess.run(["promtool", *args], input=data, capture_output=True, timeout=120)
         self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode())
 
     def scrape(self, c, example):
         config = (FILES / example).read_text().replace("15s", "500ms")
-        config = config.replace('["localhost:3000"]', json.dumps([c.master.address]))
+        config = config.replace('["localhost:3000"]', json.dumps([s.address for s in c.servers() if s not in c.volumes]))
         config = config.replace('["localhost:3001"]', json.dumps(c.names()))
         pathlib.Path(c.path(example)).write_text(config)
         pathlib.Path(c.path("larder-alerts.yml")).write_text(re.sub(r"for: \w+", "for: 1s", RULES))
@@ -58,7 +59,7 @@ class Prometheus(ClusterTest):
             for target in panel["targets"]:
                 query = target["expr"].replace("$store", "main").replace("$__rate_interval", "1m")
                 self.wait_for(query, write)
-        for selector in re.findall(r"larder_\w+(?:{.*?})?|up{.*?}", RULES):
+        for selector in re.findall(r"larder_(?!shard)\w+(?:{.*?})?|up{.*?}", RULES):
             self.wait_for(selector)
         # The machine may be full, or slow.
         self.wait_for('absent(ALERTS{alertname!~"LarderRoomLow|LarderReadsSlow"})')
@@ -67,6 +68,18 @@ class Prometheus(ClusterTest):
         self.wait_for('ALERTS{alertname="LarderVolumeDown",alertstate="firing",volume="%s"}' % c.names()[0])
         self.wait_for('ALERTS{alertname="LarderCopiesMissing",alertstate="firing"}')
         self.assertIn("Volume %s is not up" % c.names()[0], str(c.admin("/api/v1/alerts", self.prometheus)))
+
+    def test_shards_are_added_up(self):
+        c = self.new_store(shards=2, volumes=1)
+        for server in c.shards:
+            self.expect(c.put(c.key_of(server), b"value"), 201)
+        self.promtool("check", "metrics", data=fetch("GET", c.url + "/admin/metrics").body)
+        self.scrape(c, "prometheus.yml")
+        for selector in re.findall(r"larder_shard\w+", RULES):
+            self.wait_for(selector)
+        c.volumes[0].kill()
+        poll("the alert counts both", 30 * SLOW,
+             lambda: "2 keys have no copy" in str(c.admin("/api/v1/alerts", self.prometheus)))
 
     def test_credentials_and_tls(self):
         ca = Authority()

@@ -1,10 +1,36 @@
 /* Volumes are drained and removed, over fakes; what is added goes on in join.c. */
 #include "master/requests/flows.h"
+#include "master/shards/ask.h"
+#include "master/shards/members.h"
+#include "master/shards/route.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_members.h"
 #include "tests/flow/fake_pool.h"
 #include "tests/flow/fake_verdict.h"
+
+/* --- there are no other shards --- */
+
+bool route_to_first(struct worker *at UNUSED, struct http_request *req UNUSED)
+{
+    return false;
+}
+
+void shards_reply_when_known(struct worker *at UNUSED, struct http_request *req, const char *text)
+{
+    http_reply_status(req, ST_OK, text);
+}
+
+void shards_ask_all(struct worker *at UNUSED, const char *method UNUSED, const char *path UNUSED,
+                    unsigned timeout_ms UNUSED, shards_asked *done, void *arg)
+{
+    done(arg, NULL);
+}
+
+unsigned shards_unaware(struct shards *shards UNUSED, bool all UNUSED)
+{
+    return 0;
+}
 
 /* --- the keys that the index has --- */
 

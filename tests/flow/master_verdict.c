@@ -5,10 +5,16 @@
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
 #include "master/repair/census.h"
+#include "master/shards/view.h"
 #include "tests/flow/fake_master.h"
 #include "tests/unit/volumes_fixture.h"
 
 /* Nothing but the volumes has anything to say. */
+bool shards_view(struct shards *shards UNUSED, struct shard_view *view UNUSED)
+{
+    return false;
+}
+
 bool index_restored(const struct index *index UNUSED)
 {
     return false;

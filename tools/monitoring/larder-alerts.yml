@@ -19,7 +19,7 @@ groups:
           description: "'larder status' says why, and what to do."
 
       - alert: LarderKeysUnreadable
-        expr: max by (store) (larder_keys_unreadable) > 0
+        expr: sum by (store) (max by (store, shard) (larder_keys_unreadable)) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -50,7 +50,7 @@ groups:
           description: "No alert tells of its disks. Prometheus' page of targets says why."
 
       - alert: LarderCopiesMissing
-        expr: max by (store) (larder_keys_below) > 0
+        expr: sum by (store) (max by (store, shard) (larder_keys_below)) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -64,6 +64,13 @@ groups:
         annotations:
           summary: "A key has waited {{ $value | humanizeDuration }} for repair"
           description: "Are there enough volumes with room? See 'larder status'."
+
+      - alert: LarderMoveStuck
+        expr: max by (store, shard) (larder_shard_stalled_seconds) > 900
+        labels: {severity: warning}
+        annotations:
+          summary: "Shard {{ $labels.shard }} has handed over no keys for {{ $value | humanizeDuration }}"
+          description: "'larder status' says what the move waits for."
 
       - alert: LarderRoomLow
         expr: min by (store) (larder_free_bytes / larder_room_bytes) < 0.1
