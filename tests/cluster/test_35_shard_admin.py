@@ -1,13 +1,22 @@
 """The tool and the operator's pages, at any master of a store with shards."""
+import contextlib
+import json
 import os
 import pathlib
+import shutil
+import socket
+import subprocess
+import unittest
 from unittest import mock
 
 from access import Secret, file_with
-from harness import SLOW, poll
-from shards import ShardsTest
+from console import Console
+from harness import BIN, SLOW, fetch, free_port, poll
+from masters import have_etcd
+from shards import Groups, ShardsTest, owner
 
 SMALL = dict(volumes=1, subvolumes=1)
+KEYS = ["/k%02d" % n for n in range(30)]
 
 
 class Operated(ShardsTest):
@@ -17,6 +26,42 @@ class Operated(ShardsTest):
         said = (done.stdout + done.stderr).decode()
         self.assertEqual(done.returncode, status, said)
         return said
+
+    def begin(self, store, master, *args):
+        """A command in the background, and a function that waits for its words."""
+        log = pathlib.Path(store.path("said%d" % free_port()))
+        with log.open("w") as out:
+            process = subprocess.Popen([BIN + "/larder", "-m", master.url, *args], stdout=out, stderr=out)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process, lambda words: poll(words, 60 * SLOW, lambda: words in log.read_text())
+
+    def filled(self, *kind, **options):
+        store = self.new_store(*kind, **options)
+        for key in KEYS:
+            self.expect(store.put(key, "12345"), 201)
+        return store
+
+    def status(self, store, master, wanted):
+        def look():
+            status = store.admin("/admin/status", master)
+            return wanted(status) and status
+        return poll("the status is as wanted", 30 * SLOW, look)
+
+    def counted(self, store, master):
+        return self.status(store, master, lambda s: s["census"]["whole"] and s["census"]["keys"] == len(KEYS))
+
+    def assert_ready(self, master, status, words):
+        poll(words, 30 * SLOW, lambda: words.encode() in fetch("GET", master.url + "/admin/ready").body)
+        self.expect(fetch("GET", master.url + "/admin/ready"), status)
+
+    @contextlib.contextmanager
+    def holding_up(self, store, master):
+        """An upload, behind all KEYS, keeps this shard from leaving."""
+        with socket.create_connection(("127.0.0.1", master.port), 30) as upload:
+            upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\nx" % store.key_of(master).encode())
+            self.status(store, master, lambda s: s["queues"]["locked_keys"])
+            yield
 
 
 class Keys(Operated):
@@ -44,3 +89,155 @@ class Keys(Operated):
             for n in range(6):
                 self.tool(store, second, "put", "/in/%d" % n, data=b"x")
             self.assertIn("may not write", self.tool(store, second, "put", "/out", data=b"x", status=1))
+        with mock.patch.dict(os.environ, LARDER_ACCESS_KEY="root", LARDER_SECRET_KEY="pw"):
+            self.assertIn("6 keys", self.tool(store, second, "repair", "--wait"))
+            self.tool(store, second, "remove-shard", "2")
+
+
+class Status(Operated):
+    def test_it_is_of_the_whole_store(self):
+        store = self.filled(volumes=3, subvolumes=1)
+        alone = self.counted(store, store.master)
+        second = store.join()
+        status = self.status(store, second, lambda s: s["census"]["whole"])
+        self.assertEqual(status["census"]["copies"], [0, 0, 0, 30])
+        self.assertEqual(status["room"]["values_estimate"], 150)
+        self.assertEqual(set(status) - set(alone), {"shard", "shards", "partial"})
+        for group in "repair", "sweep", "audit":
+            self.assertEqual(*[{name: type(v) for name, v in s[group].items()} for s in (alone, status)])
+        own = sum(owner(key, [1, 2]) == 2 for key in KEYS)
+        self.assertEqual(store.admin("/admin/status?own", second)["census"]["keys"], own)
+        self.assertRegex(self.tool(store, second, "status"), r"\n2 +up +%d +%s\n" % (own, second.address))
+        with Console(store) as console:
+            self.assertIn(second.address.encode(), console.get().body)
+            self.assertEqual(console.get("/download?key=" + store.own_keys(second)[0]).body, b"12345")
+        store.volumes[0].kill()
+        self.status(store, second, lambda s: len(s["problems"]) == 2 and "30 of 30 keys" in str(s["problems"]))
+
+    def test_a_frozen_shard_is_told(self):
+        store = self.new_store(shards=2, **SMALL)
+        first, second = store.shards
+        first.pause()
+        status = json.loads(self.tool(store, second, "status", "--json"))["status"]
+        self.assertEqual((status["partial"], status["census"]["whole"], status["shards"][0]["state"]),
+                         (True, False, "down"))
+        self.assert_ready(second, 200, "shard 1 (%s) does not answer" % first.address)
+        self.assertIn("counts are partial", self.tool(store, second, "status", status=1))
+        self.assertIn("shard 1", self.tool(store, second, "repair", status=1))
+        first.kill()
+
+    def test_a_master_that_is_not_as_it_should_be(self):
+        store = self.new_store(shards=2, **SMALL)
+        first, second = store.shards
+        outsider = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
+        self.assert_ready(outsider, 503, "has not joined")
+        for command in "status", "repair":
+            self.assertIn("has not joined", self.tool(store, outsider, command, status=1))
+        outsider.stop()
+
+        first.stop()
+        first.argv.append("--protect")
+        first.start()
+        self.status(store, first, lambda s: "--protect" in s["verdict"] and "Restart" in str(s["problems"]))
+        second.stop()
+        shutil.copytree(second.dir, store.path("copy"))
+        second.start()
+        self.status(store, first, lambda s: s["verdict"] == "ready")
+
+        store.join()
+        store.lose_index(second)
+        shutil.move(store.path("copy"), second.dir)
+        second.start()
+        self.assert_ready(second, 503, "writes and reads are refused")
+        status = self.status(store, first, lambda s: s["shards"][1]["state"] == "restored")
+        self.assertTrue(status["partial"] and status["ready"] and not status["restored"])
+        self.assertIn("verify --repair", str(status["problems"]))
+        self.expect(fetch("GET", first.url + "/admin/volume-keys?volume=" + store.names()[0]), 503)
+
+
+class Removal(Operated):
+    def test_by_any_name_at_any_master(self):
+        store = self.filled(shards=3, **SMALL)
+        first, second, third = store.shards
+        stranger = self.new_store(**SMALL).master
+        for name in "0", "4", "", stranger.url, store.volumes[0].url, "127.0.0.1:%d" % free_port():
+            self.assertIn("no shard", self.tool(store, first, "remove-shard", name, status=1))
+        self.assertIn("only shard", self.tool(store, stranger, "remove-shard", stranger.url, status=1))
+        for name in "HTTP://LocalHost:%d/" % first.port, first.address, "1":
+            self.assertIn("can be stopped", self.tool(store, first, "remove-shard", name))
+        self.assert_ready(first, 200, "was removed")
+        self.counted(store, first)
+        self.tool(store, first, "status")
+        first.kill()
+        self.tool(store, second, "remove-shard", third.url)
+        third.kill()
+        self.assertEqual(store.own_keys(second), KEYS)
+
+    def test_it_waits_and_can_be_given_again(self):
+        store = self.filled(shards=3, **SMALL)
+        first, second, third = store.shards
+        own = self.counted(store, first)["shards"][1]["keys"]
+        third.kill()
+        self.assert_ready(first, 200, "shard 3")
+        with self.holding_up(store, second):
+            removal, says = self.begin(store, second, "remove-shard", "2")
+            says("all shards must be up")
+            third.start()
+            self.status(store, first, lambda s: s.get("move", {}).get("moved") == own)
+            self.assertIn("shard 2 leaves: %d of about" % own, self.tool(store, third, "status"))
+            self.assertEqual(store.admin("/admin/volume-keys?volume=" + store.names()[0]), {"keys": 30})
+            self.assertIn("keys are moving", self.tool(store, third, "remove-volume", store.names()[0], status=1))
+            _, scrub_says = self.begin(store, first, "scrub", "--master-only", "--wait")
+            scrub_says("keys are moving")
+            third.kill()
+            says("waiting: shard 3")
+            self.status(store, first, lambda s: "waits for shard 3" in str(s["problems"]))
+            removal.terminate()
+            self.assertEqual(removal.wait(30 * SLOW), 1)
+            says("keep its master running")
+            third.start()
+        self.tool(store, first, "remove-shard", second.url)
+        scrub_says("30 keys compared, 0 with a missing or wrong copy; 30 files")
+
+
+class Volumes(Operated):
+    def test_one_takes_the_place_of_another(self):
+        store = self.filled(shards=3, **SMALL)
+        _, second, third = store.shards
+        old, new = store.volumes[0], store.new_volume()
+        self.tool(store, second, "add-volume", new.url)
+        self.assertIn(new.address, str(store.admin("/admin/volumes", third)))
+        self.assertIn("30 keys still", self.tool(store, second, "remove-volume", old.url, status=1))
+        self.assertIn("no key has a copy", self.tool(store, third, "drain", "--wait", old.url))
+        self.assertEqual((len(store.files(old)), len(store.files(new))), (0, 30))
+        third.kill()
+        self.assertIn(b"shard 3", self.expect(
+            fetch("POST", store.url + "/admin/remove-volume?own", old.url.encode()), 503).body)
+        third.start()
+        self.status(store, store.master, lambda s: not s["partial"])
+        poll("it is removed", 30 * SLOW, lambda: not store.larder("-m", third.url, "remove-volume", old.url).returncode)
+        self.assertEqual(store.admin("/admin/status", second)["volumes"], 1)
+
+    def test_a_scrub_ends_when_every_shard_has_repaired(self):
+        store = self.filled(shards=2, volumes=2, subvolumes=1)
+        volume = store.volumes[0]
+        store.wait_idle()
+        for file in store.files(volume):
+            os.remove(os.path.join(volume.dir, file))
+        said = self.tool(store, store.shards[1], "scrub", "--master-only", "--wait")
+        self.assertIn("30 keys compared, 30 with a missing", said)
+        self.assertEqual(len(store.files(volume)), 30)
+
+
+@unittest.skipUnless(have_etcd(), "no etcd")
+class SeveralMasters(Operated):
+    def test_at_a_master_that_does_not_write(self):
+        store = self.filled(Groups, masters=2, etcds=1, **SMALL)
+        group = store.join_group()
+        follower, writer = sorted(group, key=lambda master: store.report(master)["writes"])
+        self.assertEqual(self.counted(store, follower)["shards"][1]["masters"], [writer.address, follower.address])
+        for key in store.key_of(writer), store.key_of(store.masters[0]):
+            self.tool(store, follower, "put", key, data=b"x")
+            self.tool(store, follower, "rm", key)
+        self.assertIn("30 keys still", self.tool(store, follower, "remove-volume", store.names()[0], status=1))
+        self.tool(store, follower, "remove-shard", follower.url)

@@ -35,6 +35,8 @@ static const struct command commands[] = {
     {"add-volume", "larder add-volume", "gives the master another volume", addvolume_run},
     {"drain", "larder drain", "moves everything off a volume", drain_run},
     {"remove-volume", "larder remove-volume", "takes a volume out of the store", removevolume_run},
+    {"remove-shard", "larder remove-shard", "hands a shard's keys to the others, and takes it out",
+     removeshard_run},
     {"repair", "larder repair", "makes the copies that keys lack", repair_run},
     {"scrub", "larder scrub", "has all values read and compared, and repaired", scrub_run},
     {"watch", "larder watch", "prints what happens to keys", watchkeys_run},

@@ -512,6 +512,12 @@ enum status client_key_request(struct client *client, const char *method, const 
     return st;
 }
 
+uint64_t client_list(const struct client *client)
+{
+    const char *field = client_field(client, "Larder-Shard");
+    return field ? strtoull(field + strcspn(field, " "), NULL, 10) : 0;
+}
+
 int client_status(const struct client *client)
 {
     return http_fetch_status(client->fetcher);

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -61,6 +62,7 @@ void client_find_writer(struct client *client);
 
 /* Of the last answer; they stay until the next request. */
 const char *client_answerer(const struct client *client); /* "http://host:port" */
+uint64_t client_list(const struct client *client); /* of shards, its number; 0: there is none */
 int client_status(const struct client *client);
 const char *client_field(const struct client *client, const char *name);
 const char *client_body(const struct client *client, size_t *len);

@@ -42,8 +42,24 @@ uint64_t watch_number(const struct json *json, const char *name)
     return n > 0 ? (uint64_t)n : 0;
 }
 
-/* Asks for a page until the master answers. The JSON is the caller's. */
-static enum status fetch(struct client *client, const char *path, struct json **json)
+const char *watch_problem(const struct json *status)
+{
+    return json_text(json_member(json_item(json_member(status, "problems"), 0), "problem"));
+}
+
+void watch_tell_move(struct buf *out, const struct json *move)
+{
+    uint64_t joins = watch_number(move, "joins"), awaited = watch_number(move, "awaited");
+    progress_counts(out,
+                    joins ? "shard # joins: # of about # keys looked at, # moved"
+                          : "shard # leaves: # of about # keys moved",
+                    (uint64_t[]){joins + watch_number(move, "leaves"), watch_number(move, "passed"),
+                                 watch_number(move, "total"), watch_number(move, "moved")});
+    if (awaited)
+        progress_counts(out, "; waiting for shard #", &awaited);
+}
+
+enum status watch_fetch(struct client *client, const char *path, struct json **json)
 {
     uint64_t began = loop_now_ms();
     enum status st;
@@ -65,6 +81,64 @@ static enum status fetch(struct client *client, const char *path, struct json **
     return ST_CLOSED;
 }
 
+/* Such a shard does not come back by itself. */
+static bool has_restored_shard(const struct json *status)
+{
+    const struct json *shards = json_member(status, "shards");
+    for (size_t i = 0; i < json_count(shards); i++) {
+        const char *state = json_text(json_member(json_item(shards, i), "state"));
+        if (state && strcmp(state, "restored") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A round of the store is over when each shard has ended one. */
+static void look_at_shards(const struct json *status, const struct watch_state *before,
+                           struct watch_state *state)
+{
+    const struct json *shards = json_member(status, "shards");
+    size_t count = json_count(shards) < SHARDS_MAX ? json_count(shards) : SHARDS_MAX;
+    bool over = true;
+    state->moving = json_member(status, "move") != NULL;
+    state->disturbed = before->disturbed || state->moving;
+    state->list = before->list;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t rounds = watch_number(json_item(shards, i), "rounds");
+        over &= rounds > before->shard_rounds[i];
+        state->disturbed |= rounds < before->shard_rounds[i] ||
+                            watch_number(json_item(shards, i), "list") != state->list;
+        state->shard_rounds[i] = rounds;
+    }
+    for (size_t i = 0; i < count; i++)
+        if (!over && before->rounds && before->shard_rounds[i] < state->shard_rounds[i])
+            state->shard_rounds[i] = before->shard_rounds[i];
+    state->rounds = before->rounds + (over || !before->rounds);
+    if (state->moving && !before->moving)
+        say_error("keys are moving between shards, which may hold this up; see 'larder status'");
+}
+
+/* What is counted without a shard says nothing of an end. Replaces *status. */
+static enum status wait_for_shards(struct client *client, struct json **status)
+{
+    uint64_t began = loop_now_ms();
+    enum status st = ST_OK;
+    for (bool first = true; !st && json_bool(json_member(*status, "partial"), false);
+         first = false) {
+        const char *why = watch_problem(*status);
+        bool late = loop_now_ms() - began > AWAY_MS || has_restored_shard(*status);
+        if (first || late)
+            say_error("%s: %s", late ? "cannot go on" : "waiting",
+                      why ? why : status_text(ST_SHARD));
+        if (late)
+            return ST_SHARD;
+        json_free(*status);
+        interrupt_sleep(AWAY_PAUSE_MS);
+        st = watch_fetch(client, "/admin/status", status);
+    }
+    return st;
+}
+
 /* Of several masters only the one that writes works: the queues and rounds of the others stand
  * still, and who waited for those would wait in vain. */
 static enum status look(struct client *client, struct watch_state *state)
@@ -75,14 +149,17 @@ static enum status look(struct client *client, struct watch_state *state)
         return interrupt_seen() ? ST_CLOSED : ST_OK;
     }
     uint64_t began = loop_now_ms();
-    enum status st = fetch(client, "/admin/status", &json);
+    enum status st = watch_fetch(client, "/admin/status", &json);
     while (!st && !client_is_writer(json) && loop_now_ms() - began < AWAY_MS) {
         json_free(json);
         client_find_writer(client);
-        st = fetch(client, "/admin/status", &json);
+        st = watch_fetch(client, "/admin/status", &json);
         if (!st && !client_is_writer(json)) /* nobody does now: another one is about to */
             interrupt_sleep(AWAY_PAUSE_MS);
     }
+    if (!st)
+        st = wait_for_shards(client, &json);
+    const struct watch_state before = *state;
     const struct json *repair = json_member(json, "repair");
     const struct json *sweep = json_member(json, "sweep");
     const struct json *audit = json_member(json, "audit");
@@ -102,6 +179,8 @@ static enum status look(struct client *client, struct watch_state *state)
         .audit_files = watch_number(audit, "files"),
         .audit_orphans = watch_number(audit, "orphans"),
     };
+    if (json_member(json, "shards"))
+        look_at_shards(json, &before, state);
     json_free(json);
     return st;
 }
@@ -110,7 +189,7 @@ static enum status look(struct client *client, struct watch_state *state)
 static enum status count_writable(struct client *client, uint64_t *count)
 {
     struct json *json;
-    enum status st = fetch(client, "/admin/volumes", &json);
+    enum status st = watch_fetch(client, "/admin/volumes", &json);
     const struct json *list = json_member(json, "volumes");
     *count = 0;
     for (size_t i = 0; i < json_count(list); i++) {
@@ -184,10 +263,13 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
     char what[VOLUME_NAME_MAX + 80];
     struct pace pace = {.least = UINT64_MAX, .since_ms = loop_now_ms()};
     struct progress *progress = job->label ? progress_new(job->label, job->unit, 0) : NULL;
+    *state = (struct watch_state){.list = client ? client_list(client) : 0};
     enum status st = progress || !job->label ? look(client, state) : ST_NO_MEMORY;
     enum watch_end end = WATCH_DONE;
     int64_t left = 0;
     while (!st && (left = job->left(job->arg, state, progress)) > 0) {
+        if (state->moving) /* keys may be counted twice, or not be swept yet */
+            pace.least = UINT64_MAX;
         uint64_t stall = stalled_ms(&pace, (uint64_t)left, state->rounds);
         (void)snprintf(what, sizeof what, "%" PRId64 " %s", left, job->what ? job->what : "");
         if (is_halted(state) ||
@@ -214,10 +296,11 @@ struct rounds {
 };
 
 /* The round that is under way began before, so it is the one after the next that counts: also where
- * the master was started again, and counts anew. */
+ * the master was started again, and counts anew. Keys that move between shards take their work
+ * along. */
 static bool is_through(struct rounds *rounds, const struct watch_state *state)
 {
-    if (!rounds->whole || state->rounds + 2 < rounds->whole) {
+    if (!rounds->whole || state->moving || state->rounds + 2 < rounds->whole) {
         rounds->whole = state->rounds + 2;
         rounds->settled = state->settled;
     }

@@ -10,7 +10,10 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "common/base/status.h"
+#include "common/format/shard_map.h"
 
+struct buf;
 struct client;
 struct json;
 struct progress;
@@ -25,10 +28,24 @@ struct watch_state {
     bool restored; /* the master does none of this for as long as its index is */
     uint64_t sweep_keys, sweep_flagged;
     uint64_t audit_keys, audit_suspects, audit_files, audit_orphans;
+    /* Of a store with shards: */
+    bool moving;    /* keys are, between them */
+    bool disturbed; /* they have moved, or a shard was restarted, since the wait began */
+    uint64_t list;  /* its number, when the wait began */
+    uint64_t shard_rounds[SHARDS_MAX]; /* of each, when `rounds` last rose */
 };
 
 /* A member that is a number; 0 where it is absent or negative: an older master may not have it. */
 uint64_t watch_number(const struct json *json, const char *name) MUST_CHECK;
+
+/* Asks for a page until the master answers, for a minute at most. The JSON is the caller's. Has
+ * said why not, but for ST_CLOSED: a signal. */
+enum status watch_fetch(struct client *client, const char *path, struct json **json) MUST_CHECK;
+
+/* The worst of /admin/status; NULL: it has none. */
+const char *watch_problem(const struct json *status);
+/* Appends its "move" as a sentence: "shard 2 joins: …". */
+void watch_tell_move(struct buf *out, const struct json *move);
 
 enum watch_end {
     WATCH_DONE,

@@ -25,6 +25,8 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/say.h"
 
+enum { AGAIN_MS = 500 }; /* for all shards to hear of the end of a move */
+
 /* One run of either. */
 struct healing {
     char *master;
@@ -47,6 +49,21 @@ static bool begin(const struct healing *healing, const char *path, const char *d
     return false;
 }
 
+/* For what begin() has begun. It may have missed keys that moved between shards meanwhile, and a
+ * shard that is restarted forgets it: then it is begun again. */
+static enum watch_end wait_for_all_keys(struct healing *healing, const char *path,
+                                        const struct watch_job *job, struct watch_state *state)
+{
+    enum watch_end end;
+    while ((end = watch_wait(healing->client, job, state)) == WATCH_DONE && state->disturbed) {
+        healing->damaged += state->audit_suspects;
+        interrupt_sleep(AGAIN_MS);
+        if (!begin(healing, path, "begin again"))
+            return interrupt_seen() ? WATCH_INTERRUPTED : WATCH_FAILED;
+    }
+    return end;
+}
+
 /* --- repair --- */
 
 /* What it finds is the queue's. */
@@ -54,7 +71,7 @@ static int64_t left_to_sweep(void *arg UNUSED, const struct watch_state *state,
                              struct progress *progress)
 {
     progress_set(progress, state->sweep_keys, 0);
-    return state->sweeping;
+    return state->sweeping || state->moving;
 }
 
 /* A sweep flags keys; the janitor repairs them. The two are waited for one after the other, since
@@ -69,7 +86,7 @@ static enum watch_end repair(struct healing *healing)
         say("the repair has begun; 'larder status' shows how far it is\n");
         return WATCH_DONE;
     }
-    enum watch_end end = watch_wait(healing->client, &sweep, &state);
+    enum watch_end end = wait_for_all_keys(healing, "/admin/repair", &sweep, &state);
     if (end == WATCH_DONE) {
         progress_say("# keys, # of them with too few copies",
                      (uint64_t[]){state.sweep_keys, state.sweep_flagged});
@@ -248,7 +265,7 @@ static int64_t left_to_compare(void *arg UNUSED, const struct watch_state *state
                                struct progress *progress)
 {
     progress_set(progress, state->audit_keys + state->audit_files, 0);
-    return state->auditing;
+    return state->auditing || state->moving;
 }
 
 static enum watch_end scrub_master(struct healing *scrub)
@@ -260,7 +277,7 @@ static enum watch_end scrub_master(struct healing *scrub)
         return WATCH_FAILED;
     if (!scrub->waits)
         return WATCH_DONE;
-    enum watch_end end = watch_wait(scrub->client, &audit, &state);
+    enum watch_end end = wait_for_all_keys(scrub, "/admin/scrub", &audit, &state);
     if (end == WATCH_DONE) {
         progress_say(
             "index: # keys compared, # with a missing or wrong copy; # files, # of them in "

@@ -177,9 +177,17 @@ static const struct {
     const char *label;
     void (*add)(struct buf *out, const struct json *value);
 } sentences[] = {
-    {"census", "keys", add_census}, {"room", "room", add_room},    {"repair", "repair", add_repair},
-    {"sweep", "sweep", add_sweep},  {"audit", "audit", add_audit}, {"ready", NULL, NULL},
-    {"verdict", NULL, NULL},        {"problems", NULL, NULL}, /* said before */
+    {"census", "keys", add_census},
+    {"room", "room", add_room},
+    {"repair", "repair", add_repair},
+    {"sweep", "sweep", add_sweep},
+    {"audit", "audit", add_audit},
+    {"ready", NULL, NULL},
+    {"verdict", NULL, NULL},
+    {"problems", NULL, NULL}, /* said before */
+    {"partial", NULL, NULL},
+    {"shards", NULL, NULL},
+    {"move", NULL, NULL}, /* and after */
 };
 
 /* Whatever the master tells, in its order: some in a sentence of their own, other groups below
@@ -302,7 +310,36 @@ static bool print_volumes(const struct json *volumes)
     return good;
 }
 
-/* --- both --- */
+/* --- shards --- */
+
+static void print_shards(const struct json *master)
+{
+    const struct json *shards = json_member(master, "shards"), *move = json_member(master, "move");
+    struct buf text = BUF_INIT;
+    if (!shards)
+        return;
+    say("%-6s %-10s %15s  %s\n", "SHARD", "STATE", "KEYS", "MASTERS");
+    for (size_t i = 0; i < json_count(shards); i++) {
+        const struct json *shard = json_item(shards, i);
+        const char *address;
+        progress_counts(&text, json_member(shard, "keys") ? "#" : "-",
+                        (uint64_t[]){watch_number(shard, "keys")});
+        say("%-6" PRIu64 " %-10s %15s ", watch_number(shard, "name"), text_of(shard, "state"),
+            buf_text(&text));
+        for (size_t n = 0; (address = json_text(json_item(json_member(shard, "masters"), n))); n++)
+            say(" %s", address);
+        say("\n");
+        buf_clear(&text);
+    }
+    if (move) {
+        watch_tell_move(&text, move);
+        buf_addc(&text, '\n');
+    }
+    say("%s\n", buf_text(&text));
+    buf_free(&text);
+}
+
+/* --- all of it --- */
 
 /* False: said. Each body is copied, since the next request replaces it. */
 static bool ask(struct client *client, const char *path, struct buf *body)
@@ -339,6 +376,7 @@ static int print_status(const struct buf *master, const struct buf *volumes, boo
         bool good = print_verdict(of_master);
         json_each(of_master, print_member, indent);
         say("\n");
+        print_shards(of_master);
         result = print_volumes(list) && good ? EXIT_WELL : EXIT_FAILED;
     }
     json_free(of_master);
@@ -389,6 +427,7 @@ int status_run(int argc, char **argv)
         "'repair' is the queue of keys with too few copies, 'sweep' a look through the index for "
         "such\nkeys, 'audit' the comparison of index and volumes, 'scrub' a volume's reading of "
         "all its values.\n"
+        "With shards, keys and repairs are those of all, and a table shows each of them.\n"
         "Exit status: 0 nothing is refused and all volumes are up (with --json: the master "
         "answers),\n1 not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};

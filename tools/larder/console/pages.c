@@ -123,7 +123,9 @@ static void add_figures(struct buf *out, const struct json *status)
     uint64_t total = watch_number(room, "total"), bytes = watch_number(room, "values_estimate");
     html(out, "<section id=figures><div><h2>Keys</h2><strong>$n</strong>",
          watch_number(census, "keys"));
-    if (!flag(census, "whole"))
+    if (flag(status, "partial"))
+        html(out, "<small>not of all shards</small>");
+    else if (!flag(census, "whole"))
         html(out, "<small>being counted</small>");
     else if (bytes && watch_number(census, "keys"))
         html(out, "<small>$t $b of values</small>", flag(room, "at_most") ? "at most" : "about",
@@ -264,6 +266,32 @@ static void add_volume(struct page *page, const struct json *volume)
     html(out, "</div></details>\n");
 }
 
+static void add_shards(struct buf *out, const struct json *shards, const struct json *move)
+{
+    html(out, "</div></section><section id=shards><h2>Shards</h2><div class=card>");
+    for (size_t i = 0; i < json_count(shards); i++) {
+        const struct json *shard = json_item(shards, i);
+        const char *address, *tone = survey_is(shard, "up") ? "good" : "busy";
+        if (survey_is(shard, "down") || survey_is(shard, "restored"))
+            tone = "bad";
+        html(out, "<div class=work><h3>Shard $i</h3><p>", watch_number(shard, "name"));
+        for (size_t n = 0; (address = json_text(json_item(json_member(shard, "masters"), n))); n++)
+            html(out, n ? ", $t" : "$t", address);
+        if (json_member(shard, "keys"))
+            html(out, "<small>$n key$p</small>", watch_number(shard, "keys"));
+        html(out, "</p><span class='state $t'>$t</span></div>\n", tone,
+             survey_text(shard, "state"));
+    }
+    if (move) {
+        struct buf text = BUF_INIT;
+        watch_tell_move(&text, move);
+        html(out, "<div id=move class=work><h3>Move</h3><p>$s.", buf_text(&text));
+        add_progress(out, watch_number(move, "passed"), watch_number(move, "total"));
+        html(out, "</p></div>\n");
+        buf_free(&text);
+    }
+}
+
 void page_overview(struct page *page, const struct survey *survey)
 {
     struct buf *out = &page->out;
@@ -275,6 +303,9 @@ void page_overview(struct page *page, const struct survey *survey)
             add_drain(page, survey_text(one->volume, "name"), one->drain);
     add_repair(page, survey->status);
     add_scrub(page, survey);
+    const struct json *shards = json_member(survey->status, "shards");
+    if (shards)
+        add_shards(out, shards, json_member(survey->status, "move"));
     html(out, "</div></section><section id=volumes><h2>Volumes</h2><div class=card>");
     for (size_t i = 0; i < survey->count; i++)
         add_volume(page, survey->volumes[i].volume);

@@ -31,6 +31,7 @@ int console_run(int argc, char **argv);
 int addvolume_run(int argc, char **argv);
 int drain_run(int argc, char **argv);
 int removevolume_run(int argc, char **argv);
+int removeshard_run(int argc, char **argv);
 int repair_run(int argc, char **argv);
 int scrub_run(int argc, char **argv);
 int watchkeys_run(int argc, char **argv);

@@ -1,0 +1,201 @@
+/*
+ * larder remove-shard: the shard's name is found, the store is asked until it begins the move, and
+ * the rest is watching. A name is never given again, so a second run cannot hit another shard.
+ */
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/shard_map.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/watch.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/say.h"
+
+enum { PAUSE_MS = 300, WHY = 1024 };
+
+struct removal {
+    char *master;
+    struct client *client;
+    unsigned name;
+    uint64_t end;   /* number of a list without it */
+    char said[WHY]; /* why it waits */
+};
+
+/* --- which shard: false or 0 where it is said why that is not known --- */
+
+static bool fetch_report(struct client *client, struct shard_report *report)
+{
+    enum status st = client_request(client, "GET", "/admin/shards");
+    struct json *json = st ? NULL : client_json(client);
+    bool sound = shard_report_read(report, json);
+    json_free(json);
+    if (!sound)
+        client_explain(client, st, "ask for the shards", NULL);
+    return sound;
+}
+
+/* For another spelling of its address, or a shard that has left. */
+static unsigned ask_name(const struct shard_report *store, const char *address)
+{
+    struct shard_report report = {0};
+    struct client *client = client_new(address);
+    unsigned name = 0;
+    if (!client || client_request(client, "GET", "/admin/health"))
+        say_error("the store has no shard at %s, and no master answers there; 'larder status' "
+                  "lists the shards",
+                  address);
+    else if (fetch_report(client, &report) && !strcmp(report.store, store->store) &&
+             report.map->self)
+        name = report.map->self;
+    else if (report.map)
+        say_error("the master at %s is no shard of the store at %s; is -m right?", address,
+                  store->address);
+    free(report.map);
+    client_free(client);
+    return name;
+}
+
+static unsigned find_name(const struct shard_report *store, const char *text)
+{
+    const struct shard_map *map = store->map;
+    char url[SHARD_ADDRESS] = "", address[VOLUME_NAME_MAX + 1], *rest;
+    unsigned long name = strtoul(text, &rest, 10);
+    if (!*rest && name && name <= map->last)
+        return (unsigned)name;
+    for (size_t i = 0; text[i] && i < sizeof url - 1; i++)
+        url[i] = (char)tolower((unsigned char)text[i]);
+    if (!*rest || strchr(text, ',') || placement_volume_name(url, strlen(url), address)) {
+        say_error("the store has no shard '%s': give its number or its master's URL, as 'larder "
+                  "status' lists them",
+                  text);
+        return 0;
+    }
+    for (size_t i = 0; i < map->count; i++)
+        if (shard_has_master(&map->shards[i], address))
+            return map->shards[i].name;
+    return ask_name(store, address);
+}
+
+/* --- the move --- */
+
+/* A reason is said once; NULL: there is none. */
+static void pause_for(struct removal *removal, const char *why)
+{
+    if (why && strncmp(removal->said, why, WHY - 1) != 0) {
+        say_error("waiting: %s", why);
+        (void)snprintf(removal->said, WHY, "%s", why);
+    }
+    interrupt_sleep(PAUSE_MS);
+}
+
+/* 404: it has left already. */
+static bool begin(struct removal *removal)
+{
+    struct client *client = removal->client;
+    char name[16];
+    int http;
+    (void)snprintf(name, sizeof name, "%u", removal->name);
+    do {
+        struct buf reason = BUF_INIT;
+        enum status st = client_post(client, "/admin/shards?remove", name);
+        http = st ? 0 : client_status(client);
+        if (http == 503 && client_reason(client, &reason))
+            pause_for(removal, buf_text(&reason));
+        else if (http == 503)
+            pause_for(removal, status_reason(http));
+        else if (http == 409 && client_reason(client, &reason))
+            say_error("could not remove shard %s: %s", name, buf_text(&reason));
+        else if (http != 200 && http != 404)
+            client_explain(client, st, "remove the shard", NULL);
+        buf_free(&reason);
+    } while (http == 503 && !interrupt_seen());
+    struct json *report = http == 200 ? client_json(client) : NULL;
+    const struct json *map = json_member(report, "map");
+    removal->end =
+        map ? watch_number(map, "number") + (watch_number(map, "leaves") == removal->name)
+            : client_list(client);
+    json_free(report);
+    return http == 200 || http == 404;
+}
+
+/* The master that is asked has that list too, also where it is the one that leaves. */
+static bool has_ended(const struct removal *removal, const struct json *shards)
+{
+    for (size_t i = 0; i < json_count(shards); i++) {
+        const struct json *shard = json_item(shards, i);
+        if (watch_number(shard, "name") == removal->name ||
+            watch_number(shard, "list") < removal->end)
+            return false;
+    }
+    return json_count(shards) > 0;
+}
+
+static bool wait_for_end(struct removal *removal)
+{
+    struct progress *progress = progress_new("moving", "keys", 0);
+    struct json *status;
+    bool ended = false;
+    while (!ended && !watch_fetch(removal->client, "/admin/status", &status)) {
+        const struct json *move = json_member(status, "move");
+        bool waits =
+            watch_number(move, "awaited") || json_bool(json_member(status, "partial"), false);
+        ended = has_ended(removal, json_member(status, "shards"));
+        if (progress && watch_number(move, "leaves") == removal->name)
+            progress_set(progress, watch_number(move, "passed"), watch_number(move, "total"));
+        if (!ended)
+            pause_for(removal, waits ? watch_problem(status) : NULL);
+        json_free(status);
+    }
+    progress_free(progress);
+    return ended;
+}
+
+static int run(void *arg, char *const *texts, int count UNUSED)
+{
+    struct removal *removal = arg;
+    struct shard_report store = {0};
+    removal->client = client_new(removal->master);
+    if (!removal->client)
+        return EXIT_TROUBLE;
+    if (fetch_report(removal->client, &store))
+        removal->name = find_name(&store, texts[0]);
+    interrupt_watch();
+    bool begun = removal->name && begin(removal);
+    bool ended = begun && wait_for_end(removal);
+    if (ended)
+        say("shard %u is removed, and the others have its keys. Its master can be stopped, once "
+            "clients and volumes are given another\n",
+            removal->name);
+    else if (begun)
+        say_error("the shard goes on leaving: keep its master running. 'larder remove-shard %u' "
+                  "watches it again",
+                  removal->name);
+    else if (interrupt_seen())
+        say_error("interrupted; give the command again to go on");
+    free(store.map);
+    client_free(removal->client);
+    return say_flush() && ended ? EXIT_WELL : EXIT_FAILED;
+}
+
+int removeshard_run(int argc, char **argv)
+{
+    struct removal removal = {0};
+    const struct option_spec options[] = {
+        {"master", 'm', OPTION_TEXT, &removal.master, 0, 0, NULL, "URL", "any master of the store"},
+    };
+    const struct option_program program = {
+        "larder remove-shard", "[OPTION]... URL|NAME",
+        "Has a shard hand its keys to the others while clients go on, and takes it out of the\n"
+        "store. Give its master's URL, or its number in 'larder status'. No value is moved.\n"
+        "Waits for shards that are down, and for the end: then its master can be stopped.\n"
+        "Interrupting it ends the watching, not the move. 'larder-master --join URL' adds one.\n"
+        "Exit status: 0 it is out (also where it was before), 1 it is not, 2 wrong usage.",
+        options, sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 1, 1, run, &removal);
+}
