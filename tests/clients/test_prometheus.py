@@ -22,8 +22,9 @@ class Prometheus(ShardsTest):
         self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode())
 
     def scrape(self, c, example):
+        masters = [server.address for server in c.servers() if server not in c.volumes]
         config = (FILES / example).read_text().replace("15s", "500ms")
-        config = config.replace('["localhost:3000"]', json.dumps([s.address for s in c.servers() if s not in c.volumes]))
+        config = config.replace('["localhost:3000"]', json.dumps(masters))
         config = config.replace('["localhost:3001"]', json.dumps(c.names()))
         pathlib.Path(c.path(example)).write_text(config)
         pathlib.Path(c.path("larder-alerts.yml")).write_text(re.sub(r"for: \w+", "for: 1s", RULES))

@@ -59,7 +59,8 @@ class Operated(ShardsTest):
     def holding_up(self, store, master):
         """An upload, behind all KEYS, keeps this shard from leaving."""
         with socket.create_connection(("127.0.0.1", master.port), 30) as upload:
-            upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\nx" % store.key_of(master).encode())
+            key = store.key_of(master).encode()
+            upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\nx" % key)
             self.status(store, master, lambda s: s["queues"]["locked_keys"])
             yield
 
@@ -79,10 +80,27 @@ class Keys(Operated):
         self.assertIn("shard 2 (%s)" % second.address, self.tool(store, first, "rm", piped, filed, status=1))
         self.expect(store.get(filed), 404)
 
+    def test_folders(self):
+        store = self.new_store(shards=2, **SMALL)
+        second, there, back = store.shards[1], pathlib.Path(store.path("in")), pathlib.Path(store.path("out"))
+        there.mkdir()
+        for key in KEYS:
+            (there / key[1:]).write_text(key)
+        new = store.new_volume()
+        for command in (("put", "-r", there, "a/"), ("sync", there, "a/"), ("cp", "-r", "a/", "b/"),
+                        ("mv", "-r", "b/", "c/"), ("rm", "-r", "a/"), ("add-volume", new.url), ("rebalance",),
+                        ("get", "-r", "c/", back)):
+            self.tool(store, second, *command)
+        self.assertEqual(sorted(file.read_text() for file in back.iterdir()), KEYS)
+        self.assertEqual(self.tool(store, second, "ls").split(), ["/c" + key for key in KEYS])
+        self.assertIn("30 keys, 0 of them to be moved", self.tool(store, second, "rebalance"))
+        self.assertTrue(store.files(new))
+
     def test_who_may_only_write_finds_it_too(self):
         secret = Secret().options
         accounts = file_with("root pw admin\nwriter pw write /in/\n")
-        store = self.new_store(master_options=[*secret, "--credentials", accounts], volume_options=secret, **SMALL)
+        store = self.new_store(master_options=[*secret, "--credentials", accounts],
+                               volume_options=secret, **SMALL)
         second = store.new_shard().start()
         poll("it has joined", 30 * SLOW, lambda: "number=2" in second.log_text())
         with mock.patch.dict(os.environ, LARDER_ACCESS_KEY="writer", LARDER_SECRET_KEY="pw"):
@@ -112,7 +130,8 @@ class Status(Operated):
             self.assertIn(second.address.encode(), console.get().body)
             self.assertEqual(console.get("/download?key=" + store.own_keys(second)[0]).body, b"12345")
         store.volumes[0].kill()
-        self.status(store, second, lambda s: len(s["problems"]) == 2 and "30 of 30 keys" in str(s["problems"]))
+        self.status(store, second,
+                    lambda s: len(s["problems"]) == 2 and "30 of 30 keys" in str(s["problems"]))
 
     def test_a_frozen_shard_is_told(self):
         store = self.new_store(shards=2, **SMALL)
@@ -186,7 +205,8 @@ class Removal(Operated):
             self.status(store, first, lambda s: s.get("move", {}).get("moved") == own)
             self.assertIn("shard 2 leaves: %d of about" % own, self.tool(store, third, "status"))
             self.assertEqual(store.admin("/admin/volume-keys?volume=" + store.names()[0]), {"keys": 30})
-            self.assertIn("keys are moving", self.tool(store, third, "remove-volume", store.names()[0], status=1))
+            self.assertIn("keys are moving",
+                          self.tool(store, third, "remove-volume", store.names()[0], status=1))
             _, scrub_says = self.begin(store, first, "scrub", "--master-only", "--wait")
             scrub_says("keys are moving")
             third.kill()
@@ -215,7 +235,8 @@ class Volumes(Operated):
             fetch("POST", store.url + "/admin/remove-volume?own", old.url.encode()), 503).body)
         third.start()
         self.status(store, store.master, lambda s: not s["partial"])
-        poll("it is removed", 30 * SLOW, lambda: not store.larder("-m", third.url, "remove-volume", old.url).returncode)
+        poll("it is removed", 30 * SLOW,
+             lambda: not store.larder("-m", third.url, "remove-volume", old.url).returncode)
         self.assertEqual(store.admin("/admin/status", second)["volumes"], 1)
 
     def test_a_scrub_ends_when_every_shard_has_repaired(self):
@@ -235,9 +256,11 @@ class SeveralMasters(Operated):
         store = self.filled(Groups, masters=2, etcds=1, **SMALL)
         group = store.join_group()
         follower, writer = sorted(group, key=lambda master: store.report(master)["writes"])
-        self.assertEqual(self.counted(store, follower)["shards"][1]["masters"], [writer.address, follower.address])
+        self.assertEqual(self.counted(store, follower)["shards"][1]["masters"],
+                         [writer.address, follower.address])
         for key in store.key_of(writer), store.key_of(store.masters[0]):
             self.tool(store, follower, "put", key, data=b"x")
             self.tool(store, follower, "rm", key)
-        self.assertIn("30 keys still", self.tool(store, follower, "remove-volume", store.names()[0], status=1))
+        self.assertIn("30 keys still",
+                      self.tool(store, follower, "remove-volume", store.names()[0], status=1))
         self.tool(store, follower, "remove-shard", follower.url)
