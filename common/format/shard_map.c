@@ -166,13 +166,15 @@ void shard_add_master(struct shard *shard, const char *address, bool group)
 void shard_news_of(struct shard_news *news, const struct shard_report *report, unsigned self)
 {
     const struct shard *us = shard_map_find(report->map, self);
-    *news = (struct shard_news){.number = report->map->number,
-                                .roll = report->roll,
-                                .owning_ms = report->owning_ms,
-                                .our_life = us ? us->life : 0,
-                                .astray = report->astray,
-                                .ready = report->ready,
-                                .has_given = !report->astray && shard_map_has_given(report->map)};
+    *news =
+        (struct shard_news){.number = report->map->number,
+                            .roll = report->roll,
+                            .owning_ms = report->owning_ms,
+                            .our_life = us ? us->life : 0,
+                            .astray = report->astray,
+                            .ready = report->ready,
+                            .has_given = !report->astray && report->map->standing == SHARD_WHOLE &&
+                                         shard_map_has_given(report->map)};
     memcpy(news->sent, report->map->sent, SHARD_POSITION);
     if (us)
         memcpy(news->taken, us->taken, SHARD_POSITION);

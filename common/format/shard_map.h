@@ -110,6 +110,13 @@ struct shard_way shard_map_way(const struct shard_map *map, const char *key, siz
 /* Who answers for a key: `self`, or the one to ask next. 0: it is in flight from here. */
 unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t len);
 
+/* Whether its entries belong in this shard's index. */
+static inline bool shard_map_holds(const struct shard_map *map, const char *key, size_t len)
+{
+    unsigned owner = shard_map_owner(map, key, len);
+    return !owner || owner == map->self;
+}
+
 /* --- addresses --- */
 
 bool shard_has_master(const struct shard *shard, const char *address) MUST_CHECK;

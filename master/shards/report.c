@@ -48,6 +48,7 @@ void report_write(struct shards *shards, const struct shard_report *asker, struc
     const struct shard *self = shard_map_find(map, map->self);
     unsigned first = shard_map_first(map);
     bool is_first = first == map->self;
+    bool whole = map->standing == SHARD_WHOLE;
     bool placed = map->standing == SHARD_PLACED && self && !strcmp(self->id, report.id);
     report.astray = !placed && (shards->restored || map->standing != SHARD_WHOLE);
     report.map = shards->map;
@@ -56,7 +57,8 @@ void report_write(struct shards *shards, const struct shard_report *asker, struc
     shards_release(shards);
     /* A first shard whose index was lost has them from any other. */
     if (asker && !report.astray &&
-        (is_first ? asker->roll != report.roll : asker->astray && asker->map->self == first))
+        (is_first ? asker->roll != report.roll
+                  : whole && asker->astray && asker->map->self == first))
         roll_write(master->volumes, out);
     buf_adds(out, "}\n");
 }
@@ -76,6 +78,16 @@ static bool is_of_store(const struct shards *shards, const struct shard_report *
     char store[IDENTITY_SIZE + 1];
     index_store(shards->master->index, store);
     return !strcmp(store, report->store);
+}
+
+/* Its list is from before `larder rebuild` made one index of all shards. */
+static bool is_bygone(const struct shards *shards, const struct shard_map *map,
+                      const struct shard_map *theirs)
+{
+    const struct index *index = shards->master->index;
+    uint64_t since_ms =
+        map->number || index_restored(index) ? map->since_ms : index_owning_ms(index);
+    return theirs->number > map->number && theirs->since_ms < since_ms;
 }
 
 static bool is_believed(const struct shard_map *map, const struct shard_report *report)
@@ -167,7 +179,7 @@ static enum status learn(void *arg, struct shard_map *map, struct index_change *
         enter(shards, map, report, change);
         return ST_OK;
     }
-    if (!is_of_store(shards, report))
+    if (!is_of_store(shards, report) || is_bygone(shards, map, report->map))
         return ST_FOREIGN;
     learn_sender(shards, map, report);
     bool astray = map->standing == SHARD_ASTRAY || map->standing == SHARD_SEEKING;
@@ -183,9 +195,9 @@ static enum status learn(void *arg, struct shard_map *map, struct index_change *
     }
     struct shard *self = shard_map_find(map, map->self);
     const struct shard *us = shard_map_find(report->map, map->self);
-    if (map->standing == SHARD_SEEKING && self && us &&
-        us->life > self->life) /* our clock is behind */
-        self->life = us->life + 1;
+    /* With an earlier life nobody would note its address. One that seeks has a slow clock. */
+    if (astray && self && us && us->life > self->life)
+        self->life = us->life + (map->standing == SHARD_SEEKING);
     bool believed = is_believed(map, report);
     if (report->map->number > map->number && report->writes && (believed || astray || why || !self))
         shard_map_follow(map, report->map);

@@ -97,7 +97,7 @@ static enum status prepare_join(struct shards *shards, struct config *config)
                             has_entries(index, INDEX_VOLUME) || index_restored(index)))
         return refuse(shards, "the index in --db is that of a store of its own",
                       "a new shard begins with an empty directory");
-    if (shards->applies && !config_adopt(config, report.settings))
+    if (!config_adopt(config, report.settings))
         return ST_BAD_REQUEST;
     shards->map->self = !shards->applies;
     shards->active = true;
@@ -116,7 +116,8 @@ enum status shards_open(struct shards *shards, struct config *config)
     memcpy(shards->contact, config->join_address, sizeof config->join_address);
     if (config->join && !shards->map->number)
         st = prepare_join(shards, config);
-    else if (shards->map->self != 1 && !config_adopt(config, shards->map->settings))
+    else if ((shards->map->self != 1 || config->join) &&
+             !config_adopt(config, shards->map->settings))
         st = ST_BAD_REQUEST;
     if (shards->map->number && !shards_self(shards))
         log_event(LOG_WARN, "shards",

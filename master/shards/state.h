@@ -20,6 +20,13 @@ struct peer {
     struct shard_news news;
 };
 
+/* Before this entry a restored index has none of other shards' keys. */
+struct purged {
+    uint64_t life;
+    size_t len;
+    char entry[SHARD_POSITION];
+};
+
 struct shards {
     struct master *master;
     _Atomic bool active;
@@ -39,6 +46,7 @@ struct shards {
     bool unread;                 /* the index may have another one by now: no key is served */
     bool restored;               /* index_restored(), as of the map */
     char closed[SHARD_POSITION]; /* keys before it that are to leave get no lock */
+    struct purged purged;
 
     pthread_mutex_t queue_lock;
     struct map_change *queue;
