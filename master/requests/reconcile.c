@@ -4,7 +4,8 @@
  *   reconcile_start
  *   reconcile_begin      ?begin: no other master uses the volumes; the index counts as restored
  *   reconcile_read       a body: every record in it is good, or nothing is done
- *   reconcile_committed  the index has it
+ *   reconcile_end        ?end: a shard has no entries of other shards' keys any more
+ *   reconcile_committed  the index has it; after ?begin a shard seeks its place
  *   reconcile_finish
  *
  * While an index counts as restored nobody else writes it: key locks are not given out.
@@ -26,6 +27,8 @@
 #include "master/repair/janitor.h"
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
+#include "master/shards/members.h"
+#include "master/shards/restored.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -45,6 +48,7 @@ struct reconcile {
     size_t turn_count;
     struct loop_timer *timer; /* while such a one is waited for, */
     uint64_t until_ms;        /* but not for long */
+    bool again;               /* ?end has done a part */
     struct index_change change;
 };
 
@@ -152,6 +156,16 @@ static void note_owner(void *arg, const char *volume UNUSED, const struct turn *
     }
 }
 
+/* A shard may have learnt of volumes just now. */
+static bool lacks_owners(struct master *master)
+{
+    size_t writable, checked, full;
+    if (!shards_active(master->shards))
+        return false;
+    volumes_tally(master->volumes, &writable, &checked, &full);
+    return checked < volumes_members(master->volumes);
+}
+
 static void reconcile_begin(void *arg)
 {
     struct reconcile *reconcile = arg;
@@ -159,7 +173,7 @@ static void reconcile_begin(void *arg)
     char detail[sizeof reconcile->busy + 128];
     reconcile->busy[0] = '\0';
     volumes_each_owner(master->volumes, note_busy, reconcile);
-    if (reconcile->busy[0] && loop_now_ms() < reconcile->until_ms) {
+    if ((reconcile->busy[0] || lacks_owners(master)) && loop_now_ms() < reconcile->until_ms) {
         loop_timer_set(reconcile->timer, LOOK_MS);
     } else if (reconcile->busy[0]) {
         (void)snprintf(detail, sizeof detail,
@@ -176,6 +190,16 @@ static void reconcile_begin(void *arg)
     }
 }
 
+static void reconcile_end(void *arg, enum status st)
+{
+    struct reconcile *reconcile = arg;
+    reconcile->again = st == ST_BUSY;
+    if (st)
+        reconcile_finish(reconcile, reconcile->again ? ST_OK : st, NULL);
+    else
+        change_state(reconcile, false);
+}
+
 /* --- records --- */
 
 /* One record, as the index keeps it: two texts, either may be null. */
@@ -188,6 +212,8 @@ static enum status take_record(struct reconcile *reconcile, const struct json *j
     struct key key;
     if (!name || key_from_path(&key, name, strlen(name)))
         return ST_BAD_REQUEST;
+    if (!shards_is_placed(reconcile->worker->master->shards, &key))
+        return ST_CONFLICT;
     record_init(&rec);
     enum status st =
         record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
@@ -213,7 +239,11 @@ static void reconcile_read(struct worker *worker, struct http_request *req, enum
         st = take_record(reconcile, json_item(records, i));
     json_free(json);
     if (st)
-        reconcile_finish(reconcile, st, NULL);
+        reconcile_finish(
+            reconcile, st,
+            st == ST_CONFLICT
+                ? "a key of these is another shard's: is the tool as new as the master?"
+                : NULL);
     else
         index_commit(worker->master->index, &reconcile->change);
 }
@@ -235,15 +265,26 @@ void reconcile_start(struct worker *worker, struct http_request *req)
                           "end (one that was killed is forgotten after a minute)");
     } else if (!begins && http_request_has(req, "renew")) {
         http_reply(req, 204, NULL, 0);
+    } else if (!begins && !shards_is_placed(worker->master->shards, NULL)) {
+        http_reply_status(
+            req, ST_CONFLICT,
+            "this shard does not know yet which keys it has: all others must hear of it first");
     } else if (begins || ends) {
         struct reconcile *reconcile = reconcile_new(worker, req);
         if (reconcile && begins)
             reconcile_begin(reconcile);
+        else if (reconcile && shards_active(worker->master->shards))
+            shards_purge(worker, reconcile_end, reconcile);
         else if (reconcile)
             change_state(reconcile, false);
     } else {
         input_body(worker, req, BODY_MAX, reconcile_read, 0, "send {\"records\":[...]}");
     }
+}
+
+static void reconcile_seeks(void *reconcile, enum status st)
+{
+    reconcile_finish(reconcile, st, st == ST_SHARD ? "this master is no shard of the store" : NULL);
 }
 
 static void reconcile_committed(void *arg, enum status st)
@@ -256,7 +297,10 @@ static void reconcile_committed(void *arg, enum status st)
         janitor_demand_sweep(master->janitor);
         leave(reconcile->req);
     }
-    reconcile_finish(reconcile, st, NULL);
+    if (!st && shards_active(master->shards) && http_request_has(reconcile->req, "begin"))
+        shards_seek(reconcile->worker, reconcile_seeks, reconcile);
+    else
+        reconcile_finish(reconcile, st, NULL);
 }
 
 static void reconcile_finish(struct reconcile *reconcile, enum status st, const char *detail)
@@ -264,7 +308,7 @@ static void reconcile_finish(struct reconcile *reconcile, enum status st, const 
     if (st)
         http_reply_status(reconcile->req, st, detail);
     else
-        http_reply(reconcile->req, 204, NULL, 0);
+        http_reply(reconcile->req, reconcile->again ? 202 : 204, NULL, 0);
     loop_timer_free(reconcile->timer);
     free(reconcile->turns);
     index_change_free(&reconcile->change);

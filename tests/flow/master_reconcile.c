@@ -1,6 +1,8 @@
 /* Who may bring a restored index and the volumes together, over fakes: one at a time. */
 #include "master/repair/janitor.h"
 #include "master/requests/flows.h"
+#include "master/shards/members.h"
+#include "master/shards/restored.h"
 #include "master/volumes/volumes.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"
@@ -28,6 +30,32 @@ void volumes_each_owner(struct volumes *volumes UNUSED,
 
 void volumes_will_be_claimed(struct volumes *volumes UNUSED)
 {
+}
+
+/* The store has no shards. */
+bool shards_is_placed(struct shards *shards UNUSED, const struct key *key UNUSED)
+{
+    return true;
+}
+
+void shards_seek(struct worker *worker UNUSED, void (*done)(void *arg, enum status st), void *arg)
+{
+    done(arg, ST_INTERNAL);
+}
+
+void shards_purge(struct worker *worker UNUSED, void (*done)(void *arg, enum status st), void *arg)
+{
+    done(arg, ST_INTERNAL);
+}
+
+void volumes_tally(struct volumes *volumes UNUSED, size_t *writable, size_t *checked, size_t *full)
+{
+    *writable = *checked = *full = 0;
+}
+
+size_t volumes_members(struct volumes *volumes UNUSED)
+{
+    return 0;
 }
 
 void janitor_demand_sweep(struct janitor *janitor UNUSED)

@@ -1,0 +1,136 @@
+/*
+ * The path of a batch: shards_purge → collect (on the pool) → decide → purged.
+ *
+ * A placed shard holds the same keys until it is whole, and takes records of no others. So what was
+ * purged stays so for that life; after a restart it is gone through again.
+ */
+#include "master/shards/restored.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/pool.h"
+#include "common/format/entry.h"
+#include "master/index/index_cursor.h"
+#include "master/shards/state.h"
+
+enum { LOOK_MAX = 16000, BATCH_BYTES = 128 * 1024 };
+
+struct purge {
+    struct shards *shards;
+    struct shard_map *map; /* as it was at the beginning */
+    struct purged at;
+    bool more;
+    struct buf ops;
+    enum status st;
+    struct pool_job job;
+    struct map_change change;
+    void (*done)(void *arg, enum status st);
+    void *arg;
+};
+
+/* 0: it is not placed. */
+static uint64_t placed_life(const struct shard_map *map)
+{
+    const struct shard *self = shard_map_find(map, map->self);
+    return self && map->standing == SHARD_PLACED ? self->life : 0;
+}
+
+bool shards_is_placed(struct shards *shards, const struct key *key)
+{
+    char id[IDENTITY_SIZE + 1];
+    if (!shards_active(shards))
+        return true;
+    index_id(shards->master->index, id);
+    const struct shard_map *map = shards_hold(shards);
+    bool placed = !shards->unread && placed_life(map) &&
+                  !strcmp(shard_map_find(map, map->self)->id, id) &&
+                  (!key || shard_map_holds(map, key->bytes, key->len));
+    shards_release(shards);
+    return placed;
+}
+
+static bool is_foreign(const struct shard_map *map, const char *entry, size_t len)
+{
+    for (size_t i = 0; i < MOVED_KINDS; i++) {
+        size_t skip = strlen(moved_kinds[i]);
+        if (len > skip && !memcmp(entry, moved_kinds[i], skip) && entry[skip] == '/')
+            return !shard_map_holds(map, entry + skip, len - skip);
+    }
+    return false;
+}
+
+static void collect(void *arg)
+{
+    struct purge *purge = arg;
+    struct index_cursor at;
+    const struct buf start = {.data = purge->at.entry, .len = purge->at.len};
+    index_cursor_begin(&at, purge->shards->master->index, "", 0, &start);
+    for (size_t n = 0; !purge->more && index_cursor_next(&at); n++) {
+        purge->more = (n >= LOOK_MAX || purge->ops.len >= BATCH_BYTES) &&
+                      at.key_len <= sizeof purge->at.entry;
+        if (purge->more) {
+            purge->at.len = at.key_len;
+            memcpy(purge->at.entry, at.key, at.key_len);
+        } else if (is_foreign(purge->map, at.key, at.key_len)) {
+            entry_add_op(&purge->ops, "", at.key, at.key_len, NULL, 0);
+        }
+    }
+    purge->st = index_cursor_end(&at);
+}
+
+static enum status decide(void *arg, struct shard_map *map, struct index_change *change)
+{
+    const struct purge *purge = arg;
+    if (!purge->at.life || placed_life(map) != purge->at.life)
+        return ST_SHARD;
+    buf_add(&change->ops, buf_text(&purge->ops), purge->ops.len);
+    return buf_ok(&purge->ops) ? purge->st : ST_NO_MEMORY;
+}
+
+static void collected(void *arg)
+{
+    struct purge *purge = arg;
+    map_change(purge->shards, &purge->change);
+}
+
+static void purged(void *arg, enum status st)
+{
+    struct purge *purge = arg;
+    if (!st && purge->more) {
+        (void)pthread_rwlock_wrlock(&purge->shards->lock);
+        purge->shards->purged = purge->at;
+        shards_release(purge->shards);
+        st = ST_BUSY;
+    }
+    purge->done(purge->arg, st);
+    buf_free(&purge->ops);
+    free(purge->map);
+    free(purge);
+}
+
+void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st), void *arg)
+{
+    struct shards *shards = worker->master->shards;
+    struct purge *purge = malloc(sizeof *purge);
+    if (!purge) {
+        done(arg, ST_NO_MEMORY);
+        return;
+    }
+    const struct shard_map *map = shards_hold(shards);
+    *purge = (struct purge){
+        .shards = shards,
+        .map = shard_map_copy(map, map->count),
+        .at.life = placed_life(map),
+        .job = {.run = collect, .done = collected, .arg = purge, .loop = worker->loop},
+        .change = {.decide = decide, .done = purged, .arg = purge, .loop = worker->loop},
+        .done = done,
+        .arg = arg};
+    if (shards->purged.life == purge->at.life)
+        purge->at = shards->purged;
+    shards_release(shards);
+    if (purge->map)
+        pool_continue(worker->master->pool, &purge->job);
+    else
+        purged(purge, ST_NO_MEMORY);
+}
