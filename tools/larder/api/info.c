@@ -164,9 +164,9 @@ enum { PAGE = 1000 }; /* records; some hundred bytes each */
  * `next` come with their page. */
 struct keylist {
     struct client *client;
-    struct buf next; /* where the next page begins, as the master said it */
-    bool work;       /* only keys with work */
-    bool last;       /* there is no next page */
+    struct buf next;   /* where the next page begins, as the master said it */
+    const char *query; /* which keys */
+    bool last;         /* there is no next page */
     struct json *page;
     size_t at; /* in the page */
 };
@@ -177,15 +177,16 @@ struct keylist *keylist_new(struct client *client, const void *start, size_t len
     if (!list)
         return NULL;
     list->client = client;
+    list->query = "";
     key_encode(&list->next, start, len);
     return list;
 }
 
-struct keylist *keylist_new_work(struct client *client)
+struct keylist *keylist_new_restored(struct client *client, bool work)
 {
-    struct keylist *list = keylist_new(client, "", 0);
+    struct keylist *list = keylist_new(client, "/", 1);
     if (list)
-        list->work = true;
+        list->query = work ? "&own&restored&work" : "&own&restored";
     return list;
 }
 
@@ -203,8 +204,7 @@ void keylist_free(struct keylist *list)
 static enum status fetch_page(struct keylist *list)
 {
     struct buf path = BUF_INIT;
-    buf_addf(&path, "/admin/keys?limit=%d&start=%s%s", PAGE, buf_text(&list->next),
-             list->work ? "&work" : "");
+    buf_addf(&path, "/admin/keys?limit=%d&start=%s%s", PAGE, buf_text(&list->next), list->query);
     enum status st = buf_ok(&path) && buf_ok(&list->next)
                          ? client_request(list->client, "GET", buf_text(&path))
                          : ST_NO_MEMORY;

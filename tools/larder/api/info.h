@@ -48,8 +48,9 @@ struct keylist;
 /* From the first key on that is not below `start` (`len` bytes). The client must outlive it, and
  * may be used for other requests meanwhile. NULL: no memory. */
 struct keylist *keylist_new(struct client *client, const void *start, size_t len) MUST_CHECK;
-/* The same over the keys that the janitor has work for, also those that nobody sees. */
-struct keylist *keylist_new_work(struct client *client) MUST_CHECK;
+/* The same over one index that counts as restored. `work`: over the keys that the janitor has work
+ * for, also those that nobody sees. */
+struct keylist *keylist_new_restored(struct client *client, bool work) MUST_CHECK;
 void keylist_free(struct keylist *list);
 
 /* The next record, into an `info` that is initialized or was used before; the caller frees it at

@@ -272,11 +272,14 @@ bool listing_item(const struct listing *listing, size_t i, struct listing_item *
 
 /* The answer of http://VOLUME/admin/PATH; *json is NULL where it is no success, or no JSON. */
 static enum status ask(struct http_fetcher *fetcher, const char *method, const char *volume,
-                       const char *path, int tries, int *http, struct json **json, char *why)
+                       const char *path, const char *field, int tries, int *http,
+                       struct json **json, char *why)
 {
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s%s/admin/%s", url_scheme(), volume, path);
-    const struct http_call_spec spec = request(method, &url);
+    const char *const fields[] = {internal[0], field, NULL};
+    struct http_call_spec spec = request(method, &url);
+    spec.fields = fields;
     *json = NULL;
     *http = 0;
     enum status st = buf_ok(&url) ? fetch(fetcher, &spec, NULL, tries, http, why)
@@ -295,11 +298,14 @@ static enum status ask(struct http_fetcher *fetcher, const char *method, const c
 
 /* Any answer but larder's own makes it a plain server: nginx answers 404 to this path, or lists a
  * directory of that name. */
-enum status volume_health(struct http_fetcher *fetcher, const char *volume, struct json **health,
-                          char *why)
+enum status volume_health(struct http_fetcher *fetcher, const char *volume, unsigned shard,
+                          struct json **health, char *why)
 {
     int http;
-    enum status st = ask(fetcher, "GET", volume, "health?owners", TRIES_QUICK, &http, health, why);
+    char field[32];
+    (void)snprintf(field, sizeof field, "Larder-Shard: %u", shard);
+    enum status st = ask(fetcher, "GET", volume, "health?owners", shard ? field : NULL, TRIES_QUICK,
+                         &http, health, why);
     const char *server = json_text(json_member(*health, "server"));
     if (!server || strcmp(server, "larder-volume") != 0) {
         json_free(*health);
@@ -314,7 +320,7 @@ enum status volume_scrub(struct http_fetcher *fetcher, const char *volume, bool 
 {
     int http;
     enum status st =
-        ask(fetcher, post ? "POST" : "GET", volume, "scrub", TRIES_QUICK, &http, scrub, why);
+        ask(fetcher, post ? "POST" : "GET", volume, "scrub", NULL, TRIES_QUICK, &http, scrub, why);
     if (st || http / 100 == 2)
         return st;
     return http == 404 || http == 405 || http == 501 ? ST_NOT_FOUND : ST_PEER;
@@ -326,7 +332,7 @@ enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
     char path[64];
     int http;
     (void)snprintf(path, sizeof path, "quarantine?place=/%.20s", subvolume);
-    enum status st = ask(fetcher, "GET", volume, path, TRIES_PATIENT, &http, quarantine, why);
+    enum status st = ask(fetcher, "GET", volume, path, NULL, TRIES_PATIENT, &http, quarantine, why);
     if (st || *quarantine || http == 404)
         return st;
     if (http / 100 == 2)

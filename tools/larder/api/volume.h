@@ -55,9 +55,10 @@ bool listing_item(const struct listing *listing, size_t i, struct listing_item *
 
 /* --- What a volume says of itself --- */
 
-/* Asks for /admin/health. *health is NULL for a server that is not larder's; json_free() it. */
-enum status volume_health(struct http_fetcher *fetcher, const char *volume, struct json **health,
-                          char *why) MUST_CHECK;
+/* Asks for /admin/health, with the owners of that shard; 0: of all. *health is NULL for a server
+ * that is not larder's; json_free() it. */
+enum status volume_health(struct http_fetcher *fetcher, const char *volume, unsigned shard,
+                          struct json **health, char *why) MUST_CHECK;
 
 /* Who takes a body as it comes. */
 struct volume_sink {

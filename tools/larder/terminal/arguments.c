@@ -170,6 +170,8 @@ static const char *first_servers(const struct option_program *program)
             servers = servers && *servers ? servers : getenv("LARDER_MASTER");
             return servers ? servers : "";
         }
+        if (strcmp(option->name, "join") == 0 && *(char **)option->target)
+            return *(char **)option->target;
         if (strcmp(option->name, "volumes") == 0 && option->kind == OPTION_LIST) {
             const struct option_list *volumes = option->target;
             servers = volumes->count ? volumes->items[0] : "";
