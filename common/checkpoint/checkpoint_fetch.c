@@ -131,6 +131,8 @@ static void attempt(struct fetching *fetching)
     buf_addf(&url, "%s/admin/checkpoint", spec->masters[fetching->master]);
     if (checkpoint_reader_begun(spec->reader))
         add_rest(&url, spec->reader);
+    else if (spec->own)
+        buf_adds(&url, "?own");
     const struct http_call_spec call = {.method = "GET",
                                         .url = buf_text(&url),
                                         .write = fetch_piece,

@@ -25,6 +25,7 @@ struct checkpoint_fetch {
      * NULL. */
     bool (*stopped)(void *arg);
     void *arg;
+    bool own;             /* the index of one shard will do */
     unsigned patience_ms; /* gives up where not a block has come for so long; 0: 60 s */
 };
 

@@ -446,6 +446,7 @@ enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
                                                .reader = reader,
                                                .anew = joining_anew,
                                                .stopped = joining_stopped,
+                                               .own = true,
                                                .arg = &joining};
         st = checkpoint_fetch(&fetch, why);
         (void)checkpoint_load_explain(joining.load, st, why);

@@ -30,6 +30,7 @@
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
 #include "master/requests/snapshots.h"
+#include "master/shards/shards.h"
 
 enum { BLOCK_MS = 60 * 1000 }; /* for a block to leave: about 4 KiB a second */
 
@@ -86,6 +87,13 @@ static enum status parse(struct checkpoint *checkpoint)
 
 void checkpoint_start(struct worker *worker, struct http_request *req)
 {
+    if (shards_active(worker->master->shards) && !http_request_has(req, "own") &&
+        !http_request_has(req, "id")) {
+        http_reply_status(req, ST_CONFLICT,
+                          "the store has shards: 'larder backup' of the master's version takes "
+                          "them all, ?own this one alone");
+        return;
+    }
     struct checkpoint *checkpoint = calloc(1, sizeof *checkpoint);
     if (!checkpoint) {
         http_reply_status(req, ST_NO_MEMORY, NULL);

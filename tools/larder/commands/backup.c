@@ -10,6 +10,8 @@
  *   restore_all     the backup's entries go into a new index (newindex.h), which takes the place of
  *                   DIR when it is whole
  *
+ * The backup of a store with shards is a line of their names, and then the checkpoint of each.
+ *
  * Whatever ends a backup before leaves FILE as it was, and FILE.part for the next run. What goes to
  * standard output, or to anything else that is no regular file, is written directly: it can go on
  * after a break of the connection, but cannot begin anew. A restore that fails leaves DIR as it
@@ -33,12 +35,16 @@
 #include "common/checkpoint/checkpoint.h"
 #include "common/checkpoint/checkpoint_fetch.h"
 #include "common/checkpoint/checkpoint_load.h"
+#include "common/format/scheme.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/recovery/newindex.h"
+#include "tools/larder/recovery/topology.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/say.h"
+
+#define SHARDS_MAGIC "LARDERSH"
 
 /* A backup that is written, or read. */
 struct backup {
@@ -51,9 +57,14 @@ struct backup {
 
     char *part;     /* FILE.part; NULL: written directly */
     bool replaying; /* what is read is in the file already */
+    struct topology topology;
+    uint64_t bytes_before, keys_before; /* the checkpoint at hand */
 
     struct newindex *index; /* of a restore */
     uint64_t size;          /* of the file that is restored; 0: not known */
+    unsigned shard;         /* that is restored; 0: the backup has none */
+    size_t skip;            /* checkpoints that are still before its own */
+    uint64_t taken;         /* bytes, by the reader */
 };
 
 /* Always ST_IO or the like, so that a caller can return it; errno is that of the failure. */
@@ -71,6 +82,25 @@ static void count(struct backup *backup, const char *key)
         progress_add(backup->progress, 1000);
 }
 
+static bool has_shard(const struct backup *backup)
+{
+    return backup->shard && checkpoint_reader_whole(backup->reader);
+}
+
+/* What the reader refuses behind the end of one shard's checkpoint is the next one's. */
+static enum status take_piece(struct backup *backup, const char *piece, size_t len)
+{
+    enum status st = checkpoint_reader_take(backup->reader, piece, len);
+    backup->taken += len;
+    while (has_shard(backup) && backup->skip) {
+        backup->skip--;
+        backup->taken -= checkpoint_reader_offset(backup->reader);
+        checkpoint_reader_reset(backup->reader);
+        st = checkpoint_reader_take(backup->reader, piece + len - backup->taken, backup->taken);
+    }
+    return has_shard(backup) ? ST_OK : st;
+}
+
 /* Gives the reader all that is left to be read of the file. The signal is looked for after the
  * read, which it may have ended: whoever is interrupted keeps nothing of it. Whether the backup was
  * whole is the reader's to tell. */
@@ -79,12 +109,12 @@ static enum status read_file(struct backup *backup)
     enum { PIECE = 256 * 1024 };
     char *piece = malloc(PIECE);
     enum status st = piece ? ST_OK : ST_NO_MEMORY;
-    while (!st) {
+    while (!st && !has_shard(backup)) {
         ssize_t n = read(backup->fd, piece, PIECE);
         if (interrupt_seen())
             st = ST_CLOSED;
         else if (n > 0)
-            st = checkpoint_reader_take(backup->reader, piece, (size_t)n);
+            st = take_piece(backup, piece, (size_t)n);
         else if (n == 0)
             break;
         else if (errno != EINTR)
@@ -118,6 +148,7 @@ static void end(struct backup *backup)
     if (backup->fd > STDERR_FILENO)
         (void)close(backup->fd);
     checkpoint_reader_free(backup->reader);
+    topology_free(&backup->topology);
     free(backup->part);
 }
 
@@ -162,10 +193,10 @@ static enum status truncate_to(struct backup *backup, uint64_t size)
 static enum status start_over(void *arg)
 {
     struct backup *backup = arg;
-    backup->keys = 0;
+    backup->keys = backup->keys_before;
     checkpoint_reader_reset(backup->reader);
     if (backup->part)
-        return truncate_to(backup, 0);
+        return truncate_to(backup, backup->bytes_before);
     say_error("the master does not hold this checkpoint any more, and what went to %s cannot be "
               "taken back; begin again",
               backup->file);
@@ -212,7 +243,7 @@ static enum status backup_open(struct backup *backup)
     if (backup->fd < 0)
         return complain(backup, "write", backup->part);
     if (flock(backup->fd, LOCK_EX | LOCK_NB) == 0)
-        return resume_part(backup);
+        return backup->topology.map ? start_over(backup) : resume_part(backup);
     if (errno != EWOULDBLOCK)
         return complain(backup, "lock", backup->part);
     say_error("%s is in use: another backup is writing it", backup->part);
@@ -236,6 +267,7 @@ static enum status backup_fetch(struct backup *backup, const char *const *master
                                            .reader = backup->reader,
                                            .anew = start_over,
                                            .stopped = is_stopped,
+                                           .own = backup->topology.map != NULL,
                                            .arg = backup};
     enum status st = checkpoint_fetch(&fetch, &why);
     if (st && !backup->said && !interrupt_seen())
@@ -243,6 +275,48 @@ static enum status backup_fetch(struct backup *backup, const char *const *master
     backup->said = backup->said || st;
     buf_free(&why);
     return st;
+}
+
+static enum status fetch_shard(struct backup *backup, const struct shard_report *report)
+{
+    char url[SHARD_ADDRESS + 16];
+    (void)snprintf(url, sizeof url, "%s%s", url_scheme(), report->address);
+    backup->bytes_before += checkpoint_reader_offset(backup->reader);
+    backup->keys_before = backup->keys;
+    checkpoint_reader_reset(backup->reader);
+    enum status st = backup_fetch(backup, (const char *const[]){url, NULL});
+    if (st || (topology_is_whole(report) &&
+               !strcmp(checkpoint_reader_head(backup->reader)->store, report->id)))
+        return st;
+    say_error("could not back up: the index of shard %u is out of date; run 'larder verify "
+              "--repair' first",
+              report->map->self);
+    return ST_SHARD;
+}
+
+/* Givers before takers, so that a key that moves meanwhile is in one of them: who leaves comes
+ * first, and who joins is the last anyway. */
+static enum status fetch_shards(struct backup *backup, struct client *client)
+{
+    struct buf line = BUF_INIT;
+    const struct shard_map *map = backup->topology.map;
+    size_t first = map->leaves ? (size_t)(shard_map_find(map, map->leaves) - map->shards) : 0;
+    uint64_t settled = map->number + shard_map_moves(map);
+    buf_adds(&line, SHARDS_MAGIC);
+    for (size_t i = 0; i < map->count; i++)
+        buf_addf(&line, " %u", map->shards[(first + i) % map->count].name);
+    buf_addc(&line, '\n');
+    enum status st = buf_ok(&line) ? write_block(backup, line.data, line.len) : ST_NO_MEMORY;
+    backup->bytes_before = line.len;
+    buf_free(&line);
+    for (size_t i = 0; i < map->count && !st; i++)
+        st = fetch_shard(backup, &backup->topology.reports[(first + i) % map->count]);
+    if (!st)
+        st = topology_ask(&backup->topology, client);
+    if (st || backup->topology.map->number <= settled)
+        return st;
+    say_error("could not back up: a shard has begun to join or leave meanwhile; run it again");
+    return ST_SHARD;
 }
 
 /* A pipe or a terminal cannot be synced, and need not be. */
@@ -264,11 +338,15 @@ static enum status backup_finish(struct backup *backup)
 static void report_backup(const struct backup *backup)
 {
     struct buf text = BUF_INIT;
-    progress_counts(&text, "# keys, # bytes, the index of ",
-                    (uint64_t[]){backup->keys, checkpoint_reader_offset(backup->reader)});
+    const struct shard_map *map = backup->topology.map;
+    progress_counts(
+        &text, map ? "# keys, # bytes, # shards as of " : "# keys, # bytes, the index of ",
+        (uint64_t[]){backup->keys, backup->bytes_before + checkpoint_reader_offset(backup->reader),
+                     map ? map->count : 0});
     add_when(&text, backup);
-    say("%s: %s at sequence %" PRIu64 "\n", backup->file, buf_text(&text),
-        checkpoint_reader_head(backup->reader)->sequence);
+    if (!map)
+        buf_addf(&text, " at sequence %" PRIu64, checkpoint_reader_head(backup->reader)->sequence);
+    say("%s: %s\n", backup->file, buf_text(&text));
     buf_free(&text);
 }
 
@@ -277,19 +355,25 @@ static int back_up(struct client *client, const char *file)
     bool is_stdout = strcmp(file, "-") == 0;
     struct backup backup = {.file = is_stdout ? "standard output" : file,
                             .fd = is_stdout ? STDOUT_FILENO : -1};
-    enum status st = begin(&backup, &file_sink, "backing up") ? backup_open(&backup) : ST_NO_MEMORY;
+    enum status st = begin(&backup, &file_sink, "backing up")
+                         ? topology_ask_all(&backup.topology, client, "back up")
+                         : ST_NO_MEMORY;
     if (!st)
-        st = backup_fetch(&backup, client_masters(client));
+        st = backup_open(&backup);
+    if (!st)
+        st = backup.topology.map ? fetch_shards(&backup, client)
+                                 : backup_fetch(&backup, client_masters(client));
     if (!st)
         st = backup_finish(&backup);
     progress_free(backup.progress);
     if (!st && backup.part)
         report_backup(&backup);
-    else if (st && interrupt_seen() && backup.part)
+    else if (st && interrupt_seen() && backup.part && !backup.topology.map)
         say_error("interrupted; what has come is in %s. Run it again within two minutes to go on",
                   backup.part);
     else if (st && interrupt_seen())
-        say_error("interrupted; what went to %s is no backup", backup.file);
+        say_error("interrupted; what went to %s is no backup",
+                  backup.part ? backup.part : backup.file);
     else if (st == ST_NO_MEMORY && !backup.said)
         say_error("%s", status_text(st));
     end(&backup);
@@ -301,13 +385,15 @@ static int back_up(struct client *client, const char *file)
 static enum status load_head(void *arg, const struct checkpoint_head *head)
 {
     const struct backup *backup = arg;
-    return checkpoint_load_sink.head(newindex_load(backup->index), head);
+    return backup->skip ? ST_OK : checkpoint_load_sink.head(newindex_load(backup->index), head);
 }
 
 static enum status load_entry(void *arg, const char *key, size_t key_len, const char *value,
                               size_t value_len)
 {
     struct backup *backup = arg;
+    if (backup->skip)
+        return ST_OK;
     count(backup, key);
     return checkpoint_load_sink.entry(newindex_load(backup->index), key, key_len, value, value_len);
 }
@@ -340,6 +426,35 @@ static void explain(const struct backup *backup, enum status st)
     buf_free(&why);
 }
 
+static enum status choose_shard(struct backup *backup, const char *names)
+{
+    if (!backup->shard && strrchr(names, ' ') == names)
+        backup->shard = (unsigned)strtoul(names, NULL, 10);
+    for (const char *at = names; at && backup->shard; at = strchr(at + 1, ' '), backup->skip++)
+        if (strtoul(at, NULL, 10) == backup->shard)
+            return ST_OK;
+    say_error("%s has the shards%.*s: say with --shard which of them is to be restored. 'larder "
+              "rebuild --join URL' makes the index of any other",
+              backup->file, (int)strspn(names, " 0123456789"), names);
+    backup->said = true;
+    return ST_BAD_REQUEST;
+}
+
+/* Reads the line of shards, a byte at a time; what turns out to be none is the reader's. A store
+ * without shards is shard 1. */
+static enum status read_names(struct backup *backup)
+{
+    char line[16 * SHARDS_MAX] = "";
+    size_t len = 0, magic = strlen(SHARDS_MAGIC);
+    while (len < sizeof line - 1 && !strncmp(line, SHARDS_MAGIC, len < magic ? len : magic) &&
+           !interrupt_seen() && read(backup->fd, line + len, 1) == 1)
+        if (line[len++] == '\n' && len > magic)
+            return choose_shard(backup, line + magic);
+    enum status st = interrupt_seen() ? ST_CLOSED : choose_shard(backup, " 1");
+    backup->shard = 0;
+    return st ? st : take_piece(backup, line, len);
+}
+
 static enum status load(struct backup *backup)
 {
     struct stat is;
@@ -349,7 +464,9 @@ static enum status load(struct backup *backup)
         return complain(backup, "open", backup->file);
     if (fstat(backup->fd, &is) == 0 && S_ISREG(is.st_mode))
         backup->size = (uint64_t)is.st_size;
-    enum status st = read_file(backup);
+    enum status st = read_names(backup);
+    if (!st)
+        st = read_file(backup);
     if (!st && checkpoint_reader_whole(backup->reader))
         return ST_OK;
     explain(backup, st);
@@ -362,19 +479,27 @@ static void report_restore(const struct backup *backup, const char *db)
     progress_number(&text, backup->keys);
     buf_adds(&text, " keys, as of ");
     add_when(&text, backup);
-    say("The index in %s has %s.\n"
-        "Start its master; it serves reads, and refuses writes until 'larder verify --repair' has\n"
-        "brought index and volumes together.\n",
-        db, buf_text(&text));
+    say("The index in %s has %s.\n", db, buf_text(&text));
+    if (backup->shard)
+        say("Start the master of shard %u on it, with --join URL if other shards have new "
+            "addresses.\n"
+            "It serves no key until all shards run, and 'larder verify --repair' has come to its "
+            "end.\n",
+            backup->shard);
+    else
+        say("Start its master; it serves reads, and refuses writes until 'larder verify --repair' "
+            "has\n"
+            "brought index and volumes together.\n");
     buf_free(&text);
 }
 
-static int restore_all(const char *file, const char *db)
+static int restore_all(const char *file, const char *db, unsigned shard)
 {
     bool is_stdin = strcmp(file, "-") == 0;
     char *old = NULL;
     struct backup backup = {.file = is_stdin ? "standard input" : file,
-                            .fd = is_stdin ? STDIN_FILENO : -1};
+                            .fd = is_stdin ? STDIN_FILENO : -1,
+                            .shard = shard};
     enum status st = begin(&backup, &index_sink, "restoring") ? newindex_restore(&backup.index, db)
                                                               : ST_NO_MEMORY;
     if (!st)
@@ -407,6 +532,7 @@ int backup_run(int argc, char **argv)
         "standard output. Clients go on. FILE.part is written first, checked block by block, and\n"
         "becomes FILE when it is whole and on the disk. After an interruption the same command\n"
         "goes on where it was, if it comes within two minutes; else it begins anew.\n"
+        "Of a store with shards FILE has the indexes of all, and it always begins anew.\n"
         "\n"
         "The values are not in it: they are on the volumes. 'larder restore' makes an index of it\n"
         "again, and 'larder verify --repair' brings that and the volumes together.\n"
@@ -428,8 +554,11 @@ int backup_run(int argc, char **argv)
 int restore_run(int argc, char **argv)
 {
     char *db = NULL;
+    unsigned shard = 0;
     const struct option_spec options[] = {
         {"db", 'd', OPTION_TEXT, &db, 0, 0, NULL, "DIR", "the index directory (required)"},
+        {"shard", 0, OPTION_UNSIGNED, &shard, 1, INT32_MAX, NULL, "NAME",
+         "of a store with shards: whose index"},
     };
     const struct option_program program = {
         "larder restore", "FILE|- --db DIR",
@@ -448,7 +577,7 @@ int restore_run(int argc, char **argv)
     int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_fit("larder restore", argc - rest, 1, 1)) {
         if (db)
-            result = restore_all(argv[rest], db);
+            result = restore_all(argv[rest], db, shard);
         else
             say_error("restore: --db DIR is missing: where the index is to be");
     }

@@ -3,6 +3,7 @@
  *
  *   rebuild_begin      the index directory is taken hold of, the old index asked for volumes that
  *                      may have been forgotten, the volumes are called
+ *   rebuild_join       or, for one shard: the others tell the volumes, and which keys it has
  *   rebuild_scan       every file and tombstone of theirs goes into a scratch database
  *   rebuild_write      key by key, in order: what was found becomes a record of the new index
  *   newindex_finish    the new index is made durable, and takes the place of the old one
@@ -17,14 +18,18 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
+#include "common/format/owner.h"
 #include "common/format/placement.h"
 #include "common/format/record.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/newindex.h"
 #include "tools/larder/recovery/resolve.h"
 #include "tools/larder/recovery/scan.h"
+#include "tools/larder/recovery/topology.h"
 #include "tools/larder/recovery/walk.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -40,7 +45,9 @@ struct rebuild {
     unsigned subvolumes;
     unsigned replicas;
     unsigned threads;
+    char *join, *shard;
 
+    struct topology topology; /* with --join; its map becomes that of the index */
     struct inventory *inventory;
     struct newindex *index; /* holds the lock of the old one, too */
     struct scan *scan;
@@ -58,7 +65,9 @@ struct rebuild {
  * old index that is too damaged to be asked is no reason to refuse: it is why people rebuild. */
 static enum status rebuild_begin(struct rebuild *rebuild)
 {
-    enum status st = newindex_begin(&rebuild->index, rebuild->db);
+    enum status st = inventory_new(&rebuild->inventory, &rebuild->volumes, &rebuild->without);
+    if (!st)
+        st = newindex_begin(&rebuild->index, rebuild->db);
     if (st)
         return st;
     st = newindex_old_volumes(rebuild->index, rebuild->inventory);
@@ -70,6 +79,91 @@ static enum status rebuild_begin(struct rebuild *rebuild)
                   status_text(st));
     return inventory_call(rebuild->inventory);
 }
+
+/* --- one shard --- */
+
+/* The one of --shard, else the only one that is down. */
+static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
+{
+    const struct topology *topology = &rebuild->topology;
+    const char *said = rebuild->shard;
+    char address[VOLUME_NAME_MAX + 1];
+    struct buf all = BUF_INIT;
+    size_t found = 0;
+    if (!topology->map || !topology->map->number) {
+        say_error("no shard of a store answers at %s. --join takes a master that runs; where there "
+                  "is none, or the store has no shards, give --volumes instead",
+                  rebuild->join);
+        return ST_SHARD;
+    }
+    bool is_address = said && !placement_volume_name(said, strlen(said), address);
+    for (size_t i = 0; i < topology->map->count; i++) {
+        const struct shard *at = &topology->map->shards[i];
+        bool down = !topology->reports[i].map;
+        buf_addf(&all, "%s %u (%s) is %s", i ? "," : "", at->name, at->masters,
+                 down ? "down" : "up");
+        if (said ? owner_parse_shard(said) == at->name ||
+                       (is_address && shard_has_master(at, address))
+                 : down) {
+            *chosen = at->name;
+            found++;
+        }
+    }
+    const struct shard_report *alive = found == 1 ? topology_report(topology, *chosen) : NULL;
+    if (found != 1)
+        say_error("say with --shard which of these is to be rebuilt:%s", buf_text(&all));
+    else if (alive)
+        say_error("the master of shard %u runs at %s: stop it first", *chosen, alive->address);
+    buf_free(&all);
+    return found != 1 ? ST_BAD_REQUEST : alive ? ST_BUSY : ST_OK;
+}
+
+static enum status learn_store(struct rebuild *rebuild)
+{
+    const struct shard_report *keeper = topology_keeper(&rebuild->topology);
+    if (sscanf(rebuild->topology.map->settings, "--replicas=%9u --subvolumes=%9u",
+               &rebuild->replicas, &rebuild->subvolumes) != 2) {
+        say_error("the store's settings are not understood: is the tool as new as the masters?");
+        return ST_PEER;
+    }
+    struct client *client = client_new(keeper ? keeper->address : rebuild->join);
+    enum status st =
+        client ? inventory_fetch(&rebuild->inventory, client, &rebuild->without) : ST_PEER;
+    client_free(client);
+    return st;
+}
+
+/* The others are told last, when nothing is misspelt or away: that ends the shard's old index.
+ * Without all of them nobody can tell which keys it has, and the map stays astray. */
+static enum status rebuild_join(struct rebuild *rebuild)
+{
+    struct topology *topology = &rebuild->topology;
+    unsigned shard = 0;
+    struct client *client = client_new(rebuild->join);
+    enum status st = client ? topology_ask(topology, client) : ST_BAD_REQUEST;
+    client_free(client);
+    if (st || (st = choose_shard(rebuild, &shard)) ||
+        (st = newindex_begin(&rebuild->index, rebuild->db)) || (st = learn_store(rebuild)))
+        return st;
+    inventory_for_shard(rebuild->inventory, shard);
+    st = inventory_call(rebuild->inventory);
+    if (st || (st = topology_check(topology, inventory_shards(rebuild->inventory))))
+        return st;
+    topology_become(topology, shard, newindex_id(rebuild->index));
+    for (size_t i = 0; i < topology->map->count; i++)
+        if (topology->map->shards[i].name != shard && !topology_is_whole(&topology->reports[i])) {
+            say_error("shard %u is down or out of date, too", topology->map->shards[i].name);
+            return ST_OK;
+        }
+    return topology_place(topology);
+}
+
+static bool gets_keys(const struct rebuild *rebuild)
+{
+    return !rebuild->topology.map || rebuild->topology.map->standing == SHARD_WHOLE;
+}
+
+/* --- the files --- */
 
 /* Beside the index, so it needs no room elsewhere, and what a run that was killed left is found by
  * its name. */
@@ -124,6 +218,7 @@ static enum status write_keys(struct rebuild *rebuild, struct resolver *resolver
                               struct scan_reader *reader)
 {
     enum { TELL_EVERY = 256 };
+    const struct shard_map *map = rebuild->topology.map;
     struct progress *progress =
         progress_new("writing the index", "files", rebuild->found.files + 1);
     struct scan_group group = {0};
@@ -132,6 +227,8 @@ static enum status write_keys(struct rebuild *rebuild, struct resolver *resolver
     while (!st && !(st = interrupt_seen() ? ST_CLOSED : scan_next(reader, &group))) {
         struct resolution resolution;
         files += group.files.count;
+        if (map && !shard_map_holds(map, group.key.bytes, group.key.len))
+            continue;
         st = resolve(resolver, &group, NULL, &resolution);
         if (!st)
             st = newindex_add(rebuild->index, &group.key, &resolution.record);
@@ -155,7 +252,13 @@ static enum status write_volumes(struct rebuild *rebuild)
     size_t volumes, turn_count;
     const struct turn *turns;
     const char *store = inventory_store(rebuild->inventory, &turns, &turn_count);
-    enum status st = newindex_add_owners(rebuild->index, store, turns, turn_count);
+    const struct topology *topology = &rebuild->topology;
+    enum status st = newindex_add_owners(rebuild->index, topology->map ? topology->store : store,
+                                         turns, turn_count);
+    if (!st && topology->map)
+        st = newindex_add_map(rebuild->index, topology->map);
+    if (!st && topology->roll)
+        return newindex_add_roll(rebuild->index, json_member(topology->roll, "volumes"));
     (void)inventory_volumes(rebuild->inventory, &volumes);
     for (size_t i = 0; i < volumes && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(rebuild->inventory, i);
@@ -173,9 +276,7 @@ static enum status rebuild_write(struct rebuild *rebuild)
                                             .replicas = rebuild->replicas};
     struct resolver *resolver = resolver_new(&options);
     struct scan_reader *reader = scan_reader_new(rebuild->scan);
-    enum status st = resolver && reader ? write_volumes(rebuild) : ST_NO_MEMORY;
-    if (!st)
-        st = write_keys(rebuild, resolver, reader);
+    enum status st = resolver && reader ? write_keys(rebuild, resolver, reader) : ST_NO_MEMORY;
     scan_reader_free(reader);
     resolver_free(resolver);
     return st;
@@ -200,6 +301,22 @@ static void rebuild_report(const struct rebuild *rebuild)
     say("The new index is in %s.\n", rebuild->db);
     if (rebuild->old)
         say("The old one is in %s; remove it when you are content.\n", rebuild->old);
+    const struct shard_map *map = rebuild->topology.map;
+    size_t shards = inventory_shards(rebuild->inventory)->count;
+    if (!gets_keys(rebuild)) {
+        say("It is that of shard %u, and has no keys yet: to tell which are its own takes all "
+            "shards.\n"
+            "Start its master, and when all shards run, 'larder verify --repair'.\n",
+            map->self);
+        return;
+    }
+    if (map)
+        say("It is that of shard %u: start its master.\n", map->self);
+    else if (shards > 1)
+        say("The store had %zu shards; this one index has the keys of all. Once its master has "
+            "run,\n"
+            "their indexes are of no use: shards join anew with empty directories.\n",
+            shards);
     progress_row(16, "live keys", rebuild->live, "");
     progress_row(16, "unlinked keys", rebuild->unlinked, "");
     progress_row(16, "deleted keys", rebuild->deleted,
@@ -236,10 +353,12 @@ static void rebuild_report(const struct rebuild *rebuild)
 static int rebuild_all(struct rebuild *rebuild)
 {
     interrupt_watch();
-    enum status st = rebuild_begin(rebuild);
+    enum status st = rebuild->join ? rebuild_join(rebuild) : rebuild_begin(rebuild);
     if (!st)
+        st = write_volumes(rebuild);
+    if (!st && gets_keys(rebuild))
         st = rebuild_scan(rebuild);
-    if (!st)
+    if (!st && gets_keys(rebuild))
         st = rebuild_write(rebuild);
     if (!st)
         st = newindex_finish(rebuild->index, &rebuild->old);
@@ -252,6 +371,7 @@ static int rebuild_all(struct rebuild *rebuild)
     }
     if (st && interrupt_seen())
         say_error("interrupted; no index was made, and the old one is as it was");
+    topology_free(&rebuild->topology);
     scan_discard(rebuild->scan);
     newindex_free(rebuild->index);
     walk_result_free(&rebuild->found);
@@ -261,16 +381,23 @@ static int rebuild_all(struct rebuild *rebuild)
     return result;
 }
 
-/* What the option table cannot say: that two of them are required. */
+/* What the option table cannot say: which of them go together. */
 static bool check_usage(const struct rebuild *rebuild, int extra)
 {
     if (!arguments_fit("larder rebuild", extra, 0, 0))
         return false;
+    const char *why = NULL;
     if (!rebuild->db)
-        say_error("rebuild: --db DIR is missing: where the index is to be");
-    else if (!rebuild->volumes.count)
-        say_error("rebuild: --volumes HOST:PORT,... is missing: where the values are");
-    return rebuild->db && rebuild->volumes.count;
+        why = "--db DIR is missing: where the index is to be";
+    else if (rebuild->shard && !rebuild->join)
+        why = "--shard goes with --join URL, a master of another shard";
+    else if (rebuild->join && rebuild->volumes.count)
+        why = "with --join the store tells its volumes: leave --volumes out";
+    else if (!rebuild->join && !rebuild->volumes.count)
+        why = "--volumes HOST:PORT,... is missing: where the values are";
+    if (why)
+        say_error("rebuild: %s", why);
+    return !why;
 }
 
 static const char summary[] =
@@ -284,6 +411,9 @@ static const char summary[] =
     "WebDAV\n"
     "servers (nginx) keep no MD5s, unlinked states or tombstones: those are not found again.\n"
     "\n"
+    "With --join it makes the index of one shard, while the others go on; volumes, --replicas and\n"
+    "--subvolumes are the store's then.\n"
+    "\n"
     "Output: what was found, a line each; then keys whose copies differ or are damaged, and files\n"
     "that tell no key (the first 20 of either). Progress goes to standard error.\n"
     "Exit status: 0 the new index is in place, 1 it is not, 2 wrong usage.";
@@ -295,7 +425,11 @@ int rebuild_run(int argc, char **argv)
     const struct option_spec options[] = {
         {"db", 'd', OPTION_TEXT, &rebuild.db, 0, 0, NULL, "DIR", "the index directory (required)"},
         {"volumes", 'v', OPTION_LIST, &rebuild.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
-         "all volumes, by address or name (required)"},
+         "all volumes, by address or name (or --join)"},
+        {"join", 0, OPTION_TEXT, &rebuild.join, 0, 0, NULL, "URL",
+         "for one shard: a master of another"},
+        {"shard", 0, OPTION_TEXT, &rebuild.shard, 0, 0, NULL, "NAME|ADDRESS",
+         "with --join: which (default: the one that is down)"},
         {"without", 0, OPTION_LIST, &rebuild.without, 0, 0, NULL, "VOLUME,...",
          "volumes or disks (VOLUME/svXX) that are lost or away"},
         {"subvolumes", 's', OPTION_UNSIGNED, &rebuild.subvolumes, 1, PLACEMENT_SUBVOLUMES_MAX, NULL,
@@ -311,8 +445,7 @@ int rebuild_run(int argc, char **argv)
     int rest = 0;
     enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
-    if (parsed == OPTIONS_OK && check_usage(&rebuild, argc - rest) &&
-        inventory_new(&rebuild.inventory, &rebuild.volumes, &rebuild.without) == ST_OK)
+    if (parsed == OPTIONS_OK && check_usage(&rebuild, argc - rest))
         result = rebuild_all(&rebuild);
     inventory_free(rebuild.inventory);
     options_free(&program);

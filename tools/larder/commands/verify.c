@@ -30,6 +30,7 @@
 #include "tools/larder/recovery/merge.h"
 #include "tools/larder/recovery/reunite.h"
 #include "tools/larder/recovery/scan.h"
+#include "tools/larder/recovery/topology.h"
 #include "tools/larder/recovery/walk.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -50,7 +51,8 @@ struct verify {
     bool adopt;   /* repair an index as if it had been restored */
     bool reports; /* the second look has begun: what was said must be ended */
 
-    struct client *client; /* the main thread's; each checker has its own */
+    struct client *client;    /* the main thread's; each checker has its own */
+    struct topology topology; /* with --repair */
     struct inventory *inventory;
     struct scan *scan;
     struct walk_result found;
@@ -288,7 +290,7 @@ static enum status verify_compare(struct verify *verify)
 {
     const struct workers_work work = {checker_begin, check_first, checker_end, verify};
     struct workers *workers = verify->deep ? workers_new(verify->threads, &work) : NULL;
-    struct merge *merge = merge_new(verify->client, verify->scan);
+    struct merge *merge = merge_new(keylist_new(verify->client, "/", 1), verify->scan);
     verify->progress =
         progress_new(verify->deep ? "reading" : "comparing", "files", verify->found.files + 1);
     enum status st = ST_NO_MEMORY;
@@ -348,8 +350,14 @@ static enum status verify_begin(struct verify *verify)
 {
     size_t count;
     bool restored = false;
-    enum status st = verify->repair ? reunite_is_needed(verify->client, &restored) : ST_OK;
+    enum status st =
+        verify->repair ? reunite_is_needed(verify->client, &verify->topology, &restored) : ST_OK;
     restored = restored || verify->adopt;
+    if (!st && restored && verify->topology.map) {
+        client_free(verify->client);
+        verify->client = client_new(topology_keeper(&verify->topology)->address);
+        st = verify->client ? ST_OK : ST_PEER;
+    }
     if (!st)
         st = inventory_fetch(&verify->inventory, verify->client, &verify->without);
     if (!st)
@@ -360,8 +368,10 @@ static enum status verify_begin(struct verify *verify)
         return st;
     const struct place *places = inventory_places(verify->inventory, &count);
     st = scan_open_below(&verify->scan, verify->scratch, places, count);
+    const struct reunite_options options = {verify->client, verify->master, &verify->topology,
+                                            verify->inventory, verify->adopt};
     if (!st && restored)
-        st = reunite_begin(&verify->reunion, verify->client, verify->master);
+        st = reunite_begin(&verify->reunion, &options);
     return st;
 }
 
@@ -372,8 +382,7 @@ static enum status verify_run_all(struct verify *verify, bool *well)
         st = walk_run(verify->inventory, verify->threads, verify->scan, &verify->found);
     if (st)
         return st;
-    return verify->reunion ? reunite_run(verify->reunion, verify->inventory, verify->scan,
-                                         verify->found.files, well)
+    return verify->reunion ? reunite_run(verify->reunion, verify->scan, verify->found.files, well)
                            : verify_keys(verify);
 }
 
@@ -403,6 +412,7 @@ static int verify_all(struct verify *verify)
     inventory_free(verify->inventory);
     throttle_free(verify->throttle);
     reunite_end(verify->reunion);
+    topology_free(&verify->topology);
     client_free(verify->client);
     return !say_flush() || !complete ? EXIT_TROUBLE : well ? EXIT_WELL : EXIT_FAILED;
 }

@@ -49,6 +49,8 @@ struct inventory {
     char store[IDENTITY_SIZE + 1]; /* "": no volume has told one */
     struct turn *turns;            /* of its index */
     size_t turn_count, turn_room;
+    unsigned shard; /* whose owners count; 0: those of all */
+    struct owner_list shards;
     struct json *told; /* by the master; owns what volumes have of it. NULL: it was not asked */
 };
 
@@ -178,6 +180,11 @@ void inventory_free(struct inventory *inventory)
     free(inventory->turns);
     json_free(inventory->told);
     free(inventory);
+}
+
+void inventory_for_shard(struct inventory *inventory, unsigned shard)
+{
+    inventory->shard = shard;
 }
 
 /* By its name first: the address of one may have been the name of another. */
@@ -425,17 +432,17 @@ static void take_disk(void *arg, const char *name UNUSED, const struct json *dis
     take_owner(arg, text_of(disk, "owner"), json_bool(json_member(disk, "heard"), false));
 }
 
-/* Appends the owner that a master keeps on a plain server; nothing where there is none. */
+/* Appends a file that a master keeps on a plain server; nothing where there is none. */
 static enum status read_plain(const struct inventory_volume *volume, struct http_fetcher *fetcher,
-                              struct buf *text)
+                              const char *file, struct buf *text)
 {
     struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s/.larder/" OWNER_FILE, url_scheme(), volume->address);
+    buf_addf(&url, "%s%s/.larder/%s", url_scheme(), volume->address, file);
     const struct http_call_spec spec = {
         .method = "GET", .url = buf_text(&url), .timeout_ms = PLAIN_MS};
     enum status st = buf_ok(&url) ? http_fetch(fetcher, &spec) : ST_NO_MEMORY;
     if (st) {
-        say_error("%s: read /.larder/" OWNER_FILE ": %s", volume->name, http_fetch_why(fetcher));
+        say_error("%s: read /.larder/%s: %s", volume->name, file, http_fetch_why(fetcher));
     } else if (http_fetch_status(fetcher) == 200) {
         size_t len;
         const char *body = http_fetch_body(fetcher, &len);
@@ -445,20 +452,51 @@ static enum status read_plain(const struct inventory_volume *volume, struct http
     return st ? st : buf_ok(text) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* Its master writes it anew every second, each time a little different. */
-static void ask_plain(struct owned *owned, struct http_fetcher *fetcher)
+static enum status read_shards(const struct owned *owned, struct http_fetcher *fetcher,
+                               const struct json *health, struct owner_list *list)
 {
-    struct buf text = BUF_INIT, later = BUF_INIT;
-    struct owner owner;
-    bool heard = false;
-    owned->st = read_plain(owned->volume, fetcher, &text);
-    if (!owned->st && owner_parse(&owner, buf_text(&text)) && !owner_has_let_go(&owner)) {
-        interrupt_sleep(PLAIN_WAIT_MS);
-        owned->st = read_plain(owned->volume, fetcher, &later);
-        heard = strcmp(buf_text(&text), buf_text(&later)) != 0;
-    }
-    take_owner(owned, buf_text(&text), heard);
+    struct buf text = BUF_INIT;
+    enum status st = health ? ST_OK : read_plain(owned->volume, fetcher, OWNER_LIST_FILE, &text);
+    (void)!owner_parse_list(list, health ? text_of(health, "list") : buf_text(&text));
+    for (size_t i = 0; i < list->count; i++)
+        list->shards[i] = (struct owner_shard){.name = list->shards[i].name};
+    if (list->count && list->number >= owned->inventory->shards.number)
+        owned->inventory->shards = *list;
     buf_free(&text);
+    return st;
+}
+
+/* Takes the owners that count, and appends their lines. With `before`, those of a while ago, one
+ * whose line has changed is heard. True where one has not let go. */
+static bool read_owners(struct owned *owned, struct http_fetcher *fetcher,
+                        const struct owner_list *list, const char *before, struct buf *lines)
+{
+    unsigned only = owned->inventory->shard;
+    bool held = false;
+    for (size_t i = 0; i <= (only ? 0 : list->count) && !owned->st; i++) {
+        char file[OWNER_FILE_SIZE];
+        struct owner owner;
+        size_t start = lines->len;
+        owner_file(only ? only : i ? list->shards[i - 1].name : 1, file);
+        owned->st = read_plain(owned->volume, fetcher, file, lines);
+        buf_addc(lines, '\n');
+        const char *line = buf_text(lines) + start;
+        held |= owner_parse(&owner, line) && !owner_has_let_go(&owner);
+        take_owner(owned, line, before && !strstr(before, line));
+    }
+    return held;
+}
+
+/* A master writes its line anew every second, each time a little different. */
+static void ask_plain(struct owned *owned, struct http_fetcher *fetcher,
+                      const struct owner_list *list)
+{
+    struct buf lines = BUF_INIT, later = BUF_INIT;
+    if (read_owners(owned, fetcher, list, NULL, &lines)) {
+        interrupt_sleep(PLAIN_WAIT_MS);
+        (void)read_owners(owned, fetcher, list, buf_text(&lines), &later);
+    }
+    buf_free(&lines);
     buf_free(&later);
 }
 
@@ -469,24 +507,34 @@ static enum status ask_health(struct inventory *inventory, const struct inventor
 {
     struct owned owned = {.inventory = inventory, .volume = volume};
     for (int i = 0; i < TRIES && !interrupt_seen(); i++) {
+        struct owner_list list;
         if (i)
             interrupt_sleep(WAIT_MS);
         json_free(*health);
-        enum status st = volume_health(fetcher, volume->address, health, why);
-        if (st || inventory->told)
+        enum status st = volume_health(fetcher, volume->address, inventory->shard, health, why);
+        if (!st)
+            st = read_shards(&owned, fetcher, *health, &list);
+        if (st || (inventory->told && !inventory->shard))
             return st;
         owned.busy.store[0] = 0;
         if (*health)
             json_each(json_member(*health, "subvolumes"), take_disk, &owned);
         else
-            ask_plain(&owned, fetcher);
+            ask_plain(&owned, fetcher, &list);
+        const struct json *others = json_member(*health, "others");
+        for (size_t j = 0; j < json_count(others); j++)
+            take_disk(&owned, "", json_item(others, j));
         if (owned.st || !owned.busy.store[0])
             return owned.st;
         if (!*health)
             break; /* that took long enough */
     }
     if (!interrupt_seen())
-        say_error("%s is in use by the master %s: stop it first", volume->name, owned.busy.master);
+        say_error("%s is in use by the master %s: stop it first%s", volume->name, owned.busy.master,
+                  inventory->shard || inventory->shards.count < 2
+                      ? ""
+                      : ", and all other shards, to make one index of the whole store. For that of "
+                        "one shard leave them running: 'larder rebuild --db DIR --join URL'");
     return ST_BUSY;
 }
 
@@ -599,6 +647,12 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
         bool same = strcmp(told->state, "foreign") != 0 &&
                     (!called || !*told->told_identity ||
                      strcmp(called->identity, told->told_identity) == 0);
+        if (!called) {
+            say_error("%s knows the volume %s, which was not in the store's list: 'larder "
+                      "add-volume' it, and begin again",
+                      client_masters(client)[0], told->name);
+            st = ST_CONFLICT;
+        }
         if (same || inventory_left_out(inventory, told->name))
             continue;
         say_error("who answers for %s is not the volume that the master knows by that name; see to "
@@ -642,6 +696,11 @@ const char *inventory_store(const struct inventory *inventory, const struct turn
     *turns = inventory->turns;
     *count = inventory->turn_count;
     return inventory->store;
+}
+
+const struct owner_list *inventory_shards(const struct inventory *inventory)
+{
+    return &inventory->shards;
 }
 
 bool inventory_incomplete(const struct inventory *inventory)

@@ -18,6 +18,7 @@
 struct client;
 struct inventory;
 struct option_list;
+struct owner_list;
 struct turn;
 
 /* Bytes of a place as it is reached: an address, "/svXX", and the NUL. */
@@ -55,6 +56,9 @@ void inventory_free(struct inventory *inventory);
 enum status inventory_moved(struct inventory *inventory, const char *name,
                             const char *address) MUST_CHECK;
 
+/* An index of this shard is to be made: inventory_call() is about its owners alone. */
+void inventory_for_shard(struct inventory *inventory, unsigned shard);
+
 /* Asks every volume for its kind, identity and places, and where nobody has said its name, for
  * that. Where no master told of them, none may use them: then an index is to be made of their
  * files. Says why where it fails, of every volume that is down: ST_BAD_REQUEST where the lists are
@@ -80,6 +84,9 @@ const char *inventory_disk(const struct inventory *inventory, size_t volume, con
  * know them. After inventory_call(), where no master told of the volumes. */
 const char *inventory_store(const struct inventory *inventory, const struct turn **turns,
                             size_t *count);
+
+/* The latest list of shards that a volume has, without addresses; empty where none has one. */
+const struct owner_list *inventory_shards(const struct inventory *inventory);
 
 /* A place (or volume) as it is reached (cut off where it is longer than any place); the same where
  * nothing else is known. Any thread, after inventory_call(). */

@@ -25,13 +25,15 @@ struct merge {
                   The side moves on at the next call, so that what was given out stays until then */
 };
 
-struct merge *merge_new(struct client *client, const struct scan *scan)
+struct merge *merge_new(struct keylist *list, const struct scan *scan)
 {
     struct merge *merge = calloc(1, sizeof *merge);
-    if (!merge)
+    if (!merge) {
+        keylist_free(list);
         return NULL;
+    }
     info_init(&merge->info);
-    merge->list = keylist_new(client, "/", 1);
+    merge->list = list;
     merge->reader = scan_reader_new(scan);
     if (merge->list && merge->reader)
         return merge;

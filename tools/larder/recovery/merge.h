@@ -5,14 +5,14 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
-struct client;
 struct info;
+struct keylist;
 struct merge;
 struct scan;
 struct scan_group;
 
-/* The client and the scan must outlive it. NULL: no memory. */
-struct merge *merge_new(struct client *client, const struct scan *scan) MUST_CHECK;
+/* Takes the list over, which may be NULL; the scan must outlive it. NULL: no memory. */
+struct merge *merge_new(struct keylist *list, const struct scan *scan) MUST_CHECK;
 void merge_free(struct merge *merge);
 
 /* The next key that either side has: its record (NULL where the index has none) and what was found

@@ -37,6 +37,7 @@
 #include "common/format/ldb.h"
 #include "common/format/owner.h"
 #include "common/format/record.h"
+#include "common/format/shard_map.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/say.h"
@@ -55,6 +56,7 @@ struct newindex {
     bool restores;   /* from a backup: an old index has no keys, and is not kept */
     bool in_place;   /* the new index has the name DIR */
     struct checkpoint_load *load;
+    char id[IDENTITY_SIZE + 1];
     uint64_t now_ms; /* unix time at the beginning, as of which volumes were added */
 };
 
@@ -360,8 +362,8 @@ static enum status begin(struct newindex **made, const char *dir, bool restores)
     if (index->dir && asprintf(&index->lock_path, "%s/LOCK", index->dir) < 0)
         index->lock_path = NULL;
     enum status st = index->lock_path ? hold(index) : ST_NO_MEMORY;
-    if (!st && restores)
-        st = check_no_keys(index);
+    if (!st)
+        st = restores ? check_no_keys(index) : durable_new_identity(index->id);
     if (!st)
         st = complain(
             checkpoint_load_begin(&index->load, dir,
@@ -424,6 +426,13 @@ static enum status put(struct newindex *index, const char *prefix, const void *n
     return complain(checkpoint_load_explain(index->load, st, &why), &why);
 }
 
+static enum status put_text(struct newindex *index, const char *prefix, const char *name,
+                            const char *text)
+{
+    const struct buf value = {.data = (char *)text, .len = strlen(text)};
+    return put(index, prefix, name, strlen(name), &value);
+}
+
 static enum status put_number(struct newindex *index, const char *prefix, const char *name,
                               uint64_t number)
 {
@@ -466,13 +475,35 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
 enum status newindex_add_owners(struct newindex *index, const char *store, const struct turn *turns,
                                 size_t count)
 {
-    struct buf value = BUF_INIT;
-    buf_adds(&value, store);
-    enum status st = store[0] ? put(index, "!mstore", "", 0, &value) : ST_OK;
+    enum status st = store[0] ? put_text(index, "!mstore", "", store) : ST_OK;
     for (size_t i = 0; i < count && !st; i++)
         st = put_number(index, TURN_PREFIX, turns[i].id, turns[i].number);
-    buf_free(&value);
     return st;
+}
+
+enum status newindex_add_roll(struct newindex *index, const struct json *volumes)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < json_count(volumes) && !st; i++) {
+        const char *name = json_text(json_item(json_item(volumes, i), 0));
+        const char *facts = json_text(json_item(json_item(volumes, i), 1));
+        st = name && facts ? put_text(index, VOLUME_PREFIX, name, facts) : ST_INTERNAL;
+    }
+    return st;
+}
+
+enum status newindex_add_map(struct newindex *index, const struct shard_map *map)
+{
+    struct buf value = BUF_INIT;
+    shard_map_write(map, &value);
+    enum status st = put(index, SHARD_MAP_ENTRY, "", 0, &value);
+    buf_free(&value);
+    return st || map->standing == SHARD_WHOLE ? st : put_text(index, "!mrestored", "", "{}");
+}
+
+const char *newindex_id(const struct newindex *index)
+{
+    return index->id;
 }
 
 /* --- putting it in its place --- */
@@ -526,13 +557,7 @@ static enum status swap(struct newindex *index, char **old)
  * gets both from checkpoint_load. */
 static enum status add_own(struct newindex *index)
 {
-    char id[IDENTITY_SIZE + 1];
-    struct buf value = BUF_INIT;
-    enum status st = durable_new_identity(id);
-    buf_adds(&value, st ? "" : id);
-    if (!st)
-        st = put(index, "!mid", "", 0, &value);
-    buf_free(&value);
+    enum status st = put_text(index, "!mid", "", index->id);
     return st ? st : put_number(index, "!msequence", "", index->now_ms * 1000 + 1);
 }
 

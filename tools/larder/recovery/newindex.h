@@ -14,9 +14,11 @@
 
 struct checkpoint_load;
 struct inventory;
+struct json;
 struct key;
 struct newindex;
 struct record;
+struct shard_map;
 struct turn;
 
 /* Takes hold of DIR: an index that nobody uses, damaged or not, an empty directory, or nothing at
@@ -45,6 +47,12 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
  * turns of the index before (common/format/owner.h). */
 enum status newindex_add_owners(struct newindex *index, const char *store, const struct turn *turns,
                                 size_t count) MUST_CHECK;
+/* Adds the volumes as shards tell them to each other: [[NAME,FACTS],…]. */
+enum status newindex_add_roll(struct newindex *index, const struct json *volumes) MUST_CHECK;
+/* Makes it that of a shard; unless the map is whole, one that counts as restored. */
+enum status newindex_add_map(struct newindex *index, const struct shard_map *map) MUST_CHECK;
+/* The identity that it will have, unless it is of a backup. */
+const char *newindex_id(const struct newindex *index);
 
 /* Makes it durable, and puts it in the place of DIR. *old (allocated) is where the old index is
  * now, NULL where there was none, or one without keys that a backup has replaced. ST_CLOSED: a

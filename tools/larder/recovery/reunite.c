@@ -31,6 +31,7 @@
 #include "tools/larder/recovery/merge.h"
 #include "tools/larder/recovery/resolve.h"
 #include "tools/larder/recovery/scan.h"
+#include "tools/larder/recovery/topology.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/say.h"
 
@@ -41,15 +42,26 @@ enum {
     REST_MS = 100,
     REST_TRIES = 600, /* for writes that are under way */
     READY_MS = 5000,  /* for the master to claim its disks */
+    PLACE_MS = 30000, /* for shards to hear of each other */
     NAMED = 20        /* keys of which the last copies are in quarantine */
 };
 
+/* An index that is repaired. */
+struct target {
+    unsigned shard; /* 0: the store has none */
+    struct client *client;
+    struct client *own; /* the thread's, and after its end reunite_end()'s */
+};
+
 struct reunion {
-    struct client *client; /* the caller's */
-    struct client *own;    /* the thread's, and after its end reunite_end()'s */
-    char name[64];         /* as a header */
+    struct reunite_options options;
+    struct target targets[SHARDS_MAX];
+    size_t count;
+    char name[64]; /* as a header */
     struct thread thread;
     /* While it runs: */
+    struct client *client;       /* of the target at hand, */
+    const struct shard_map *map; /* and its map, or NULL */
     struct resolver *resolver;
     struct progress *progress;
     struct buf batch; /* records as JSON, with commas between */
@@ -61,7 +73,7 @@ struct reunion {
 
 static enum status fetch_status(struct client *client, struct json **status)
 {
-    enum status st = client_request(client, "GET", "/admin/status");
+    enum status st = client_request(client, "GET", "/admin/status?own");
     *status = !st && client_status(client) == 200 ? client_json(client) : NULL;
     if (*status)
         return ST_OK;
@@ -69,19 +81,29 @@ static enum status fetch_status(struct client *client, struct json **status)
     return st ? st : ST_PEER;
 }
 
-enum status reunite_is_needed(struct client *client, bool *needed)
+enum status reunite_is_needed(struct client *client, struct topology *topology, bool *needed)
 {
     struct json *status;
-    enum status st = fetch_status(client, &status);
+    enum status st = topology_ask_all(topology, client, "repair the store");
+    *needed = false;
+    for (size_t i = 0; !st && topology->map && i < topology->map->count; i++)
+        *needed |= !topology_is_whole(&topology->reports[i]);
+    if (st || topology->map)
+        return st;
+    st = fetch_status(client, &status);
     *needed = json_bool(json_member(status, "restored"), false);
     json_free(status);
     return st;
 }
 
+/* 202: the master has done a part of it. */
 static enum status post(struct client *client, const char *path, const char *text,
                         const char *doing)
 {
-    enum status st = client_post(client, path, text);
+    enum status st;
+    do
+        st = client_post(client, path, text);
+    while (!st && client_status(client) == 202 && !(st = interrupt_seen() ? ST_CLOSED : ST_OK));
     if (!st && client_status(client) == 204)
         return ST_OK;
     client_explain(client, st, doing, NULL);
@@ -95,7 +117,8 @@ static void tell(const struct reunion *reunion, const char *path)
     const char *const fields[] = {reunion->name, NULL};
     const struct http_call_spec spec = {
         .method = "POST", .fields = fields, .timeout_ms = ANSWER_MS};
-    (void)!client_send(reunion->own, &spec, path);
+    for (size_t i = 0; i < reunion->count; i++)
+        (void)!client_send(reunion->targets[i].own, &spec, path);
 }
 
 static void *renew(void *arg)
@@ -128,34 +151,110 @@ static enum status wait_for_rest(struct client *client)
     return ST_BUSY;
 }
 
-enum status reunite_begin(struct reunion **begun, struct client *client, const char *masters)
+static enum status add_target(struct reunion *reunion, unsigned shard, const char *masters)
+{
+    struct target *target = &reunion->targets[reunion->count++];
+    *target = (struct target){shard, client_new(masters), client_new(masters)};
+    if (!target->client || !target->own)
+        return ST_NO_MEMORY;
+    client_post_with(target->client, reunion->name);
+    return ST_OK;
+}
+
+static void reunion_free(struct reunion *reunion)
+{
+    for (size_t i = 0; i < reunion->count; i++) {
+        client_free(reunion->targets[i].client);
+        client_free(reunion->targets[i].own);
+    }
+    free(reunion);
+}
+
+static enum status prepare(struct reunion *reunion)
 {
     char id[IDENTITY_SIZE + 1];
-    struct reunion *reunion = calloc(1, sizeof *reunion);
-    enum status st = reunion ? durable_new_identity(id) : ST_NO_MEMORY;
-    *begun = NULL;
-    if (!st && !(reunion->own = client_new(masters)))
-        st = ST_NO_MEMORY;
-    if (!st) {
-        (void)snprintf(reunion->name, sizeof reunion->name, "Larder-Repair: %s", id);
-        if (!thread_begin(&reunion->thread, renew, reunion))
-            st = ST_NO_MEMORY;
+    const struct topology *topology = reunion->options.topology;
+    enum status st = durable_new_identity(id);
+    if (st)
+        return st;
+    (void)snprintf(reunion->name, sizeof reunion->name, "Larder-Repair: %s", id);
+    if (!topology->map)
+        st = add_target(reunion, 0, reunion->options.masters);
+    for (size_t i = 0; topology->map && i < topology->map->count && !st; i++)
+        if (reunion->options.all || !topology_is_whole(&topology->reports[i]))
+            st = add_target(reunion, topology->map->shards[i].name,
+                            topology->map->shards[i].masters);
+    return st || thread_begin(&reunion->thread, renew, reunion) ? st : ST_NO_MEMORY;
+}
+
+static enum status stop_writes(struct client *client)
+{
+    return post(client, "/admin/reconcile?begin", NULL, "have writes stopped");
+}
+
+/* A target that does not know its keys yet, or the first shard's volumes; 0: none. */
+static unsigned find_unplaced(const struct reunion *reunion)
+{
+    const struct topology *topology = reunion->options.topology;
+    const struct shard_report *first = topology_report(topology, shard_map_first(topology->map));
+    for (size_t i = 0; i < reunion->count; i++) {
+        const struct shard_report *report = topology_report(topology, reunion->targets[i].shard);
+        if (!first || !report || report->astray || report->map->standing != SHARD_PLACED ||
+            report->roll != first->roll)
+            return reunion->targets[i].shard;
     }
+    return 0;
+}
+
+/* The second ?begin notes the owners of volumes that a shard has learnt meanwhile. */
+static enum status wait_for_places(struct reunion *reunion)
+{
+    const struct reunite_options *options = &reunion->options;
+    uint64_t until_ms = loop_now_ms() + PLACE_MS;
+    unsigned unplaced;
+    enum status st;
+    while (!(st = topology_ask_all(options->topology, options->client, "repair the store")) &&
+           (unplaced = find_unplaced(reunion))) {
+        if (loop_now_ms() > until_ms) {
+            say_error("shard %u does not learn which keys it has: it must reach all other shards; "
+                      "see its log",
+                      unplaced);
+            return ST_SHARD;
+        }
+        interrupt_sleep(REST_MS);
+    }
+    for (size_t i = 0; i < reunion->count && !st; i++)
+        if (!(st = stop_writes(reunion->targets[i].client)))
+            st = inventory_confirm(options->inventory, reunion->targets[i].client);
+    return st;
+}
+
+/* All shards seek before any is waited for: a taker's place follows from its givers'. */
+enum status reunite_begin(struct reunion **begun, const struct reunite_options *options)
+{
+    *begun = NULL;
+    enum status st = topology_check(options->topology, inventory_shards(options->inventory));
+    struct reunion *reunion = st ? NULL : calloc(1, sizeof *reunion);
+    if (!reunion)
+        return st ? st : ST_NO_MEMORY;
+    reunion->options = *options;
+    st = prepare(reunion);
     if (st) {
         say_error("could not begin the repair: %s", status_text(st));
-        if (reunion)
-            client_free(reunion->own);
-        free(reunion);
+        reunion_free(reunion);
         return st;
     }
-    reunion->client = client;
-    client_post_with(client, reunion->name);
-    st = post(client, "/admin/reconcile?begin", NULL, "have writes stopped");
-    if (st == ST_CONFLICT)
+    size_t asked = 0;
+    while (asked < reunion->count && !st)
+        st = stop_writes(reunion->targets[asked++].client);
+    if (st == ST_CONFLICT && asked == 1) {
         reunite_end(reunion);
-    else
-        *begun = reunion;
-    return st ? st : wait_for_rest(client);
+        return st;
+    }
+    *begun = reunion;
+    for (size_t i = 0; i < reunion->count && !st; i++)
+        st = wait_for_rest(reunion->targets[i].client);
+    return st || !options->topology->map ? st : wait_for_places(reunion);
 }
 
 /* Where the master is away by now it forgets the name by itself. */
@@ -165,10 +264,8 @@ void reunite_end(struct reunion *reunion)
         return;
     thread_end(&reunion->thread);
     tell(reunion, "/admin/reconcile?leave");
-    client_post_with(reunion->client, NULL);
-    client_free(reunion->own);
     thread_release(&reunion->thread);
-    free(reunion);
+    reunion_free(reunion);
 }
 
 /* --- sending --- */
@@ -237,6 +334,9 @@ static enum status visit(struct reunion *reunion, const struct record *known,
                          struct scan_group *group)
 {
     struct resolution resolution;
+    progress_add(reunion->progress, group->files.count);
+    if (reunion->map && !shard_map_holds(reunion->map, group->key.bytes, group->key.len))
+        return interrupt_seen() ? ST_CLOSED : ST_OK; /* the master drops it at the end */
     enum status st = resolve(reunion->resolver, group, known, &resolution);
     if (!st && resolution.end != RESOLVE_SAME && resolution.end != RESOLVE_KEPT)
         st = add_record(reunion, &group->key, &resolution.record);
@@ -247,20 +347,28 @@ static enum status visit(struct reunion *reunion, const struct record *known,
     reunion->damaged += resolution.damaged;
     reunion->conflicts += resolution.conflict;
     record_free(&resolution.record);
-    progress_add(reunion->progress, group->files.count);
     return interrupt_seen() && !st ? ST_CLOSED : st;
 }
 
+/* The keys that have work, read alongside the others. */
+struct work {
+    struct keylist *list;
+    struct info next;
+    enum status st; /* of reading that */
+};
+
 /* A key that the list does not show may have a tombstone in the index, or a write under way. */
-static enum status visit_unlisted(struct reunion *reunion, struct scan_group *group)
+static enum status visit_unlisted(struct reunion *reunion, struct work *work,
+                                  struct scan_group *group)
 {
-    struct info info;
-    info_init(&info);
-    enum status st = info_fetch(reunion->client, &group->key, &info);
-    if (!st || st == ST_NOT_FOUND)
-        st = visit(reunion, &info.record, group);
-    info_free(&info);
-    return st;
+    struct record absent;
+    int order = 1;
+    record_init(&absent);
+    while (!work->st && (order = strcmp(work->next.key.bytes, group->key.bytes)) < 0)
+        work->st = keylist_next(work->list, &work->next);
+    if (work->st && work->st != ST_NOT_FOUND)
+        return work->st;
+    return visit(reunion, order ? &absent : &work->next.record, group);
 }
 
 /* --- all keys --- */
@@ -268,12 +376,16 @@ static enum status visit_unlisted(struct reunion *reunion, struct scan_group *gr
 /* Both are sorted by key, so every key of either side is met once, in bounded memory. */
 static enum status visit_side_by_side(struct reunion *reunion, const struct scan *scan)
 {
-    struct merge *merge = merge_new(reunion->client, scan);
+    struct merge *merge = merge_new(keylist_new_restored(reunion->client, false), scan);
+    struct work work = {.list = keylist_new_restored(reunion->client, true)};
     const struct info *info;
     struct scan_group *group;
-    enum status st = merge ? ST_OK : ST_NO_MEMORY;
+    info_init(&work.next);
+    enum status st = merge && work.list ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = merge_next(merge, &info, &group)))
-        st = info ? visit(reunion, &info->record, group) : visit_unlisted(reunion, group);
+        st = info ? visit(reunion, &info->record, group) : visit_unlisted(reunion, &work, group);
+    info_free(&work.next);
+    keylist_free(work.list);
     merge_free(merge);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
@@ -284,7 +396,7 @@ static enum status visit_work(struct reunion *reunion, const struct scan *scan)
     struct scan_group group = {0};
     struct info info;
     info_init(&info);
-    struct keylist *list = keylist_new_work(reunion->client);
+    struct keylist *list = keylist_new_restored(reunion->client, true);
     struct scan_reader *reader = scan_reader_new(scan);
     enum status st = list && reader ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = keylist_next(list, &info))) {
@@ -350,12 +462,12 @@ static void report(const struct reunion *reunion, bool writes)
 }
 
 /* The master's numbers, not ours: placement has to come out as it does there. */
-static enum status make_resolver(struct reunion *reunion, const struct inventory *inventory)
+static enum status make_resolver(struct reunion *reunion)
 {
     struct json *status;
     enum status st = fetch_status(reunion->client, &status);
     const struct resolve_options options = {
-        .inventory = inventory,
+        .inventory = reunion->options.inventory,
         .subvolumes = (unsigned)json_int(json_member(status, "subvolumes"), 0),
         .replicas = (unsigned)json_int(json_member(status, "replicas"), 0),
         .made_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0)};
@@ -365,20 +477,38 @@ static enum status make_resolver(struct reunion *reunion, const struct inventory
     return st;
 }
 
-enum status reunite_run(struct reunion *reunion, const struct inventory *inventory,
-                        const struct scan *scan, uint64_t files, bool *well)
+static enum status repair(struct reunion *reunion, const struct target *target,
+                          const struct scan *scan)
 {
-    reunion->progress = progress_new("comparing", "files", files + 1);
-    enum status st = reunion->progress ? make_resolver(reunion, inventory) : ST_NO_MEMORY;
+    reunion->client = target->client;
+    reunion->map =
+        target->shard ? topology_report(reunion->options.topology, target->shard)->map : NULL;
+    reunion->resolver = NULL;
+    enum status st = make_resolver(reunion);
     if (!st)
         st = visit_all(reunion, scan);
     if (!st)
         st = post(reunion->client, "/admin/reconcile?end", NULL, "have writes taken again");
+    if (!st && target->shard)
+        say("Shard %u has its keys again.\n", target->shard);
+    resolver_free(reunion->resolver);
+    return st;
+}
+
+enum status reunite_run(struct reunion *reunion, const struct scan *scan, uint64_t files,
+                        bool *well)
+{
+    bool writes = true;
+    reunion->progress = progress_new("comparing", "files", files * reunion->count + 1);
+    enum status st = reunion->progress ? ST_OK : ST_NO_MEMORY;
+    for (size_t i = 0; i < reunion->count && !st; i++)
+        st = repair(reunion, &reunion->targets[i], scan);
     progress_free(reunion->progress);
     *well = reunion->laid_aside == 0;
+    for (size_t i = 0; i < reunion->count && !st && writes; i++)
+        writes = wait_for_writes(reunion->targets[i].client);
     if (!st)
-        report(reunion, wait_for_writes(reunion->client));
-    resolver_free(reunion->resolver);
+        report(reunion, writes);
     buf_free(&reunion->batch);
     return st;
 }

@@ -1,0 +1,261 @@
+#include "tools/larder/recovery/topology.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/format/owner.h"
+#include "common/format/scheme.h"
+#include "common/http/http_fetch.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/say.h"
+
+enum {
+    ANSWER_MS = 5000,
+    FIND_MS = 5000, /* for shards that have just started to find each other */
+    PLACE_MS = 30000,
+    AGAIN_MS = 200
+};
+
+static void forget(struct shard_report *report)
+{
+    free(report->map);
+    report->map = NULL;
+}
+
+void topology_free(struct topology *topology)
+{
+    for (size_t i = 0; topology->reports && i < SHARDS_MAX; i++)
+        forget(&topology->reports[i]);
+    free(topology->reports);
+    free(topology->map);
+    json_free(topology->roll);
+    *topology = (struct topology){.map = NULL};
+}
+
+/* NULL, or why there is no report. Without a `greeting` the master learns nothing. */
+static const char *ask(struct topology *topology, struct http_fetcher *fetcher, size_t i,
+                       const char *address, const struct buf *greeting)
+{
+    char url[SHARD_ADDRESS + 32];
+    size_t len;
+    struct shard_report *report = &topology->reports[i];
+    (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(), address);
+    const struct http_call_spec spec = {.method = greeting ? "PUT" : "GET",
+                                        .url = url,
+                                        .has_body = greeting != NULL,
+                                        .body = greeting ? greeting->data : NULL,
+                                        .body_length = greeting ? (int64_t)greeting->len : 0,
+                                        .timeout_ms = ANSWER_MS};
+    if (http_fetch(fetcher, &spec))
+        return http_fetch_why(fetcher);
+    const char *body = http_fetch_body(fetcher, &len);
+    if (http_fetch_status(fetcher) != 200)
+        return body;
+    struct json *json = json_parse(body, len, NULL);
+    bool is_it = shard_report_read(report, json) && report->map->number &&
+                 report->map->self == topology->map->shards[i].name &&
+                 !strcmp(report->store, topology->store);
+    if (!is_it || !report->writes)
+        forget(report);
+    if (report->map && json_member(json, "volumes")) {
+        json_free(topology->roll);
+        topology->roll = json;
+    } else {
+        json_free(json);
+    }
+    return report->map ? NULL
+           : is_it     ? "none of its masters writes"
+                       : "the master there has not the index of this shard";
+}
+
+/* From the beginning whenever one has a later list. */
+static enum status ask_all(struct topology *topology, const struct buf *greeting)
+{
+    struct shard_map *map = topology->map;
+    struct http_fetcher *fetcher = http_fetcher_new();
+    if (!fetcher)
+        return ST_NO_MEMORY;
+    for (size_t next = 0; next < map->count && !interrupt_seen();) {
+        char address[SHARD_ADDRESS];
+        const char *why = "its address is not known";
+        size_t i = next++;
+        struct shard *shard = &map->shards[i];
+        struct shard_report *report = &topology->reports[i];
+        forget(report);
+        if (i == 0)
+            topology->why[0] = 0;
+        if (greeting && shard->name == map->self)
+            continue;
+        for (size_t j = 0; why && shard_master(shard, j, address); j++)
+            why = ask(topology, fetcher, i, address, greeting);
+        if (why && !topology->why[0])
+            (void)snprintf(topology->why, sizeof topology->why, "shard %u (%.100s): %.*s",
+                           shard->name, shard->masters, (int)strcspn(why, "\r\n"), why);
+        if (!report->map)
+            continue;
+        const struct shard *itself = shard_map_find(report->map, shard->name);
+        report->astray |= itself && itself->life < shard->life;
+        if (itself && itself->life > shard->life)
+            *shard = *itself;
+        if (report->map->number > map->number) {
+            shard_map_follow(map, report->map);
+            next = 0;
+        }
+    }
+    http_fetcher_free(fetcher);
+    return interrupt_seen() ? ST_CLOSED : ST_OK;
+}
+
+/* Each answer of a shard tells that it is one, also that to client_new(). */
+enum status topology_ask(struct topology *topology, struct client *client)
+{
+    struct shard_report report;
+    bool sharded = topology->map || client_field(client, "Larder-Shard");
+    topology_free(topology);
+    if (!sharded)
+        return ST_OK;
+    enum status st = client_request(client, "GET", "/admin/shards");
+    struct json *json = st ? NULL : client_json(client);
+    bool sound = shard_report_read(&report, json);
+    json_free(json);
+    if (!sound) {
+        client_explain(client, st, "ask for the shards", NULL);
+        return st ? st : ST_PEER;
+    }
+    memcpy(topology->store, report.store, sizeof topology->store);
+    topology->map = shard_map_copy(report.map, SHARDS_MAX);
+    topology->reports = calloc(SHARDS_MAX, sizeof *topology->reports);
+    free(report.map);
+    return topology->map && topology->reports ? ask_all(topology, NULL) : ST_NO_MEMORY;
+}
+
+enum status topology_ask_all(struct topology *topology, struct client *client, const char *doing)
+{
+    enum status st;
+    uint64_t until = loop_now_ms() + FIND_MS;
+    while (!(st = topology_ask(topology, client)) && topology->why[0] && loop_now_ms() < until)
+        interrupt_sleep(AGAIN_MS);
+    if (st || !topology->why[0])
+        return st;
+    if (!topology->map->number)
+        say_error("could not %s: this master has not joined the store yet; ask another", doing);
+    else
+        say_error(
+            "could not %s, which takes all shards: %s. Start its master; if its index is lost, "
+            "'larder restore' or 'larder rebuild --join URL' makes one",
+            doing, topology->why);
+    return ST_SHARD;
+}
+
+/* Shards that all have an old list would share out the keys of one that came later. A step that
+ * has changed no names is made once more, and a first shard that is alone again needs no list. */
+enum status topology_check(const struct topology *topology, const struct owner_list *list)
+{
+    const struct shard_map *map = topology->map;
+    if (!list->count ||
+        (map ? list->number && list->number <= map->number + (list->count == map->count)
+             : list->count == 1 && !owner_has_left(list, 1)))
+        return ST_OK;
+    say_error(
+        "the volumes say that shards have come or gone, of which this master knows nothing. Start "
+        "it with --join URL of a shard that does; if there is none, stop all masters, and "
+        "'larder rebuild --volumes' makes one index of the whole store");
+    return ST_CONFLICT;
+}
+
+const struct shard_report *topology_report(const struct topology *topology, unsigned shard)
+{
+    for (size_t i = 0; i < topology->map->count; i++)
+        if (topology->map->shards[i].name == shard && topology->reports[i].map)
+            return &topology->reports[i];
+    return NULL;
+}
+
+const struct shard_report *topology_keeper(const struct topology *topology)
+{
+    const struct shard_report *best = topology_report(topology, shard_map_first(topology->map));
+    for (size_t i = 0; i < topology->map->count; i++) {
+        const struct shard_report *at = &topology->reports[i];
+        if (at->map && (!best || (!topology_is_whole(best) && topology_is_whole(at))))
+            best = at;
+    }
+    return best;
+}
+
+/* --- in the place of a shard --- */
+
+void topology_become(struct topology *topology, unsigned shard, const char *id)
+{
+    struct shard_map *map = topology->map;
+    map->self = shard;
+    map->standing = SHARD_ASTRAY;
+    shard_map_begin(map, map->number, map->joins, map->leaves);
+    memcpy(shard_map_find(map, shard)->id, id, IDENTITY_SIZE + 1);
+}
+
+static enum status greet_all(struct topology *topology, const struct shard *self)
+{
+    struct buf text = BUF_INIT;
+    struct shard_report report = {.map = topology->map, .writes = true, .astray = true};
+    memcpy(report.store, topology->store, sizeof report.store);
+    memcpy(report.id, self->id, sizeof report.id);
+    buf_addc(&text, '{');
+    shard_report_write(&report, &text);
+    buf_addc(&text, '}');
+    enum status st = buf_ok(&text) ? ask_all(topology, &text) : ST_NO_MEMORY;
+    buf_free(&text);
+    return st;
+}
+
+/* Beyond any life that the shard is known to have had, whatever the clock says. */
+static uint64_t next_life(const struct topology *topology)
+{
+    uint64_t life = loop_wall_ms();
+    for (size_t i = 0; i < topology->map->count; i++) {
+        const struct shard_map *theirs = topology->reports[i].map;
+        const struct shard *us =
+            shard_map_find(theirs ? theirs : topology->map, topology->map->self);
+        if (us && us->life >= life)
+            life = us->life + 1;
+    }
+    return life;
+}
+
+enum status topology_place(struct topology *topology)
+{
+    struct shard_map *map = topology->map;
+    struct shard *self = shard_map_find(map, map->self);
+    struct shard_news *news = calloc(SHARDS_MAX, sizeof *news);
+    enum status st = news ? ST_OK : ST_NO_MEMORY;
+    uint64_t until = loop_now_ms() + PLACE_MS;
+    self->life = next_life(topology);
+    while (!st && !(st = greet_all(topology, self))) {
+        shard_map_begin(map, map->number, map->joins, map->leaves);
+        for (size_t i = 0; i < map->count; i++) {
+            news[i].number = 0;
+            if (topology_is_whole(&topology->reports[i]))
+                shard_news_of(&news[i], &topology->reports[i], map->self);
+        }
+        unsigned awaited = shard_map_place(map, news);
+        if (!(self = shard_map_find(map, map->self))) {
+            say_error("shard %u has just left the store: it needs no index any more", map->self);
+            st = ST_GONE;
+        } else if (!awaited) {
+            map->standing = SHARD_WHOLE;
+            break;
+        } else if (loop_now_ms() > until) {
+            say_error("shard %u has not taken note of the new index%s%s; see 'larder status', and "
+                      "begin again",
+                      awaited, topology->why[0] ? ": " : "", topology->why);
+            st = ST_SHARD;
+        }
+        interrupt_sleep(AGAIN_MS);
+    }
+    free(news);
+    return st;
+}
