@@ -9,6 +9,7 @@ import threading
 import unittest
 
 from harness import BIN, SLOW, ClusterTest, file_path, poll
+from shards import ShardsTest
 
 SMALL_LOAD = 200
 
@@ -153,6 +154,23 @@ class OperationsTest(BenchTest):
         text = self.cluster.request("GET", "/admin/metrics", follow=False).body.decode()
         return sum(float(line.split()[-1]) for line in text.splitlines()
                    if line.startswith("larder_requests_total"))
+
+
+class ShardedTest(BenchTest, ShardsTest):
+    def test_redirected_and_direct(self):
+        store = self.new_store(shards=3, volumes=1, subvolumes=1)
+
+        def redirects():
+            pages = [store.client.request("GET", s.url + "/admin/metrics").body for s in store.shards]
+            return [line for page in pages for line in page.splitlines() if b'"307"' in line or b'"3xx"' in line]
+        for how in (["--direct"], []):
+            for op in ("put", "get", "head", "get-follow", "missing", "delete", "cycle"):
+                before = redirects()
+                found = self.bench("--op", op, "--keys", 30, "--count", 30, *how, url=store.shards[1].url)
+                self.assertEqual((found["operations"], found["errors"]), (30, 0))
+                if op == "missing":
+                    self.assertEqual(redirects() == before, bool(how))
+        self.assertIn("list of shards", self.bench("--direct", url=store.volumes[0].url, status=1))
 
 
 class Canned:

@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -27,9 +28,12 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/base/thread.h"
 #include "common/format/scheme.h"
+#include "common/format/shard_map.h"
+#include "common/http/http_fetch.h"
 #include "tools/larder/bench/benchclient.h"
 #include "tools/larder/bench/benchplan.h"
 #include "tools/larder/bench/benchreport.h"
@@ -352,7 +356,7 @@ static int run_bench(const struct benchplan *plan, bool json)
 /* The command line, as far as it is not the plan itself. */
 struct asked {
     char *master, *size, *keys, *count, *rate, *seed; /* as written */
-    bool json;
+    bool json, direct;
 };
 
 /* A number with k or M behind it (thousands), since keys are counted in millions: the option
@@ -427,6 +431,34 @@ static bool make_plan(struct benchplan *plan, const struct asked *asked, const c
     return true;
 }
 
+/* Once: where keys move later, redirects lead after them. False: said. */
+static bool fetch_shards(struct benchplan *plan)
+{
+    char url[BENCHPLAN_HOST + 32];
+    size_t len;
+    struct http_fetcher *fetcher = http_fetcher_new();
+    if (!fetcher) {
+        say_error("bench: out of memory");
+        return false;
+    }
+    (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(), plan->host);
+    const struct http_call_spec spec = {
+        .method = "GET", .url = url, .timeout_ms = plan->timeout_ms};
+    enum status st = http_fetch(fetcher, &spec);
+    const char *body = http_fetch_body(fetcher, &len);
+    struct json *json = json_parse(body, len, NULL);
+    plan->shards = shard_map_read(json_member(json, "map"));
+    if (st)
+        say_error("bench: --direct: asking %s: %s", url, http_fetch_why(fetcher));
+    else if (!plan->shards)
+        say_error("bench: --direct: %s answered %d, without a list of shards; it takes a master, "
+                  "and the right to see its status",
+                  url, http_fetch_status(fetcher));
+    json_free(json);
+    http_fetcher_free(fetcher);
+    return plan->shards != NULL;
+}
+
 static const char summary[] =
     "Loads the server at URL (default: the master) with requests by many clients at once, each\n"
     "over connections of its own, and tells how many a second it answered and how long they took.\n"
@@ -477,6 +509,8 @@ int bench_run(int argc, char **argv)
         {"seed", 0, OPTION_TEXT, &asked.seed, 0, 0, NULL, "N", "of values and random keys (1)"},
         {"timeout", 0, OPTION_DURATION, &plan.timeout_ms, 1, UINT32_MAX, NULL, "TIME",
          "of an operation (30s)"},
+        {"direct", 0, OPTION_FLAG, &asked.direct, 0, 0, NULL, NULL,
+         "ask each key's shard, without a redirect"},
         {"json", 'j', OPTION_FLAG, &asked.json, 0, 0, NULL, NULL, "one JSON document"},
     };
     const struct option_program program = {"larder bench", "[URL] [OPTION]...", summary, options,
@@ -490,11 +524,14 @@ int bench_run(int argc, char **argv)
         result = EXIT_WELL;
     else if (parsed == OPTIONS_OK && arguments_fit("larder bench", argc - rest, 0, 1) &&
              make_plan(&plan, &asked, rest < argc ? argv[rest] : NULL)) {
-        if (benchplan_fill(&plan))
+        if (asked.direct && !fetch_shards(&plan))
+            result = EXIT_FAILED;
+        else if (benchplan_fill(&plan))
             result = run_bench(&plan, asked.json);
         else
             say_error("bench: out of memory");
     }
+    free(plan.shards);
     free(plan.sequence);
     options_free(&program);
     return result;

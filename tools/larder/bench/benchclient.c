@@ -36,13 +36,14 @@
 #include "common/base/json.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
+#include "common/format/shard_map.h"
 #include "common/http/http_answer.h"
 #include "common/http/http_signing.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/bench/benchreport.h"
 
 enum {
-    HOPS_MAX = 5,
+    HOPS_MAX = 50, /* as curl: shards send a key to and fro until both know of a move */
     PAUSE_NS = 100 * 1000 * 1000,
     PIECES = 8,                       /* of one send: values repeat after 1 MiB, so that is much */
     SAMPLE = 64,                      /* one answer in so many is looked at more closely */
@@ -315,6 +316,21 @@ void benchclient_start(struct benchthread *thread, uint64_t number, uint64_t ind
     step_begin(client);
 }
 
+/* The master that has the key by the map; where that cannot be resolved, its redirect tells so. */
+static int first_server(struct benchclient *client)
+{
+    const struct shard_map *map = client->thread->plan->shards;
+    const char *why;
+    if (!map || !map->number)
+        return 0;
+    struct shard_way way = shard_map_way(map, buf_text(&client->key), client->key.len);
+    const struct shard *shard = shard_map_find(map, way.to);
+    int server = shard && shard->name != map->self
+                     ? server_of(client->thread, shard->masters, strcspn(shard->masters, ","), &why)
+                     : 0;
+    return server < 0 ? 0 : server;
+}
+
 static void step_begin(struct benchclient *client)
 {
     static const enum bench_op cycle[] = {BENCH_PUT, BENCH_GET_FOLLOW, BENCH_DELETE};
@@ -322,7 +338,7 @@ static void step_begin(struct benchclient *client)
     client->op = op == BENCH_CYCLE ? cycle[client->step] : (enum bench_op)op;
     client->step_ns = client->thread->now_ns;
     client->hops = 0;
-    request_begin(client, 0, NULL);
+    request_begin(client, first_server(client), NULL);
 }
 
 /* The path of the key, or of the list from it on. */
@@ -360,7 +376,7 @@ static void request_begin(struct benchclient *client, int server, const char *pa
     if (client->op == BENCH_PUT)
         buf_addf(head, "\r\nContent-Length: %" PRIu64, client->value.size);
     buf_adds(head, "\r\n\r\n");
-    if (server == 0) /* a redirect has its ticket, or leads to another store */
+    if (!path || server == 0) /* a redirect has its ticket, or leads to another store */
         http_signing_apply(head);
     client->sent = 0;
     client->whole = head->len + (client->op == BENCH_PUT ? client->value.size : 0);
@@ -596,7 +612,7 @@ static void answered(struct benchclient *client)
     /* What has not left of a request that was answered early would be taken for the next one. */
     if (!answer->reusable || client->sent < client->whole)
         wire_close(client->wire);
-    if (client->op == BENCH_GET_FOLLOW && is_redirect(answer->status))
+    if (answer->status == 307 || (client->op == BENCH_GET_FOLLOW && is_redirect(answer->status)))
         redirected(client);
     else if (!good_status(client->op, answer->status))
         fail(client, BENCH_STATUS, "answered %d%s", answer->status,
@@ -632,7 +648,7 @@ static void answered(struct benchclient *client)
 static void redirected(struct benchclient *client)
 {
     const char *location = http_answer_field(&client->answer, "Location");
-    const char *why = "not to HOST:PORT/PATH of the same scheme, or more than five times";
+    const char *why = "not to HOST:PORT/PATH of the same scheme, or more than 50 times";
     const char *path = NULL;
     int server = -1;
     if (location && url_scheme_in(location) && client->hops++ < HOPS_MAX) {

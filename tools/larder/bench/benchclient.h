@@ -40,7 +40,7 @@ uint64_t bench_now(void);
 struct benchthread {
     const struct benchplan *plan;
     struct benchtally *tally;
-    /* Number 0 is the one of the plan; the others are those to which that one redirects. */
+    /* Number 0 is the one of the plan; the others are its shards, and those that redirects name. */
     struct benchserver servers[BENCHCLIENT_SERVERS];
     int server_count;
     uint64_t now_ns; /* bench_now(), as of the last look at it */

@@ -15,11 +15,13 @@
 #include "common/base/md5.h"
 
 struct buf;
+struct shard_map;
 
 /*  X(name, as --op has it, method of its request)
  *
- * GET takes the first answer: a redirect, or the value from a plain server. GET_FOLLOW takes the
- * value behind it. CYCLE is put, get-follow and delete of a key, as one operation. */
+ * All follow a 307 to another master. GET takes its answer: a redirect, or the value from a plain
+ * server. GET_FOLLOW takes the value behind it. CYCLE is put, get-follow and delete of a key, as
+ * one operation. */
 #define BENCH_OPS(X)                                                                               \
     X(BENCH_PUT, "put", "PUT")                                                                     \
     X(BENCH_GET, "get", "GET")                                                                     \
@@ -86,10 +88,11 @@ struct benchplan {
     unsigned duration_ms; /* 0: no bound */
     unsigned timeout_ms;  /* of an operation, from its true beginning on */
     unsigned clients, threads;
-    unsigned page;           /* keys of a list */
-    unsigned random;         /* the order of keys; else 0 */
-    unsigned check;          /* enum bench_check */
-    unsigned char *sequence; /* of which values are cut; benchplan_fill() */
+    unsigned page;            /* keys of a list */
+    unsigned random;          /* the order of keys; else 0 */
+    unsigned check;           /* enum bench_check */
+    unsigned char *sequence;  /* of which values are cut; benchplan_fill() */
+    struct shard_map *shards; /* --direct; NULL: all requests begin at `host` */
 };
 
 /* Takes "http://host[:port][/path]" (the scheme may be left off) apart; `base` points into it.
