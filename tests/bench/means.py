@@ -39,7 +39,7 @@ def load(url, op, clients, seconds=None, env=None, **options):
     if seconds is not None:
         argv += ["--duration", "%dms" % (seconds * 1000)]
     for name, value in options.items():
-        argv += ["--" + name, str(value)]
+        argv += ["--" + name] if value is True else ["--" + name, str(value)]
     try:
         done = subprocess.run(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, timeout=600, env={**os.environ, **(env or {})})

@@ -18,6 +18,7 @@ import rows
 import rows_base
 import rows_masters
 import rows_s3
+import rows_shards
 import rows_tool
 
 QUICK_LIMIT, FULL_LIMIT = 210, 40 * 60  # seconds, that the rows share
@@ -83,6 +84,7 @@ def main(wanted):
                 bench.nginx = means.Nginx(os.path.join(root, "nginx")).start()
             rows.all_rows(bench)
             rows_masters.all_rows(bench)
+            rows_shards.all_rows(bench)
             rows_s3.all_rows(bench)
             rows_tool.all_rows(bench)
             rows.last_rows(bench)

@@ -1,0 +1,178 @@
+"""Rows of shards: how fast records move, what clients notice of it, and three shards beside one master.
+Both stores are synced, and have a million records with metadata."""
+import json
+import os
+import time
+
+import means
+from means import Failed, Server, fetch, free_port, load, poll
+from rows import Row
+
+KEYS = 1000000
+IDLE = ("shards-join", "shards-remove")
+BUSY = ("shards-move-get", "shards-move-put")
+BESIDE = ("shards-get", "shards-get-307", "shards-put", "shards-put-307", "shards-list")
+
+
+def map_of(master):
+    return json.loads(fetch("GET", master.url + "/admin/shards").body)["map"]
+
+
+class Sharded(means.Store):
+    """The last one to join is the next to leave."""
+
+    def __init__(self, folder):
+        super().__init__(folder, sync="full")
+        self.joined = []
+        self.began = None  # the last move
+
+    def moves(self):
+        return any(m["joins"] or m["leaves"] for m in map(map_of, [self.master, *self.joined]))
+
+    def begin_join(self):
+        port = free_port()
+        home = os.path.join(self.dir, "shard%d" % port)
+        self.joined.append(Server("shard", [
+            means.BIN + "/larder-master", "--port", str(port), "--db", home, "--join", self.url,
+            "--log-level", "error"], port, "/admin/health", home + ".log").start())
+        poll("it is let in", 60, self.moves)
+        self.began = time.monotonic()
+
+    def begin_removal(self):
+        poll("it may leave", 60, lambda: fetch("POST", self.url + "/admin/shards?remove",
+                                               self.joined[-1].url.encode()).status == 200)
+        self.began = time.monotonic()
+
+    def end_move(self):
+        """Seconds that it took."""
+        poll("the move ends", 600, lambda: not self.moves(), every=0.05)
+        took = time.monotonic() - self.began
+        if len(map_of(self.master)["shards"]) == len(self.joined):
+            self.joined.pop().stop(60)
+        return took
+
+    def resize(self, shards):
+        while len(self.joined) + 1 != shards:
+            (self.begin_join if len(self.joined) + 1 < shards else self.begin_removal)()
+            self.end_move()
+        self.wait_quiet()
+
+    def wait_quiet(self):
+        """Until the sweeps and compactions behind a move are over."""
+        def ticks():
+            stats = (open("/proc/%d/stat" % m.pid).read().split() for m in [self.master, *self.joined])
+            return sum(int(stat[13]) + int(stat[14]) for stat in stats)
+
+        def is_quiet():
+            before = ticks()
+            time.sleep(0.25)
+            return ticks() - before <= 3
+        poll("the masters are idle", 120, is_quiet)
+
+    def moved(self):
+        """Records, in the move that is under way."""
+        return sum(map_of(master)["moved"] for master in [self.master, *self.joined])
+
+    def stop(self, remove=True):
+        for master in self.joined:
+            master.stop(60)
+        super().stop(remove)
+
+
+def gets(b, store, **options):
+    return load(store.url, "get", 100, b.seconds, keys=KEYS, order="random", check="none", **options)
+
+
+def puts(b, store, **options):
+    return b.puts(store.url, "1K", 64, **options)
+
+
+def idle_rows(b, store):
+    """From the decision until all shards know of the end. A quarter moves, give or take 0.2 %."""
+    def move(shards, begin):
+        store.resize(shards)
+        begin()
+        return KEYS / 4 / store.end_move()
+
+    def there_and_back():
+        joined = move(3, store.begin_join)
+        removals.append(move(4, store.begin_removal))
+        return joined
+    removals = []
+    b.row(Row("shards-join", "records moved to a fourth shard, of 1 million, idle", "", 50000.0, "/s",
+              "least"), there_and_back)
+    b.row(Row("shards-remove", "records moved from one of four shards, of 1 million, idle", "", 50000.0,
+              "/s", "least"), lambda: removals.pop(0) if removals else move(4, store.begin_removal))
+
+
+def busy_row(b, store, name, what, clients):
+    """Joins and removals in turns. Four masters run on both sides, and clients ask the first."""
+    def during():
+        joins = len(store.joined) == 2
+        if not joins:
+            at_rest()
+        (store.begin_join if joins else store.begin_removal)()
+        poll("records move", 60, store.moved)
+        first, began = store.moved(), time.monotonic()
+        found = clients(b, store)
+        rate = (store.moved() - first) / (time.monotonic() - began)
+        store.end_move()
+        if rate < 0:
+            raise Failed("the move was over before the load; take fewer BENCH_SECONDS")
+        row.notes.append("a %s moved %.0f records a second meanwhile" % (
+            "join" if joins else "removal", rate))
+        if joins:
+            at_rest()
+        return found
+
+    def at_rest():
+        store.wait_quiet()
+        rests.append(clients(b, store))
+    rests = []
+    row = Row(name, what + ", while a fourth shard joins or leaves", "four shards at rest", 0.7, "/s")
+    b.row(row, during, rests.pop, after=store.wait_quiet)
+
+
+def beside_rows(b, three, one):
+    for name, what, clients in (("get", "GET → 302, 100 clients", gets),
+                                ("put", "PUT 1 KiB, 3 replicas, 64 clients, synced", puts)):
+        b.row(Row("shards-" + name, what + ", three shards, `--direct`", "one master", 0.9, "/s"),
+              lambda: clients(b, three, direct=True), lambda: clients(b, one))
+        b.row(Row("shards-%s-307" % name, what + ", three shards, all asking the first", "one master",
+                  0.9, "/s"), lambda: clients(b, three), lambda: clients(b, one))
+
+    def page(store):
+        found = load(store.url, "list", 1, b.seconds, keys=KEYS - 1000, order="random", page=1000)
+        return found["latency_us"]["p50"] / 1000
+    b.row(Row("shards-list", "list, a page of 1,000 anywhere in three shards, median", "one master",
+              None, "ms", "ratio most"), lambda: page(three), lambda: page(one))
+
+
+def index_bytes(store):
+    """On the disks, with what givers have deleted and LevelDB not dropped yet."""
+    folders = [m.argv[m.argv.index("--db") + 1] for m in [store.master, *store.joined]]
+    return sum(os.path.getsize(os.path.join(home, name))
+               for folder in folders for home, _, names in os.walk(folder) for name in names) / KEYS
+
+
+def all_rows(b):
+    if not b.wants("shards-bytes", *IDLE, *BUSY, *BESIDE):
+        return
+    three, one = Sharded(b.folder("three-shards")), Sharded(b.folder("one-shard"))
+    began, others_began = time.monotonic(), b.began
+    try:
+        for store, shards in ((one, 1), (three, 3)):
+            store.fill(KEYS)
+            store.start().resize(shards)
+        b.start_clock()
+        b.row(Row("shards-bytes", "index for each key, three shards after their joins", "one master",
+                  None, "B", "ratio most"), lambda: index_bytes(three), lambda: index_bytes(one), turns=1)
+        idle_rows(b, three)  # before PUTs add to the keys
+        three.resize(3)
+        beside_rows(b, three, one)
+        busy_row(b, three, "shards-move-get", "GET → 302, 100 clients", gets)
+        busy_row(b, three, "shards-move-put", "PUT 1 KiB, 3 replicas, 64 clients, synced", puts)
+    finally:
+        three.stop(remove=False)
+        one.stop(remove=False)
+        b.began = others_began + time.monotonic() - began  # moves are not of the other rows' time
