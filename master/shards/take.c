@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/planted.h"
 #include "common/format/entry.h"
 #include "common/http/http_request.h"
 #include "master/repair/janitor.h"
@@ -72,9 +73,9 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     else if (giver->life != take->giver_life || self->life != take->our_life ||
              map->standing != SHARD_WHOLE)
         take->why = "the index of one of the two shards is out of date; see 'larder status'";
-    else if (!strcmp(giver->taken, take->end))
+    else if (!strcmp(giver->taken, take->end) && !planted("take-twice"))
         return ST_OK;
-    else if (strcmp(giver->taken, take->begin) != 0)
+    else if (strcmp(giver->taken, take->begin) != 0 && !planted("take-twice"))
         take->why = "the batch is not the next one";
     if (take->why)
         return ST_SHARD;
