@@ -141,10 +141,10 @@ cluster: all $(MKVDB)
 # SECURE=1: all stores have credentials, a secret and TLS.
 HOURS ?=
 SECURE ?=
-faults: all $(LOADER)
+faults: programs
 	@$(MAKE) -s PLANTED=1 all
 	@LARDER_BIN=$(abspath $(BIN)) FAULTS_LOADER=$(abspath $(LOADER)) LARDER_PLANTED_BIN=$(abspath build/planted/bin) HOURS=$(HOURS) \
-		FAULTS_SECURE=$(SECURE) python3 -B tests/faults/run.py $(FAULTS)
+		CLUSTER_MKVDB=$(abspath $(MKVDB)) FAULTS_SECURE=$(SECURE) python3 -B tests/faults/run.py $(FAULTS)
 
 check: unit model cluster
 

@@ -5,7 +5,7 @@ import means
 import masters as cluster_masters
 from harness import free_port, poll
 from store import FaultTest, Store
-from workload import Client
+from workload import Client, NotSent
 
 
 def need_etcd():
@@ -20,17 +20,17 @@ class SeveralClient(Client):
         self.random = random.Random(name)
 
     def request(self, method, path, body=None):
-        addresses = [m.address for m in self.store.masters]
-        host, self.digest = self.random.choice(addresses), None
+        volumes = [v.address for v in self.store.volumes]
+        host, self.digest = self.random.choice(self.store.masters).address, None
         for _ in range(10):
             status, headers, data = self._once(method, host, path, body)
-            if host in addresses and status == 302:
+            if host not in volumes and status == 302:
                 self.digest = headers["Content-Md5"]
             if status not in (302, 307):
-                return status, data, host in addresses
+                return status, data, host not in volumes
             host, _, path = headers["Location"].partition("//")[2].partition("/")
             path = "/" + path
-        raise OSError("too many redirects")
+        raise NotSent("too many redirects")
 
 
 class Several(cluster_masters.Masters, Store):

@@ -11,6 +11,7 @@ from test_away import AwayTest
 from test_kill import KillTest
 from test_network import FlipTest
 from test_power import PowerTest
+from test_shards import ShardsTest
 
 TRIES = 3  # what is seen only by chance gets so many
 WATCHERS = {
@@ -20,6 +21,7 @@ WATCHERS = {
     "skip-md5": [(FlipTest, "test_flipped_bits")],
     "ack-before-commit": [(KillTest, "test_slow_index")],
     "forget-tombstone": [(AwayTest, "test_rebuild_at_once")],
+    "take-twice": [(ShardsTest, "test_kills")],
 }
 
 

@@ -156,10 +156,10 @@ class Client:
                 return start, keys
             after = "&start=" + quote(page["next"]).replace("&", "%26")
 
-    def note_listed(self, key, listed):
+    def note_listed(self, key, listed, counts=True):
         """What a list says of one key."""
         start, keys = listed
-        self.history.add(self.name, key, LIST, None, start, FOUND if key in keys else MISSING)
+        self.history.add(self.name, key, LIST, None, start, FOUND if key in keys else MISSING, counts)
 
 
 class Worker(threading.Thread):
@@ -206,6 +206,7 @@ class Workload:
     """Workers on a small space of keys, so that what they do overlaps. Use it in `with`."""
 
     count = 0
+    worker = Worker
 
     def __init__(self, store, seed, workers=6, keys=60, puts=0.55, deletes=0.1, sizes=SIZES,
                  weights=WEIGHTS, timeout=20):
@@ -214,7 +215,7 @@ class Workload:
         self.puts, self.deletes, self.sizes, self.weights = puts, deletes, sizes, weights
         self.timeout = timeout
         self.stopping = threading.Event()
-        self.workers = [Worker(self, i) for i in range(workers)]
+        self.workers = [self.worker(self, i) for i in range(workers)]
 
     def key(self, rng):
         return "/f/%d" % rng.randrange(self.keys)
