@@ -57,6 +57,18 @@ class Sharded(means.Store):
             self.end_move()
         self.wait_quiet()
 
+    def warm(self):
+        """A master reads its records into memory at its start; those that it takes later it reads when
+        they are first asked for, which is not to be measured."""
+        for master in [self.master, *self.joined]:
+            master.stop(60)
+            master.start()
+        for master in [self.master, *self.joined]:
+            poll("it has read its index", 120, lambda url=master.url: (
+                fetch("GET", url + "/admin/ready").status == 200
+                and b"\nlarder_index_warming 0" in fetch("GET", url + "/admin/metrics").body))
+        self.wait_quiet()
+
     def wait_quiet(self):
         """Until the sweeps and compactions behind a move are over."""
         def ticks():
@@ -109,7 +121,9 @@ def busy_row(b, store, name, what, clients):
     """Joins and removals in turns. Four masters run on both sides, and clients ask the first."""
     def during():
         joins = len(store.joined) == 2
-        if not joins:
+        if joins:
+            store.warm()
+        else:
             at_rest()
         (store.begin_join if joins else store.begin_removal)()
         poll("records move", 60, store.moved)
@@ -126,7 +140,7 @@ def busy_row(b, store, name, what, clients):
         return found
 
     def at_rest():
-        store.wait_quiet()
+        store.warm()
         rests.append(clients(b, store))
     rests = []
     row = Row(name, what + ", while a fourth shard joins or leaves", "four shards at rest", 0.7, "/s")
@@ -149,7 +163,8 @@ def beside_rows(b, three, one):
 
 
 def index_bytes(store):
-    """On the disks, with what givers have deleted and LevelDB not dropped yet."""
+    """On the disks, with what givers have deleted and LevelDB not dropped yet. These records
+    all have one MD5, and compress better than real ones."""
     folders = [m.argv[m.argv.index("--db") + 1] for m in [store.master, *store.joined]]
     return sum(os.path.getsize(os.path.join(home, name))
                for folder in folders for home, _, names in os.walk(folder) for name in names) / KEYS
@@ -169,6 +184,7 @@ def all_rows(b):
                   None, "B", "ratio most"), lambda: index_bytes(three), lambda: index_bytes(one), turns=1)
         idle_rows(b, three)  # before PUTs add to the keys
         three.resize(3)
+        three.warm()
         beside_rows(b, three, one)
         busy_row(b, three, "shards-move-get", "GET → 302, 100 clients", gets)
         busy_row(b, three, "shards-move-put", "PUT 1 KiB, 3 replicas, 64 clients, synced", puts)

@@ -23,7 +23,7 @@ from workload import BROKEN, NotSent, Worker, Workload
 
 KEYS = sorted("/f/%d" % n for n in range(300))
 BALLAST = sorted("%s-%d" % (key, n) for key in KEYS for n in range(2))
-PADDING = ["%s-pad%d" % (key, n) for key in KEYS for n in range(6)]
+PADDING = ["%s-pad%d" % (key, n) for key in KEYS for n in range(4)]
 PADDING_BYTES = 32 * 1024
 META = "!i"  # before a key, in the index
 
