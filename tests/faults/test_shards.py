@@ -163,7 +163,7 @@ class ShardsTest(FaultTest):
         self.removal = Removal(store, rng, leaver)
         self.addCleanup(self.removal.kill)
         self.move([leaver], others, others, blow)
-        self.removal.kill()
+        poll("remove-shard ends well", 60, self.removal.is_done)
         self.assertEqual(store.retire(leaver), [])
         self.assertTrue(self.load.more(20), store.history.failures[:5])
 
