@@ -395,6 +395,7 @@ static enum status decide_sent(void *arg, struct shard_map *map, struct index_ch
 static void collected(void *arg)
 {
     struct giver *giver = arg;
+    close_before(giver->shards, giver->end); /* it may have ended early */
     giver->change.decide = decide_sent;
     giver->change.done = send_parts;
     if (giver->st)
