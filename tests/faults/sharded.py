@@ -25,6 +25,7 @@ KEYS = sorted("/f/%d" % n for n in range(300))
 BALLAST = sorted("%s-%d" % (key, n) for key in KEYS for n in range(2))
 PADDING = ["%s-pad%d" % (key, n) for key in KEYS for n in range(4)]
 PADDING_BYTES = 32 * 1024
+END = "0"  # behind all keys
 META = "!i"  # before a key, in the index
 
 
@@ -61,6 +62,10 @@ class Shard:
         """Begin and end of its batch, or None."""
         m = self.map()
         return (m["given"], m["sent"]) if m and m["given"] != m["sent"] else None
+
+    def has_given(self):
+        m = self.map()
+        return m and m["given"] == END
 
     def taken(self, giver):
         m = self.map() or {"shards": []}
@@ -101,7 +106,7 @@ class ShardedWorker(Worker):
                 self.history.complain("failures", "%s answered %d" % (path, status))
             return status
         page = json.loads(data)
-        keys, end = set(page["keys"]), page["next"] or "0"
+        keys, end = set(page["keys"]), page["next"] or END
         changing = between(KEYS, begin, end)
         wrong = (keys - set(changing)) ^ set(between(BALLAST, begin, end))
         if wrong or page["keys"] != sorted(keys) or len(keys) > limit or end <= begin:

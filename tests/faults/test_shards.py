@@ -2,7 +2,7 @@
 list at any master, and every program is killed meanwhile.
 
 A batch is in flight for milliseconds, so most blows are aimed: its taker is frozen until the giver is
-seen waiting for him. Only those are counted as having hit one."""
+seen waiting for him. Only those are counted as having hit one. FAULTS_ROUNDS sets the rounds."""
 import collections
 import os
 import random
@@ -19,7 +19,8 @@ from shards import owner
 from store import FaultTest
 
 BLOWS = 4  # of a move, unless it ends before
-SENT, TAKEN, ELSE = "with a batch sent", "with one taken and its giver not told", "at other moments"
+MOMENTS = SENT, TAKEN, ENDING, ELSE = ("with a batch sent", "with one taken and its giver not told",
+                                       "as a move ends", "at other moments")
 
 
 class Removal:
@@ -101,9 +102,12 @@ class ShardsTest(FaultTest):
         taker.writer.resume()
         return None
 
-    def aim(self, givers, taker):
+    def aim(self, moment, givers, taker):
         """Waits for a moment: (which, the giver). None: the move is over."""
-        moment = self.rng.choice((SENT, TAKEN, TAKEN, ELSE, ELSE))
+        if moment == ENDING:
+            poll("all is given", 120, lambda: all(g.has_given() for g in givers) or not self.goes_on())
+            time.sleep(self.rng.random() * 0.08)
+            return ENDING, self.rng.choice(givers)
         if moment == ELSE:
             time.sleep(self.rng.random() ** 2 * 0.6)
             return ELSE, self.rng.choice(givers)
@@ -134,9 +138,10 @@ class ShardsTest(FaultTest):
         store, names = self.store, [shard.name for shard in self.store.shards]
         changing, = givers if self.removal else takers
         self.after, self.moving = after, [key for key in KEYS if owner(key, names) == changing.name]
-        for _ in range(BLOWS):
+        moments = self.rng.choices((SENT, TAKEN, ELSE), (1, 2, 1), k=BLOWS - 1)
+        for wanted in moments + [self.rng.choice((ENDING, ELSE))]:
             taker = self.rng.choice(takers)
-            aimed = self.goes_on() and self.aim(givers, taker)
+            aimed = self.goes_on() and self.aim(wanted, givers, taker)
             if not aimed:
                 break
             moment, giver = aimed
@@ -184,12 +189,12 @@ class ShardsTest(FaultTest):
         except AssertionError:
             print(store.check(), [shard.map() for shard in store.shards], store.logs())
             raise
-        blows = ", ".join("%d %s" % (self.blows[moment], moment) for moment in (SENT, TAKEN, ELSE))
+        blows = ", ".join("%d %s" % (self.blows[moment], moment) for moment in MOMENTS)
         self.end(store, "shards join and leave: " + fault, rounds,
                  "%s; %d pages of lists" % (blows, self.load.pages))
 
     def test_kills(self):
-        self.play("kill -9 of masters, volumes, the tool, all", means.rounds(2, 50), self.kill)
+        self.play("kill -9 of masters, volumes, the tool, all", means.rounds(1, 50), self.kill)
 
     def test_groups(self):
         means.need_tools("etcd")
