@@ -162,7 +162,8 @@ class ShardedTest(BenchTest, ShardsTest):
 
         def redirects():
             pages = [store.client.request("GET", s.url + "/admin/metrics").body for s in store.shards]
-            return [line for page in pages for line in page.splitlines() if b'"307"' in line or b'"3xx"' in line]
+            return [line for page in pages for line in page.splitlines()
+                    if b'"307"' in line or b'"3xx"' in line]
         for how in (["--direct"], []):
             for op in ("put", "get", "head", "get-follow", "missing", "delete", "cycle"):
                 before = redirects()
