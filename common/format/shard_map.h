@@ -1,5 +1,5 @@
 /*
- * Which shard has which key, as one of them knows it (larder-shards(7), 'Protocol'). Its index
+ * Which shard has which key, as one of them knows it (larder-shard-protocol(7)). Its index
  * keeps the map as JSON, and shards greet each other with it. Pure functions, any thread.
  */
 #ifndef LARDER_COMMON_SHARD_MAP_H

@@ -239,6 +239,8 @@ static const struct {
     {"/admin/shards", false, shards_show},
     {"/admin/shards", true, post_shards},
     {"/admin/take", true, take},
+    {"/admin/catalog", false, list_sizes_part},
+    {"/admin/events", false, watch_feed},
 };
 
 /* Allow is a must with 405 (RFC 9110, 15.5.6). */

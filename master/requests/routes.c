@@ -135,11 +135,6 @@ static bool asks_for_list(const struct http_request *req)
     return http_request_has(req, "list") || http_request_has(req, "unlinked");
 }
 
-static bool is_page(const char *path, size_t len, const char *page)
-{
-    return len == strlen(page) && memcmp(path, page, len) == 0;
-}
-
 /* HEAD as GET; the server leaves the body off. */
 static void route(struct worker *worker, struct http_request *req)
 {
@@ -151,11 +146,7 @@ static void route(struct worker *worker, struct http_request *req)
     bool tends_own = key_is_own(path, len) &&
                      (reads ? http_request_has(req, "record") : method == HTTP_REBALANCE);
     if (len >= 7 && memcmp(path, "/admin/", 7) == 0 && !tends_own) {
-        if (reads && is_page(path, len, "/admin/catalog"))
-            list_sizes_part(worker, req);
-        else if (reads && is_page(path, len, "/admin/events"))
-            watch_feed(worker, req);
-        else if (!strncmp(path, FOREIGN_PATH "/", strlen(FOREIGN_PATH "/")))
+        if (!strncmp(path, FOREIGN_PATH "/", strlen(FOREIGN_PATH "/")))
             anywhere_asked(worker, req);
         else
             admin_start(worker, req);

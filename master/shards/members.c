@@ -127,6 +127,8 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
     enum status st = begin_move(posted, map, map->last + 1, 0);
     if (st)
         return st;
+    if (map->number == 1) /* later than any from before a rebuild of the whole store */
+        map->shards[0].life = loop_wall_ms();
     struct shard *shard = &map->shards[map->count++];
     *shard = (struct shard){.name = ++map->last, .life = loop_wall_ms()};
     memcpy(shard->id, report->id, sizeof shard->id);

@@ -230,21 +230,6 @@ static void tell_list(struct claims *claims, const char *list)
     buf_free(&url);
 }
 
-/* As people and volumes may reach this master. */
-static void write_master(const struct worker *worker, char to[VOLUME_NAME_MAX + 1])
-{
-    const struct config *config = worker->master->config;
-    char host[128] = "localhost";
-    bool anywhere = strcmp(config->listen, "0.0.0.0") == 0 || strcmp(config->listen, "::") == 0;
-    if (anywhere)
-        (void)gethostname(host, sizeof host - 1);
-    if (config->advertise)
-        (void)snprintf(to, VOLUME_NAME_MAX + 1, "%s", config->advertise);
-    else
-        (void)snprintf(to, VOLUME_NAME_MAX + 1, "%s:%u", anywhere ? host : config->listen,
-                       (unsigned)http_server_port(worker->master->workers[0].server));
-}
-
 /* --- a look at all disks --- */
 
 /* NULL: the last look that could claim has not met it there. */
@@ -331,7 +316,8 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
     (void)snprintf(claims->address, sizeof claims->address, "%s", report->address);
     (void)snprintf(claims->name, sizeof claims->name, "%s", name);
     index_store(master->index, self->store);
-    write_master(claims->worker, self->master);
+    config_address(master->config, http_server_port(master->workers[0].server), self->master,
+                   sizeof self->master);
     claims->changed = false;
     if (idle)
         take_disks(claims, report);
