@@ -62,7 +62,6 @@ struct health {
     struct check **checks; /* one a volume */
     size_t count;
     unsigned periods;
-    bool owns;                    /* some volume was ours since the start */
     struct index_change restored; /* that the index is an older copy */
     bool noting_restored;
     bool leaving;                    /* disks are let go of; nobody is asked any more */
@@ -168,7 +167,7 @@ static void restored_noted(void *arg, enum status st)
 static void count_as_restored(struct health *health, const char *shards)
 {
     struct index *index = health->worker->master->index;
-    if (health->owns || health->noting_restored || index_restored(index))
+    if (health->worker->master->vouched || health->noting_restored || index_restored(index))
         return;
     if (shards)
         log_event(LOG_ERROR, "health", "event=unknown-shards error=\"%s\"", shards);
@@ -200,7 +199,8 @@ static void note_if_open(struct check *check, const char *name, struct volume_re
 static void volume_answered(void *arg, struct http_call *call, enum status st)
 {
     struct check *check = arg;
-    struct volumes *volumes = check->health->worker->master->volumes;
+    struct master *master = check->health->worker->master;
+    struct volumes *volumes = master->volumes;
     const char *name = volumes_name(volumes, check->volume);
     struct sharing sharing = {.shard = 0};
     struct volume_report report = {.address = check->address, .sharing = &sharing};
@@ -212,8 +212,9 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
     char id[IDENTITY_SIZE + 1];
     memcpy(id, report.id, sizeof id);
     bool removed = volumes_is_removed(volumes, name); /* meanwhile */
-    bool ours = !removed && claims_look(check->claims, name, &report, !check->health->owns);
-    check->health->owns = check->health->owns || (ours && report.owners);
+    bool ours = !removed && claims_look(check->claims, name, &report, !master->vouched);
+    if (ours && report.owners)
+        master->vouched = true;
     if (claims_found_newer(check->claims))
         count_as_restored(check->health, report.unknown_shards ? report.why : NULL);
     free(report.owners);
@@ -225,7 +226,7 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
     if (volumes_facts(volumes, name, &facts) && facts.fresh)
         check->unnoted = true;
     /* Of several masters the one that writes notes it, if need be when it becomes that. */
-    if (check->unnoted && ours && id[0] && master_may_write(check->health->worker->master)) {
+    if (check->unnoted && ours && id[0] && master_may_write(master)) {
         check->unnoted = false;
         note_identity(check, name, id);
     }
