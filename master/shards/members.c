@@ -124,6 +124,8 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       volume);
     if (map->count == SHARDS_MAX)
         return refuse(posted, ST_CONFLICT, "a store has %d shards at most", SHARDS_MAX);
+    unsigned last = posted->worker->master->last_shard; /* of before a rebuild of the whole store */
+    map->last = last > map->last ? last : map->last;
     enum status st = begin_move(posted, map, map->last + 1, 0);
     if (st)
         return st;

@@ -106,8 +106,6 @@ static bool is_same(const struct owner_shard *a, const struct owner_shard *b)
     return a && b && a->len == b->len && memcmp(a->masters, b->masters, a->len) == 0;
 }
 
-/* After a rebuild names are given anew: the addresses tell the new shard from the old one, as long
- * as an owner is there to keep them right. */
 static enum ownership judge_shard(const struct look *look, unsigned self,
                                   const struct shard_map *map, struct buf *tell)
 {
@@ -124,10 +122,7 @@ static enum ownership judge_shard(const struct look *look, unsigned self,
         shard->len = (unsigned)strlen(shard->masters);
         same = same && is_same(shard, owner_find_shard(list, shard->name));
     }
-    const struct owner_shard *listed = owner_find_shard(list, self);
-    bool comes = report->owners->other_shard && report->owners->heard;
-    if (owner_has_left(list, self) ||
-        (listed && comes && !is_same(listed, owner_find_shard(&own, self)))) {
+    if (owner_has_left(list, self)) {
         (void)snprintf(report->why, sizeof report->why,
                        "%s does not know this master as shard %u: if that has left the store, or "
                        "the store was rebuilt without it, stop this master",
@@ -140,14 +135,16 @@ static enum ownership judge_shard(const struct look *look, unsigned self,
     return OWNERSHIP_OURS;
 }
 
-enum ownership sharing_judge(const struct master *master, const char *name,
-                             struct volume_report *report, enum ownership root, struct buf *tell)
+enum ownership sharing_judge(struct master *master, const char *name, struct volume_report *report,
+                             enum ownership root, struct buf *tell)
 {
     struct look look = {.master = master, .name = name, .report = report, .root = root};
     index_store(master->index, look.store);
     if (owner_parse_list(&look.list, buf_text(&report->sharing->list)) &&
         strcmp(look.list.store, look.store) != 0)
         memset(&look.list, 0, sizeof look.list);
+    if (look.list.last > master->last_shard)
+        master->last_shard = look.list.last;
     if (!shards_active(master->shards))
         return judge_without_shards(&look, tell);
     unsigned self = shards_self(master->shards);

@@ -35,7 +35,7 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
 /* The best that any disk of the volume can be: OURS, WAIT or OLDER; the report gets the reason.
  * `root`: what its own directory is by its owner alone. Appends to `tell` the list that the volume
  * is to be told, if any. */
-enum ownership sharing_judge(const struct master *master, const char *name,
-                             struct volume_report *report, enum ownership root, struct buf *tell);
+enum ownership sharing_judge(struct master *master, const char *name, struct volume_report *report,
+                             enum ownership root, struct buf *tell);
 
 #endif

@@ -276,10 +276,8 @@ class SharedVolumesTest(ShardsTest):
         self.assertEqual(done.returncode, 0, done.stderr)
         c.start_master()
         poll("it is the only owner", 20 * SLOW, lambda: owner_files(volume) == ["owner"])
-        c.master.stop()  # the volume alone refuses it
         self.says(c, old.start(), "does not know this master as shard 2")
         old.stop()
-        c.start_master()
         keys.append(self.writes(c, c.join()))
         for key in keys:
             self.assertEqual(self.expect(fetch("GET", c.url + key), 200).body, b"value")

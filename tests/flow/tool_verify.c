@@ -339,6 +339,7 @@ END_TEST
 static struct fake_entry *begin_of_repair(void)
 {
     (void)fake_answer("http://m:1/admin/status", 200, "{\"restored\":false}");
+    (void)fake_answer("http://m:1/admin/status?own", 200, "{\"restored\":false}");
     return fake_method("POST", "http://m:1/admin/reconcile?begin", 204, NULL);
 }
 
