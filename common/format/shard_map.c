@@ -182,11 +182,11 @@ void shard_news_of(struct shard_news *news, const struct shard_report *report, u
 
 /* A taker counts the batch in flight as taken: the lost index may have changed its keys. A giver
  * has in flight what some takers have and others lack. Of two that are both lost the giver is
- * placed first. */
+ * placed first, where its own index stood: so each keeps the records that it has. */
 unsigned shard_map_place(struct shard_map *map, const struct shard_news *news)
 {
     const struct shard *self = shard_map_find(map, map->self);
-    const char *lowest = NULL, *highest = "";
+    const char *lowest = NULL, *highest = NULL;
     for (size_t i = 0; self && i < map->count; i++) {
         struct shard *other = &map->shards[i];
         bool gives = shard_map_gives(map, other->name, map->self);
@@ -201,10 +201,11 @@ unsigned shard_map_place(struct shard_map *map, const struct shard_news *news)
             continue;
         if (!lowest || strcmp(news[i].taken, lowest) < 0)
             lowest = news[i].taken;
-        if (strcmp(news[i].taken, highest) > 0)
+        if (!highest || strcmp(news[i].taken, highest) > 0)
             highest = news[i].taken;
     }
-    (void)snprintf(map->given, SHARD_POSITION, "%s", lowest ? lowest : "");
-    (void)snprintf(map->sent, SHARD_POSITION, "%s", highest);
+    if (lowest)
+        memcpy(map->given, lowest, SHARD_POSITION);
+    memcpy(map->sent, highest ? highest : map->given, SHARD_POSITION);
     return 0;
 }

@@ -9,7 +9,9 @@
  *   send_parts     every taker has synced his part, also an empty one
  *   decide_given   synced: they are deleted
  *
- * Whatever fails, it begins anew with what the map says: a batch in flight goes on at `collect`.
+ * Whatever fails, it begins anew with what the map says: a batch in flight goes on at
+ * `close_batch`: where the write of `sent` had failed, and has come to light since, its keys may
+ * have got locks in between.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -41,6 +43,7 @@ const char *const moved_kinds[MOVED_KINDS] = {"", INDEX_META, INDEX_WORK};
 struct part {
     struct giver *giver;
     unsigned taker;
+    bool has_it; /* he gets no entries: a rebuilt index has all that he has written there since */
     struct buf ops, body;
     struct http_call *call;
 };
@@ -181,7 +184,7 @@ static void await_locks(void *arg)
     struct giver *giver = arg;
     memcpy(giver->locked, giver->end, SHARD_POSITION);
     keylock_each(giver->worker->master->locks, note_lock, giver);
-    if (strcmp(giver->locked, giver->end) != 0 &&
+    if (strcmp(giver->locked, giver->end) != 0 && !is_in_flight(giver->map) &&
         loop_now_ms() - giver->closed_ms >= LONG_LOCK_MS) {
         char *behind = stpcpy(giver->end, giver->locked);
         if (!strcmp(giver->locked, giver->map->given))
@@ -273,8 +276,10 @@ static void collect(void *arg)
     for (size_t i = 0; i < MOVED_KINDS; i++)
         end_cursor(giver, &at[i]);
     for (struct part *part = giver->parts; part < giver->parts + map->count && !giver->st; part++) {
-        const struct entry entry = {
-            .first = 1, .count = 1, .ops = buf_text(&part->ops), .ops_len = part->ops.len};
+        const struct entry entry = {.first = 1,
+                                    .count = 1,
+                                    .ops = buf_text(&part->ops),
+                                    .ops_len = part->has_it ? 0 : part->ops.len};
         giver->st = buf_ok(&part->ops) ? entry_encode(&part->body, &entry) : ST_NO_MEMORY;
     }
 }
@@ -429,17 +434,22 @@ static void begin_batch(void *arg)
     if (shards_serves(giver->shards) && !shard_map_has_given(map) &&
         (is_in_flight(map) || (ready && !shards_laggard(giver->shards))))
         giver->map = shard_map_copy(map, map->count);
+    giver->parts = giver->map ? calloc(map->count, sizeof *giver->parts) : NULL;
+    for (size_t i = 0; giver->parts && is_in_flight(map) && i < map->count; i++) {
+        const struct shard_news *news = &giver->shards->peers[i].news;
+        giver->parts[i].has_it =
+            news->number == map->number && !news->astray && !strcmp(news->taken, map->sent);
+    }
     shards_release(giver->shards);
     if (!giver->map)
         return;
     giver->st = ST_OK;
     giver->passed = giver->moved = 0;
     memcpy(giver->end, giver->map->sent, SHARD_POSITION);
-    giver->parts = calloc(giver->map->count, sizeof *giver->parts);
     if (!giver->parts)
         end_batch(giver, ST_NO_MEMORY);
     else if (is_in_flight(giver->map))
-        on_pool(giver, collect, collected);
+        close_batch(giver);
     else
         on_pool(giver, choose, close_batch);
 }

@@ -62,7 +62,7 @@ static void greeted(void *posted, bool believed UNUSED)
     decided(posted, ST_OK);
 }
 
-/* --- a move begins --- */
+/* --- the next list --- */
 
 unsigned shards_awaited(struct shards *shards)
 {
@@ -73,6 +73,29 @@ unsigned shards_awaited(struct shards *shards)
         laggard = map->self;
     shards_release(shards);
     return laggard;
+}
+
+/* A file that one shard's audit would have spared is spared wherever its key goes. */
+static void next_list(struct shards *shards, struct shard_map *map, unsigned joins, unsigned leaves)
+{
+    uint64_t since_ms = index_owning_ms(shards->master->index);
+    for (size_t i = 0, count = shards_hold(shards)->count; i < count; i++)
+        if (shards->peers[i].news.owning_ms > since_ms)
+            since_ms = shards->peers[i].news.owning_ms;
+    shards_release(shards);
+    map->since_ms = since_ms > map->since_ms ? since_ms : map->since_ms;
+    shard_map_begin(map, map->number + 1, joins, leaves);
+}
+
+/* `gone`: who is not in the next list, or 0. */
+static void end_move(struct shards *shards, struct shard_map *map, unsigned gone)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < map->count; i++)
+        if (map->shards[i].name != gone)
+            map->shards[kept++] = map->shards[i];
+    map->count = kept;
+    next_list(shards, map, 0, 0);
 }
 
 static enum status begin_move(struct posted *posted, struct shard_map *map, unsigned joins,
@@ -88,14 +111,7 @@ static enum status begin_move(struct posted *posted, struct shard_map *map, unsi
     if (awaited || (awaited = shards_unaware(shards, true)))
         return refuse(posted, ST_SHARD, "all shards must be up for that, and %s",
                       shards_why(shards, awaited, why));
-    /* A file that one shard's audit would have spared is spared wherever its key goes. */
-    uint64_t since_ms = index_owning_ms(shards->master->index);
-    for (size_t i = 0, count = shards_hold(shards)->count; i < count; i++)
-        if (shards->peers[i].news.owning_ms > since_ms)
-            since_ms = shards->peers[i].news.owning_ms;
-    shards_release(shards);
-    map->since_ms = since_ms > map->since_ms ? since_ms : map->since_ms;
-    shard_map_begin(map, map->number + 1, joins, leaves);
+    next_list(shards, map, joins, leaves);
     return ST_OK;
 }
 
@@ -243,19 +259,13 @@ void shards_show(struct worker *worker, struct http_request *req)
 
 /* --- what follows from the news of the others --- */
 
-static void end_move(struct shard_map *map, const struct shard_news *news)
+static bool have_all_given(const struct shard_map *map, const struct shard_news *news)
 {
-    size_t kept = 0;
     for (size_t i = 0; i < map->count; i++)
-        if (map->shards[i].name == map->self
-                ? !shard_map_has_given(map) || !shard_map_has_taken(map)
-                : news[i].number != map->number || !news[i].has_given)
-            return;
-    for (size_t i = 0; i < map->count; i++)
-        if (map->shards[i].name != map->leaves)
-            map->shards[kept++] = map->shards[i];
-    map->count = kept;
-    shard_map_begin(map, map->number + 1, 0, 0);
+        if (map->shards[i].name != map->self &&
+            (news[i].number != map->number || !news[i].has_given))
+            return false;
+    return shard_map_has_given(map) && shard_map_has_taken(map);
 }
 
 enum status members_go_on(struct shards *shards, struct shard_map *map)
@@ -274,9 +284,9 @@ enum status members_go_on(struct shards *shards, struct shard_map *map)
             news[i] = peer->news;
     }
     shards_release(shards);
-    if (ends)
-        end_move(map, news);
-    else if (!shard_map_place(map, news))
+    if (ends && have_all_given(map, news))
+        end_move(shards, map, map->leaves);
+    else if (!ends && !shard_map_place(map, news))
         map->standing = SHARD_PLACED;
     free(news);
     return ST_OK;

@@ -13,6 +13,8 @@
 #include "master/shards/state.h"
 #include "master/volumes/volumes.h"
 
+enum { VOUCH_MS = 5000 };
+
 /* Disks are claimed first: that ends what a killed run has left under way there. A new shard that
  * reaches too few volumes would take keys that it cannot serve. */
 bool report_is_ready(struct shards *shards)
@@ -30,6 +32,14 @@ bool report_is_ready(struct shards *shards)
         return false;
     return knows && master_may_write(master) && !index_health(master->index) &&
            !volumes_settling(master->volumes, master->config->replicas);
+}
+
+/* An old copy of the first shard's index would set back the volumes of all: they get time to expose
+ * it. */
+static bool may_hand_out(const struct master *master, const struct shard_map *asker)
+{
+    return master->vouched || asker->joins == asker->self ||
+           loop_now_ms() - master->started_ms > VOUCH_MS;
 }
 
 void report_write(struct shards *shards, const struct shard_report *asker, struct buf *out)
@@ -57,7 +67,7 @@ void report_write(struct shards *shards, const struct shard_report *asker, struc
     shards_release(shards);
     /* A first shard whose index was lost has them from any other. */
     if (asker && !report.astray &&
-        (is_first ? asker->roll != report.roll
+        (is_first ? asker->roll != report.roll && (placed || may_hand_out(master, asker->map))
                   : whole && asker->astray && asker->map->self == first))
         roll_write(master->volumes, out);
     buf_adds(out, "}\n");

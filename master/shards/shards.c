@@ -42,7 +42,8 @@ uint64_t shards_since_ms(struct shards *shards)
 {
     if (!shards_active(shards))
         return 0;
-    uint64_t since_ms = shards_hold(shards)->since_ms;
+    const struct shard_map *map = shards_hold(shards);
+    uint64_t since_ms = shard_map_moves(map) ? UINT64_MAX : map->since_ms;
     shards_release(shards);
     return since_ms;
 }

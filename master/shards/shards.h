@@ -28,7 +28,7 @@ bool shards_is_here(struct shards *shards, const struct key *key) MUST_CHECK;
 bool shards_may_change(struct shards *shards, const struct key *key) MUST_CHECK;
 /* The shard to ask for a key. 0: this one, or none can be named now. */
 unsigned shards_other(struct shards *shards, const struct key *key);
-/* See `since_ms` of the map. */
+/* Older files are no orphans; none is while keys move, as their giver may have been rebuilt. */
 uint64_t shards_since_ms(struct shards *shards);
 
 /* The map stands still between these two. Nothing may block there, nor call what else is here. */

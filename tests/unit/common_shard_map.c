@@ -94,6 +94,9 @@ START_TEST(a_lost_index_is_placed_by_the_others)
     ck_assert_str_eq(taker->shards[1].taken, "/b");
     taker->shards[3].life++;
     ck_assert_uint_eq(shard_map_place(taker, news), 1);
+    news[0].astray = news[1].astray = news[2].astray = true;
+    ck_assert_uint_eq(shard_map_place(giver, news), 0);
+    ck_assert(!strcmp(giver->given, "/3") && !strcmp(giver->sent, "/3"));
     free(giver);
     free(taker);
 }

@@ -370,7 +370,9 @@ static int rebuild_all(struct rebuild *rebuild)
         say_error("%s", status_text(st));
     }
     if (st && interrupt_seen())
-        say_error("interrupted; no index was made, and the old one is as it was");
+        say_error("interrupted; no index was made, and the old one %s",
+                  rebuild->topology.map ? "may count as out of date by now: run it again"
+                                        : "is as it was");
     topology_free(&rebuild->topology);
     scan_discard(rebuild->scan);
     newindex_free(rebuild->index);
