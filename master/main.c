@@ -162,9 +162,11 @@ static int wait_for_end(struct server *server, const sigset_t *wanted, pid_t chi
             server_reload(server);
             continue;
         }
+        if (number == SIGUSR2)
+            return EXIT_FAILURE;
         if (number != SIGCHLD) {
             log_event(LOG_INFO, "master", "event=stopping signal=%s", strsignal(number));
-            return number == SIGUSR2 ? EXIT_FAILURE : EXIT_SUCCESS;
+            return EXIT_SUCCESS;
         }
         int status;
         if (child > 0 && waitpid(child, &status, WNOHANG) == child)

@@ -254,6 +254,8 @@ uint64_t index_born_ms(const struct index *index);
 size_t index_queued(struct index *index);
 /* ST_OK where the last commit succeeded; else why it did not. */
 enum status index_health(struct index *index);
+/* Whether so many bytes are free on its disk, beside the reserve. */
+bool index_has_spare(const struct index *index, uint64_t bytes) MUST_CHECK;
 /* True while the thread of index_warm() reads. */
 bool index_warming(struct index *index);
 /* How often index_look() had the record in memory, and had not; how many keys are there. */

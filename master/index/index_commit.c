@@ -185,6 +185,11 @@ static uint64_t free_bytes(const struct index *index)
     return (uint64_t)is.f_bavail * is.f_frsize;
 }
 
+bool index_has_spare(const struct index *index, uint64_t bytes)
+{
+    return free_bytes(index) >= index->options.reserve_bytes + bytes;
+}
+
 /* Whether the reserve is free. Asked for each group it would be a fiftieth of the master's work. */
 static bool has_room(struct index *index)
 {

@@ -126,7 +126,8 @@ void status_add_problems(const struct shard_answers *all, struct verdict *verdic
             verdict_adopt(verdict, json_member(answer->json, "problems"), name, answer->address);
         else
             verdict_add(verdict, VERDICT_SOME_WRITES,
-                        "Start its master. If its index is lost, see larder-recovery(7)",
+                        "Start its master; if it runs, look at its --advertise and --db. For a "
+                        "lost index see larder-recovery(7)",
                         "shard %u (%s) does not answer: its keys and all lists are out of reach, "
                         "and counts are partial",
                         name, answer->address);

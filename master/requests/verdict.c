@@ -106,8 +106,11 @@ void verdict_adopt(struct verdict *verdict, const struct json *problems, unsigne
         enum verdict_effect effect = VERDICT_CARE;
         while (effect < VERDICT_SOME_WRITES && strcmp(effects[effect], refuses) != 0)
             effect++;
-        verdict_add(verdict, effect, json_text(json_member(problem, "advice")), "shard %u (%s): %s",
-                    shard, address, what);
+        const char *advice = json_text(json_member(problem, "advice"));
+        if (advice && strstr(advice, "--lost")) /* this master has not found them so */
+            advice = "See that its machine reaches the volumes by these names (their --listen and "
+                     "--base)";
+        verdict_add(verdict, effect, advice, "shard %u (%s): %s", shard, address, what);
     }
 }
 
@@ -129,6 +132,9 @@ static void look_at_shard(struct master *master, struct verdict *verdict)
         verdict_add(verdict, VERDICT_CARE,
                     "Give clients and volumes another master, and stop this one",
                     "this master has no keys: its shard %u was removed", view.name);
+    if (view.cramped)
+        verdict_add(verdict, VERDICT_CARE, "Make room there",
+                    "shard %u takes no keys: the disk of its index is nearly full", view.name);
     if (view.wanted[0])
         verdict_add(verdict, VERDICT_CARE,
                     "Restart that shard's master, without options that differ",
@@ -137,7 +143,8 @@ static void look_at_shard(struct master *master, struct verdict *verdict)
     if (view.awaited && view.still_ms >= AWAITED_MS)
         verdict_add(
             verdict, VERDICT_CARE,
-            "It goes on by itself when that shard is up, and reaches the volumes and all masters",
+            "It goes on by itself when that shard is up, and reaches the volumes (their --base) "
+            "and all masters (their --advertise). A new one that has no keys yet can be removed",
             "the move of keys waits for shard %u", view.awaited);
     else if (view.still_ms >= STILL_MS)
         verdict_add(verdict, VERDICT_CARE,

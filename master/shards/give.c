@@ -419,6 +419,14 @@ static void watch_clients(struct giver *giver)
     giver->began_ms = now;
 }
 
+/* With the lock held. Until the first shard gives, it can take a join back. */
+static bool is_final(const struct shards *shards)
+{
+    const struct shard_map *map = shards->map;
+    unsigned first = shard_map_first(map);
+    return !map->joins || first == map->self || shards_peer(shards, first)->news.sent[0];
+}
+
 /* A batch in flight keeps clients waiting, so it waits for nobody but its takers. */
 static void begin_batch(void *arg)
 {
@@ -432,7 +440,7 @@ static void begin_batch(void *arg)
     bool ready = report_is_ready(giver->shards);
     const struct shard_map *map = shards_hold(giver->shards);
     if (shards_serves(giver->shards) && !shard_map_has_given(map) &&
-        (is_in_flight(map) || (ready && !shards_laggard(giver->shards))))
+        (is_in_flight(map) || (ready && !shards_laggard(giver->shards) && is_final(giver->shards))))
         giver->map = shard_map_copy(map, map->count);
     giver->parts = giver->map ? calloc(map->count, sizeof *giver->parts) : NULL;
     for (size_t i = 0; giver->parts && is_in_flight(map) && i < map->count; i++) {

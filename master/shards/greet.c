@@ -12,6 +12,7 @@
 
 #include "common/base/json.h"
 #include "common/base/log.h"
+#include "common/base/pool.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/shards/state.h"
@@ -22,7 +23,9 @@ enum {
     PERIOD_MS = 500, /* between two greetings of a shard, */
     EACH_MS = 20,    /* and so much more for each shard of the store */
     ANSWER_MS = 3000,
-    REDIRECTS = 4
+    REDIRECTS = 4,
+    SPARE_MIB =
+        32 /* for a move, and one for each shard: a batch that finds no room stays in flight */
 };
 
 struct greeting {
@@ -41,7 +44,7 @@ struct greeting {
 
 /* What the others are to hear of at once. */
 struct headline {
-    uint64_t number, roll, standing, has_given, ready;
+    uint64_t number, roll, standing, has_sent, has_given, ready;
 };
 
 struct greeter {
@@ -53,6 +56,7 @@ struct greeter {
     uint64_t contact_ms;      /* when --join is greeted next */
     char refusal[SHARDS_WHY]; /* the last one from there that was logged */
     struct map_change change;
+    struct pool_job job;
     bool changing, stopped;
 };
 
@@ -197,7 +201,7 @@ static void greet(struct greeter *greeter, struct greeting *greeting)
 {
     struct shards *shards = greeter->shards;
     greeting->greeter = greeter;
-    greeting->hearing = (struct hearing){.heard = heard, .arg = greeting};
+    greeting->hearing = (struct hearing){.answers = true, .heard = heard, .arg = greeting};
     greeting->next = greeter->greetings;
     greeter->greetings = greeting;
     report_write(shards, NULL, &greeting->body);
@@ -246,8 +250,10 @@ static void look_for_news(struct greeter *greeter)
     struct shards *shards = greeter->shards;
     const struct shard_map *map = shards_hold(shards);
     bool is_first = shard_map_first(map) == map->self;
-    struct headline now = {
-        .number = map->number, .standing = map->standing, .has_given = shard_map_has_given(map)};
+    struct headline now = {.number = map->number,
+                           .standing = map->standing,
+                           .has_sent = map->sent[0] != 0,
+                           .has_given = shard_map_has_given(map)};
     shards_release(shards);
     if (is_first)
         shards->roll = roll_digest(shards->master->volumes);
@@ -277,6 +283,23 @@ static void decided(void *arg, enum status st UNUSED)
     greeter->changing = false;
 }
 
+static void look_at_room(void *arg)
+{
+    const struct greeter *greeter = arg;
+    struct shards *shards = greeter->shards;
+    const struct shard_map *map = shards_hold(shards);
+    uint64_t needed = (SPARE_MIB + map->count) << 20;
+    bool takes = !map->self || !shard_map_has_taken(map);
+    shards_release(shards);
+    shards->cramped = takes && !index_has_spare(shards->master->index, needed);
+}
+
+static void go_on(void *arg)
+{
+    struct greeter *greeter = arg;
+    map_change(greeter->shards, &greeter->change);
+}
+
 static void tick(void *arg)
 {
     struct greeter *greeter = arg;
@@ -291,7 +314,9 @@ static void tick(void *arg)
     giver_wake(greeter->shards->giver);
     if (!greeter->changing) {
         greeter->changing = true;
-        map_change(greeter->shards, &greeter->change);
+        greeter->job = (struct pool_job){
+            .run = look_at_room, .done = go_on, .arg = greeter, .loop = greeter->worker->loop};
+        pool_continue(greeter->worker->master->pool, &greeter->job);
     }
 }
 

@@ -104,9 +104,7 @@ static enum status begin_move(struct posted *posted, struct shard_map *map, unsi
     struct shards *shards = posted->shards;
     char why[SHARDS_WHY];
     if (shard_map_moves(map) || shard_map_first(map) != map->self)
-        return refuse(posted, ST_SHARD,
-                      "keys are moving, and shards come and go one at a time; try again when "
-                      "'larder status' shows the end");
+        return refuse(posted, ST_SHARD, "keys are moving, and shards come and go one at a time");
     unsigned awaited = shards_awaited(shards);
     if (awaited || (awaited = shards_unaware(shards, true)))
         return refuse(posted, ST_SHARD, "all shards must be up for that, and %s",
@@ -187,6 +185,20 @@ static enum status call_back(struct posted *posted)
     return http_call_start(posted->worker->client, &spec) ? ST_OK : ST_NO_MEMORY;
 }
 
+/* The others give to a new shard only after the first has begun to. */
+static bool may_take_back(struct shards *shards, const struct shard_map *map)
+{
+    bool may = shard_map_first(map) == map->self && map->standing == SHARD_WHOLE && !map->sent[0];
+    const struct shard_map *now = shards_hold(shards);
+    for (size_t i = 0; i < now->count; i++) {
+        const struct shard_news *news = &shards->peers[i].news;
+        if (now->shards[i].name != map->self && now->shards[i].name != map->joins)
+            may = may && news->number == map->number && !news->astray && !news->sent[0];
+    }
+    shards_release(shards);
+    return may;
+}
+
 static enum status decide_removal(void *arg, struct shard_map *map,
                                   struct index_change *change UNUSED)
 {
@@ -199,6 +211,10 @@ static enum status decide_removal(void *arg, struct shard_map *map,
         if (map->count == 1)
             return refuse(posted, ST_CONFLICT,
                           "that is the only shard: its keys have nowhere to go");
+        if (at->name == map->joins && may_take_back(posted->shards, map)) {
+            end_move(posted->shards, map, map->joins);
+            return ST_OK;
+        }
         return at->name == map->leaves ? ST_OK : begin_move(posted, map, 0, at->name);
     }
     return refuse(posted, ST_NOT_FOUND, "the store has no such shard; 'larder status' names them");

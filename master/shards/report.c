@@ -30,7 +30,7 @@ bool report_is_ready(struct shards *shards)
     if (joins && writable + full < master->config->min_replicas &&
         writable + full < volumes_members(master->volumes))
         return false;
-    return knows && master_may_write(master) && !index_health(master->index) &&
+    return knows && !shards->cramped && master_may_write(master) && !index_health(master->index) &&
            !volumes_settling(master->volumes, master->config->replicas);
 }
 
@@ -147,6 +147,9 @@ static const char *setback(const struct shard_map *map, const struct shard_repor
     const struct shard *sender = shard_map_find(map, theirs->self);
     if (!self || (map->leaves == map->self && shard_map_has_given(map)))
         return NULL;
+    if (map->joins && !shard_map_find(theirs, map->joins) && !map->sent[0] &&
+        (map->joins == map->self || theirs->number == map->number + 1))
+        return NULL; /* the join was taken back */
     if (us && us->life > self->life)
         return "another index has taken its place";
     if (theirs->number > map->number + 1)
@@ -216,14 +219,19 @@ static enum status learn(void *arg, struct shard_map *map, struct index_change *
     return ST_OK;
 }
 
-static void note_peer(struct shards *shards, struct peer *peer, const struct shard_report *report)
+static void note_peer(struct shards *shards, struct peer *peer, const struct shard_report *report,
+                      bool answers)
 {
     const struct shard_map *map = shards->map;
     const struct shard *us = shard_map_find(report->map, map->self);
-    if (peer->down)
+    /* Once only: it may reach us, and yet not be where it says. */
+    bool revives =
+        peer->down && (answers || !peer->revived || strcmp(peer->address, report->address) != 0);
+    peer->revived = !answers && (peer->revived || revives);
+    if (revives)
         log_event(LOG_INFO, "shards", "event=up shard=%u address=%s", report->map->self,
                   report->address);
-    peer->down = false;
+    peer->down &= !revives;
     peer->knows_us = us && shard_has_master(us, shards->address);
     memcpy(peer->address, report->address, SHARD_ADDRESS);
     if (report->roll != peer->news.roll && report->map->self == shard_map_first(map))
@@ -247,7 +255,7 @@ static void learnt(void *arg, enum status st UNUSED)
     (void)pthread_rwlock_wrlock(&shards->lock);
     believed = believed && is_believed(shards->map, report);
     if (believed)
-        note_peer(shards, shards_peer(shards, report->map->self), report);
+        note_peer(shards, shards_peer(shards, report->map->self), report, hearing->answers);
     shards_release(shards);
     hearing->heard(hearing->arg, believed);
 }

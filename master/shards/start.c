@@ -4,6 +4,7 @@
  */
 #include "master/shards/start.h"
 
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -17,7 +18,7 @@
 #include "master/index/index_cursor.h"
 #include "master/shards/state.h"
 
-enum { ASK_MS = 10000, ANSWER_MS = 3000, AGAIN_US = 100000 };
+enum { ASK_MS = 10000, ANSWER_MS = 2000, AGAIN_US = 100000 };
 
 struct shards *shards_new(struct master *master)
 {
@@ -42,35 +43,71 @@ static enum status refuse(const struct shards *shards, const char *why, const ch
     return ST_BAD_REQUEST;
 }
 
-/* For a while, as it may be starting just now. */
-static enum status ask_store(const struct shards *shards, struct shard_report *report)
+static bool fetch_report(struct http_fetcher *fetcher, const char *address,
+                         struct shard_report *report)
 {
     char url[SHARD_ADDRESS + 32];
     size_t len;
-    enum status st;
+    (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(), address);
+    if (http_fetch(fetcher,
+                   &(struct http_call_spec){.method = "GET", .url = url, .timeout_ms = ANSWER_MS}))
+        return false;
+    const char *body = http_fetch_body(fetcher, &len);
+    struct json *json = json_parse(body, len, NULL);
+    bool sound = shard_report_read(report, json);
+    json_free(json);
+    return sound;
+}
+
+/* Signals are blocked, and nobody waits for them yet. */
+static bool is_interrupted(void)
+{
+    sigset_t pending;
+    return !sigpending(&pending) &&
+           (sigismember(&pending, SIGINT) || sigismember(&pending, SIGTERM));
+}
+
+/* For a while, as it may be starting just now. */
+static enum status ask_store(const struct shards *shards, struct shard_report *report)
+{
+    enum status st = ST_OK;
+    uint64_t until_ms = loop_now_ms() + ASK_MS;
     struct http_fetcher *fetcher = http_fetcher_new();
     if (!fetcher)
         return ST_NO_MEMORY;
-    (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(), shards->contact);
-    const struct http_call_spec spec = {.method = "GET", .url = url, .timeout_ms = ANSWER_MS};
-    for (uint64_t until = loop_now_ms() + ASK_MS;
-         (st = http_fetch(fetcher, &spec)) && loop_now_ms() < until;)
-        (void)usleep(AGAIN_US);
-    int status = http_fetch_status(fetcher);
-    const char *body = http_fetch_body(fetcher, &len);
-    struct json *json = json_parse(body, len, NULL);
-    if (st)
-        st = refuse(shards, http_fetch_why(fetcher),
-                    "--join takes the URL of a master that runs; with TLS all need --tls-cert");
-    else if (status == 401 || status == 403)
-        st = refuse(shards, "it does not let this master in",
-                    "give all masters the same --secret FILE and --credentials FILE");
-    else if (!shard_report_read(report, json))
-        st = refuse(shards, "what answers there is no master that knows of shards",
-                    "is the port right? Upgrade the store first");
-    json_free(json);
+    log_event(LOG_INFO, "shards", "event=asking store=%s", shards->contact);
+    while (!st && !fetch_report(fetcher, shards->contact, report)) {
+        int status = http_fetch_status(fetcher);
+        if (status == 401 || status == 403)
+            st = refuse(shards, "it does not let this master in",
+                        "give all masters the same --secret FILE and --credentials FILE");
+        else if (status)
+            st = refuse(shards, "what answers there is no master that knows of shards",
+                        "is the port right? Upgrade the store first");
+        else if (loop_now_ms() >= until_ms || is_interrupted())
+            st = refuse(shards, http_fetch_why(fetcher),
+                        "--join takes the URL of a master that runs; with TLS all need --tls-cert");
+        else
+            (void)usleep(AGAIN_US);
+    }
     http_fetcher_free(fetcher);
     return st;
+}
+
+/* As the first shard has them now; where it does not answer, as they were heard last. */
+static bool adopt_settings(const struct shards *shards, struct config *config)
+{
+    const struct shard *first = shard_map_find(shards->map, shard_map_first(shards->map));
+    struct http_fetcher *fetcher = first->name == shards->map->self ? NULL : http_fetcher_new();
+    struct shard_report report = {.map = NULL};
+    char address[SHARD_ADDRESS];
+    bool heard = false;
+    for (size_t i = 0; fetcher && !heard && shard_master(first, i, address); i++)
+        heard = fetch_report(fetcher, address, &report);
+    free(report.map);
+    http_fetcher_free(fetcher);
+    return config_adopt(config, heard && !strcmp(report.id, first->id) ? report.settings
+                                                                       : shards->map->settings);
 }
 
 static bool has_entries(struct index *index, const char *prefix)
@@ -116,8 +153,7 @@ enum status shards_open(struct shards *shards, struct config *config)
     memcpy(shards->contact, config->join_address, sizeof config->join_address);
     if (config->join && !shards->map->number)
         st = prepare_join(shards, config);
-    else if ((shards->map->self != 1 || config->join) &&
-             !config_adopt(config, shards->map->settings))
+    else if ((shards->map->self != 1 || config->join) && !adopt_settings(shards, config))
         st = ST_BAD_REQUEST;
     if (shards->map->number && !shards_self(shards))
         log_event(LOG_WARN, "shards",

@@ -14,6 +14,7 @@ struct peer {
     char address[SHARD_ADDRESS]; /* where it was heard last; "": nowhere yet */
     char hint[SHARD_ADDRESS];    /* where a third one has it */
     bool down;
+    bool revived;    /* by a greeting from there, and none of ours has been answered since */
     bool knows_us;   /* at our address: we are no copy that runs beside the original */
     bool greeted;    /* a greeting is under way */
     uint64_t due_ms; /* of the next one */
@@ -30,6 +31,7 @@ struct purged {
 struct shards {
     struct master *master;
     _Atomic bool active;
+    _Atomic bool cramped;  /* it is to take keys, and the disk of its index is nearly full */
     _Atomic uint64_t roll; /* see struct shard_report */
     /* Set at the start: */
     char address[SHARD_ADDRESS];   /* of this master */
@@ -93,6 +95,7 @@ void report_reply(struct shards *shards, struct http_request *req,
 /* The report of another master, on its way into map and peers. */
 struct hearing {
     struct shard_report report;
+    bool answers;                            /* a greeting of ours */
     void (*heard)(void *arg, bool believed); /* `believed`: it speaks for the shard that it names */
     void *arg;
     /* report.c's own: */

@@ -157,6 +157,29 @@ class Joining(Filled):
         self.expect(store.at(second, "DELETE", key), 403)
         self.assertEqual(len(json.loads(store.at(second, "GET", key, query="record").body)["volumes"]), 2)
 
+    def test_a_changed_setting_takes_one_restart(self):
+        store = self.new_store(shards=2, **SMALL)
+        for server in store.shards:
+            server.stop()
+        store.master.argv.append("--protect")
+        for server in store.shards:
+            self.assertIn("--protect", store.report(server.start())["settings"])
+
+    def test_a_join_without_keys_is_taken_back(self):
+        store = self.new_store(shards=2, **SMALL)
+        keys = self.fill(store)
+        store.volumes[0].stop()  # so the new one does not get ready
+        third = store.new_shard().start()
+        poll("it is let in", 30 * SLOW, lambda: store.map(third)["self"])
+        third.kill()
+        store.volumes[0].start()
+        done = store.larder("remove-shard", third.url)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        third.start()
+        fourth = store.join()
+        self.assertFalse(store.report(third)["astray"])
+        self.assert_spread(store, keys, {1: store.master, 2: store.shards[1], 4: fourth})
+
     def test_who_cannot_join_ends_and_says_why(self):
         store = self.new_store(shards=2, **SMALL)
         self.assert_refused(store.new_shard(["--replicas", "3"]), "--replicas=1", "--replicas=3")
