@@ -134,7 +134,10 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       posted->shards->settings, report->settings);
     char volume[VOLUME_NAME_MAX + 1];
     if (volumes_lack_shards(posted->worker->master->volumes, volume))
-        return refuse(posted, ST_CONFLICT, "the volume %s knows of no shards: upgrade it first",
+        return refuse(posted, ST_CONFLICT,
+                      "the volume %s cannot serve shards: upgrade it if it is a larder-volume; "
+                      "else allow GET, PUT and DELETE of all files in /.larder/ there, and "
+                      "start the store's master again",
                       volume);
     if (map->count == SHARDS_MAX)
         return refuse(posted, ST_CONFLICT, "a store has %d shards at most", SHARDS_MAX);

@@ -42,6 +42,7 @@ struct plain_owner {
     enum step step;                    /* the next request, or the one under way */
     unsigned shard;                    /* whose owner is read and written */
     struct plain_shards shards;
+    bool hides_list;    /* of the shards; and so their owners, which the same rule would allow */
     bool surveyed;      /* this READ has had its round of `shards` */
     bool marks;         /* the claim is for the store, not yet for this shard: it goes to `owner` */
     unsigned leftovers; /* files still to be removed from a volume that has left */
@@ -134,7 +135,7 @@ static void forget(struct plain_owner *plain)
     plain->step = HEALTH;
     plain->knows_id = plain->keeps = plain->claims = plain->ours = false;
     plain->refused = 0;
-    plain->surveyed = plain->written = false;
+    plain->surveyed = plain->written = plain->hides_list = false;
     plain->shards.step = PLAIN_DONE;
     plain_shards_free(&plain->shards);
 }
@@ -207,8 +208,8 @@ static void tell_refusal(struct plain_owner *plain, const char *name)
         log_event(LOG_WARN, "plain-owner",
                   "volume=%s event=no-owner status=%d error=\"this server does not keep the file "
                   "/.larder/owner, so nothing holds another store, or an older copy of this index, "
-                  "off this volume\" advice=\"allow GET and PUT of that file there, and start this "
-                  "master again\"",
+                  "off this volume\" advice=\"allow GET, PUT and DELETE of all files in /.larder/ "
+                  "there, and start this master again\"",
                   name, plain->refused);
     plain->told = true;
 }
@@ -283,6 +284,8 @@ static bool take_shards(struct plain_owner *plain, struct http_call *call, int s
     size_t len;
     bool later = status == 408 || status == 429 || (status >= 500 && status != 501);
     if (status && !(later && plain->shards.step >= PLAIN_LIST)) {
+        if (plain->shards.step == PLAIN_LIST)
+            plain->hides_list = status != 200 && status != 404;
         plain_shards_answered(&plain->shards, status == 200 ? http_call_body(call, &len) : "");
         return true;
     }
@@ -334,6 +337,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         return false;
     report->answered = true;
     report->kind = VOLUME_PLAIN;
+    report->lacks_shards = plain->hides_list || plain->refused;
     report->sharing->shard = plain->shard;
     memcpy(report->id, plain->id, sizeof report->id);
     if (plain->step == READ) {

@@ -84,7 +84,7 @@ struct volume_report {
     size_t subvolume_count;
     struct disk_owner *owners; /* one a subvolume; the caller's (free()); NULL: it tells none */
     struct sharing *sharing;   /* the caller's, to be filled; NULL: not wanted */
-    bool lacks_shards;         /* it is a larder-volume, and too old for them */
+    bool lacks_shards;         /* it is too old for them, or refuses their files */
     bool unknown_shards;       /* by its word the store has shards, and this index knows of none */
     /* Of the volume's own directory, and with it of disks that are still to be made: */
     bool foreign;          /* it is not this store's */

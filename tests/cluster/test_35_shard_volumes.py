@@ -4,7 +4,9 @@ import http.client
 import http.server
 import json
 import os
+import pathlib
 import shutil
+import subprocess
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -286,6 +288,18 @@ class SharedVolumesTest(ShardsTest):
 @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
 class SharedPlainVolumesTest(SharedVolumesTest):
     nginx = True
+
+    def test_no_join_where_only_the_first_owner_is_allowed(self):
+        c = self.store(start=False)
+        conf = pathlib.Path(c.path("volume1.nginx", "nginx.conf"))
+        conf.write_text(conf.read_text().replace(
+            "location / {", r"location ~ /\.(?!larder/owner$) { deny all; } location / {"))
+        c.volumes[0].start()
+        c.start_master()
+        done = subprocess.run(c.new_shard().argv, capture_output=True, text=True, timeout=20 * SLOW)
+        self.assertIn("all files in /.larder/", done.stderr)
+        self.assertEqual(c.map(c.master)["joins"], 0)
+        self.writes(c, c.master)
 
 
 if __name__ == "__main__":
