@@ -66,7 +66,8 @@ struct member {
 };
 
 static void member_flushed(void *arg, enum status st);
-static void member_counted(void *arg);
+static void member_counted(struct member *member);
+static void count_everywhere(struct member *member);
 static void member_recorded(void *arg, enum status st);
 static void member_finish(struct member *member, enum status st, const char *format, ...)
     PRINTF_LIKE(3, 4);
@@ -151,11 +152,29 @@ static void count_keys(void *arg)
         member->st = index_scan_naming(index, member->name, count_key, member);
 }
 
+static bool is_for_all_shards(const struct member *member)
+{
+    return shards_active(member->worker->master->shards) &&
+           (member->wish == WISH_REMOVE || !http_request_has(member->req, "own"));
+}
+
+/* A shard that has joined meanwhile may have taken keys before they were counted. */
+static void counted_here(void *arg)
+{
+    struct member *member = arg;
+    if (is_for_all_shards(member)) {
+        member->keys = member->work = 0;
+        count_everywhere(member);
+    } else {
+        member_counted(member);
+    }
+}
+
 static void member_flushed(void *arg, enum status st)
 {
     struct member *member = arg;
     member->job = (struct pool_job){
-        .run = count_keys, .done = member_counted, .arg = member, .loop = member->worker->loop};
+        .run = count_keys, .done = counted_here, .arg = member, .loop = member->worker->loop};
     if (!st && !pool_submit(member->worker->master->pool, &member->job))
         st = ST_BUSY;
     if (st)
@@ -176,9 +195,8 @@ static void reply_count(struct member *member)
     free(member);
 }
 
-static void member_counted(void *arg)
+static void member_counted(struct member *member)
 {
-    struct member *member = arg;
     if (member->st)
         member_finish(member, member->st, NULL);
     else if (member->wish == WISH_COUNT)
@@ -251,7 +269,7 @@ static void member_count(struct member *member)
     struct master *master = worker->master;
     bool sharded = shards_active(master->shards);
     member->with_work = member->wish == WISH_REMOVE || http_request_has(member->req, "work");
-    if (sharded && (member->wish == WISH_REMOVE || !http_request_has(member->req, "own")))
+    if (is_for_all_shards(member))
         count_everywhere(member);
     else if (sharded && index_restored(master->index))
         member_finish(member, ST_SHARD, "its index is out of date: run 'larder verify --repair'");
