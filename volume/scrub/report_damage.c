@@ -55,6 +55,7 @@ static int ask(struct report_damage *to, const char *master, const struct buf *b
     (void)snprintf(url, sizeof url, "%s%s/admin/damaged", url_scheme(), master);
     for (unsigned i = 0;; i++) {
         int answer = post(to, url, body);
+        to->of_shard |= answer == 307 || answer == 503;
         const char *location = answer == 307 ? http_fetch_field(to->fetcher, "Location") : NULL;
         if (!location || i == REDIRECTS)
             return answer;
@@ -69,6 +70,7 @@ bool report_damage(struct report_damage *to, unsigned subvolume, const char *pat
     char name[PATH_SUBVOLUME_NAME];
     struct buf body = BUF_INIT;
     bool done = false;
+    to->of_shard = false;
     path_subvolume_name(subvolume, name);
     buf_addf(&body, "{\"place\": \"%s%s\", \"path\": ", name[0] ? "/" : "", name);
     json_add_string(&body, path, strlen(path));

@@ -20,6 +20,7 @@ struct report_damage {
     const char *base;            /* of this volume */
     size_t current;              /* who took the last one, and is asked first */
     bool complained;             /* the last try failed, and that was logged */
+    bool of_shard;               /* … perhaps for that key's shard alone: 307 or 503 */
     struct {
         uint64_t url;                 /* its hash */
         uint64_t until_ms;            /* of loop_now_ms() */

@@ -267,8 +267,8 @@ static void add_finding(struct scrub *scrub, struct part *part, const char *path
 
 /* --- The teller --- */
 
-/* The first whose pause is over; else NULL, and how long to wait. */
-static struct finding *next_to_tell(struct scrub *scrub, unsigned *wait_ms)
+/* The first whose pause is over; else NULL, and how long to wait. None before `earliest`. */
+static struct finding *next_to_tell(struct scrub *scrub, uint64_t earliest, unsigned *wait_ms)
 {
     uint64_t now = loop_now_ms();
     *wait_ms = TELL_LONGEST_MS;
@@ -276,6 +276,7 @@ static struct finding *next_to_tell(struct scrub *scrub, unsigned *wait_ms)
         return NULL;
     for (struct finding *f = scrub->findings; f; f = f->next) {
         uint64_t due = f->told_ms + f->pause_ms;
+        due = due > earliest ? due : earliest;
         if (f->state == UNTOLD && due <= now)
             return f;
         if (f->state == UNTOLD && due - now < *wait_ms)
@@ -284,15 +285,24 @@ static struct finding *next_to_tell(struct scrub *scrub, unsigned *wait_ms)
     return NULL;
 }
 
+static unsigned longer(unsigned pause_ms)
+{
+    pause_ms = pause_ms ? pause_ms * 2 : TELL_FIRST_MS;
+    return pause_ms < TELL_LONGEST_MS ? pause_ms : TELL_LONGEST_MS;
+}
+
 /* What a master cannot take goes to the end, and pauses alone: the others may be of other shards.
- * Without masters everything waits, and /admin/scrub shows how much. */
+ * Where no master answers, all pause. Without masters everything waits, and /admin/scrub shows how
+ * much. */
 static void *run_teller(void *arg)
 {
     struct scrub *scrub = arg;
+    unsigned all_pause_ms = 0;
+    uint64_t earliest = 0;
     (void)pthread_mutex_lock(&scrub->lock);
     while (!scrub->stopping) {
         unsigned wait_ms;
-        struct finding *finding = next_to_tell(scrub, &wait_ms);
+        struct finding *finding = next_to_tell(scrub, earliest, &wait_ms);
         if (!finding) {
             const struct timespec until = thread_time(wait_ms);
             (void)!thread_wait(&scrub->changed, &scrub->lock, &until);
@@ -308,8 +318,9 @@ static void *run_teller(void *arg)
         while (*at != finding)
             at = &(*at)->next;
         append(scrub, take_out(at));
-        unsigned pause_ms = finding->pause_ms ? finding->pause_ms * 2 : TELL_FIRST_MS;
-        finding->pause_ms = done ? 0 : pause_ms < TELL_LONGEST_MS ? pause_ms : TELL_LONGEST_MS;
+        finding->pause_ms = done ? 0 : longer(finding->pause_ms);
+        all_pause_ms = done || scrub->report.of_shard ? 0 : longer(all_pause_ms);
+        earliest = finding->told_ms + all_pause_ms;
     }
     (void)pthread_mutex_unlock(&scrub->lock);
     return NULL;
