@@ -48,6 +48,7 @@ struct master {
     struct registry *registry; /* through it what is lasting of the volumes changes */
     struct pool *pool;         /* for what blocks: scans */
     struct changes *changes;   /* of the index; for watchers */
+    atomic_uint feeds;         /* of them, that are open for watches of all shards */
     struct snapshots *snapshots;
     struct credentials *credentials; /* NULL: all is open */
     struct expiry *expiry;           /* of uploads in parts */

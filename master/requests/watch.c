@@ -36,7 +36,7 @@
 enum watch_kind {
     WATCH_STORE,
     WATCH_OWN,
-    WATCH_FEED /* is not counted: the watch that it is for was, at its master */
+    WATCH_FEED /* is counted apart: the watch that it is for counts at its master */
 };
 
 struct watch {
@@ -121,6 +121,16 @@ static bool is_of_shards(const struct watch *watch)
     return watch->kind == WATCH_STORE && shards_active(watch->worker->master->shards);
 }
 
+static bool admit(struct master *master, enum watch_kind kind)
+{
+    if (kind != WATCH_FEED)
+        return changes_admit(master->changes, master->config->max_watchers);
+    if (atomic_fetch_add(&master->feeds, 1) < master->config->max_connections / 2)
+        return true;
+    atomic_fetch_sub(&master->feeds, 1);
+    return false;
+}
+
 static void start(struct worker *worker, struct http_request *req, enum watch_kind kind)
 {
     struct watch_id since = {.last = 0};
@@ -156,8 +166,7 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
         buf_addc(&watch->text, '\n');
         http_text_reply(req, 410, HTTP_TEXT_JSON, &watch->text);
         watch_free(watch);
-    } else if (kind != WATCH_FEED &&
-               !changes_admit(changes, worker->master->config->max_watchers)) {
+    } else if (!admit(worker->master, kind)) {
         http_reply_status(req, ST_BUSY, "as many watches as may be are open");
         watch_free(watch);
     } else if (of_shards) {
@@ -299,7 +308,9 @@ static void watch_tick(void *arg)
 static void watch_finish(struct watch *watch, bool whole)
 {
     http_reply_end(watch->req, whole);
-    if (watch->kind != WATCH_FEED)
+    if (watch->kind == WATCH_FEED)
+        atomic_fetch_sub(&watch->worker->master->feeds, 1);
+    else
         changes_leave(watch->worker->master->changes);
     watch_free(watch);
 }
