@@ -88,6 +88,11 @@ static inline bool shard_map_gives(const struct shard_map *map, unsigned giver, 
            (map->joins ? taker == map->joins : giver == map->leaves);
 }
 
+static inline bool shard_map_takes(const struct shard_map *map, unsigned shard)
+{
+    return shard_map_moves(map) && (map->joins ? shard == map->joins : shard != map->leaves);
+}
+
 /* Nothing is left for this shard to give; to take. */
 bool shard_map_has_given(const struct shard_map *map) MUST_CHECK;
 bool shard_map_has_taken(const struct shard_map *map) MUST_CHECK;

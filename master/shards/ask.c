@@ -88,7 +88,7 @@ static void go_on(struct asking *asking)
     const struct shard_map *map = answers->map;
     for (; !asking->open && asking->turns < 2; asking->turns++)
         for (size_t i = 0; i < map->count; i++)
-            if (shard_map_gives(map, map->leaves, map->shards[i].name) == (asking->turns == 1))
+            if (shard_map_takes(map, map->shards[i].name) == (asking->turns == 1))
                 ask(asking, i);
     if (asking->open)
         return;

@@ -114,7 +114,7 @@ static void begin_round(struct scan *scan)
     scan->count = scan->answers ? map->count : 0;
     for (size_t i = 0; i < scan->count; i++) {
         unsigned name = map->shards[i].name;
-        bool takes = map->joins ? name == map->joins : name != map->leaves;
+        bool takes = shard_map_takes(map, name);
         scan->answers[i] = (struct answer){
             .scan = scan, .shard = name, .second = takes != scan->merge->takers_first};
     }
