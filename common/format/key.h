@@ -21,7 +21,8 @@ enum {
 
 /* The store's own keys begin so: buckets and uploads. They are kept as all others are, and clients
  * neither see nor change them. */
-#define KEY_OWN "/admin/s3/"
+#define KEY_OWN     "/admin/s3/"
+#define KEY_UPLOADS KEY_OWN "u" /* the marks of open uploads */
 bool key_is_own(const char *bytes, size_t len) MUST_CHECK;
 
 struct buf;

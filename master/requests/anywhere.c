@@ -106,9 +106,15 @@ static void visit_end(void *arg, enum status st, const char *text, const char *m
     free(visit);
 }
 
+/* An index that no volume has accepted may be an old copy, which lacks the marks of open uploads.
+ */
 static void found(void *arg, enum status st)
 {
     struct visit *visit = arg;
+    const struct key *key = &visit->value.key;
+    if (st == ST_NOT_FOUND && !visit->worker->master->vouched &&
+        !strncmp(key->bytes, KEY_UPLOADS, strlen(KEY_UPLOADS)))
+        st = ST_SHARD;
     if (!st)
         st = stored_encode(&visit->value, &visit->text);
     visit_end(visit, st, st ? NULL : visit->text.data, NULL);

@@ -42,6 +42,7 @@
 
 enum {
     PAUSE_MS = 1000,   /* without a byte, after which an order gives way */
+    MOVE_PAUSES = 5,   /* of those in a row, where a move waits for the key */
     RETURN_MS = 60000, /* that it may need to get its key back */
     SPARES = 2,        /* candidates beyond --replicas, for those that fail */
     GARBAGE_MAX = 2000 /* copies that wait to be removed; with more a key has to come to rest */
@@ -65,6 +66,7 @@ struct put {
     enum { HOLDING, LEAVING, AWAY, RETURNING } lock;
     struct loop_timer *pause;
     uint64_t received_then; /* when that was set */
+    unsigned pauses;        /* in a row */
     uint64_t due;           /* of its intent */
     bool called, ended;     /* the source has gone on meanwhile; to its end */
     enum status failure;    /* that waits for the end of LEAVING or RETURNING */
@@ -340,12 +342,13 @@ static size_t set_due(struct put *put, uint64_t due)
     return count;
 }
 
-/* A move that waits for the key would take it away, and the value could not follow. */
+/* A move that waits for the key takes it away, and the value cannot follow: so it waits longer. */
 static void put_paused(void *arg)
 {
     struct put *put = arg;
-    if (put->received != put->received_then ||
-        !shards_may_change(put->edit.worker->master->shards, &put->edit.key)) {
+    bool stays = shards_may_change(put->edit.worker->master->shards, &put->edit.key);
+    put->pauses = put->received == put->received_then ? put->pauses + 1 : 0;
+    if (put->pauses < (stays ? 1 : MOVE_PAUSES)) {
         watch_pauses(put);
     } else if (!put->ended) {
         (void)set_due(put, loop_wall_ms() + put->edit.worker->master->config->upload_pause_ms +

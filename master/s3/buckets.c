@@ -90,7 +90,7 @@ static struct search *search_new(struct s3 *s3, const struct key *of, bool marks
         found(s3, ST_NO_MEMORY);
         return NULL;
     }
-    *search = (struct search){.s3 = s3, .marks = marks, .found = found};
+    *search = (struct search){.s3 = s3, .page.names_only = true, .marks = marks, .found = found};
     buf_add(&search->page.prefix, of->bytes, prefix_len(of->bytes));
     return search;
 }

@@ -102,6 +102,8 @@ static void tick(void *arg)
     if (expiry->running || (!master->config->s3 && !shards_active(master->shards)) ||
         !master_may_write(master) || index_restored(master->index))
         return;
+    if (shards_active(master->shards) && !master->vouched)
+        return; /* an old copy of this index lacks the marks of other shards' parts */
     expiry->page.here = !atomic_exchange(&expiry->woken, false);
     if (expiry->page.here && loop_now_ms() < expiry->due_ms)
         return;

@@ -3,6 +3,7 @@ import base64
 import itertools
 import json
 import os
+import shutil
 import tempfile
 import threading
 import unittest
@@ -118,6 +119,37 @@ class AtRest(Door):
         poll("it is back", 20 * SLOW, lambda: self.s3.get(keys[0], uploadId=upload).status == 200)
         self.assertEqual(len(texts(self.s3.get(keys[0], uploadId=upload), "Part")), 20)
 
+    def test_an_old_copy_of_an_index_ends_no_upload(self):
+        store = self.sharded(2)
+        second, key = store.shards[1], self.b + "/large"
+        second.stop()
+        shutil.copytree(second.dir, store.path("copy"))
+        second.start()
+        poll("it writes", 20 * SLOW, lambda: self.s3.put(next(self.keys_at(2, [1, 2])), b"v").status == 200)
+        upload = next(u for u in map(self.upload, itertools.repeat(key))
+                      if owner("/admin/s3/u%s\1%s" % (key, u), [1, 2]) == 2)
+        for number in range(1, 21):
+            self.ok(self.s3.put(key, b"part", uploadId=upload, partNumber=number))
+        for server in second, store.volumes[0]:
+            server.stop()
+        second.argv[second.argv.index("--db") + 1] = store.path("copy")
+        second.start()
+        poll("it answers", 20 * SLOW, lambda: self.s3.get(self.b, uploads="").status == 200)
+        self.refused(self.s3.get(key, uploadId=upload), 503, "ServiceUnavailable")  # as expiry is told
+
+    def test_a_bucket_is_found_without_its_volumes(self):
+        """It has no mark, and a rebuilt index has no metadata."""
+        store = self.sharded(1)
+        self.expect(store.put("/plain/key", "v"), 201)
+        store.lose_index(store.master)
+        done = store.larder("rebuild", "--db", store.path("index"), "--volumes", store.volumes[0].address,
+                            "--replicas", "1", "--subvolumes", "2", master=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        store.start_master()
+        store.join([])
+        store.volumes[0].stop()
+        self.ok(self.s3.head("/plain"))
+
     def test_abandoned_uploads_expire(self):
         store = self.sharded(3, "--abandon-after", "2s")
         for n in range(9):
@@ -184,6 +216,23 @@ class Moving(Door):
             store.join([])
             self.ok(connection.send(body).answer())
         self.has(key, b"v")
+
+    def test_an_upload_that_hangs_gives_way(self):
+        store = self.sharded(1)
+        key, body = next(self.keys_at(2, [1, 2])), bytearray(100000)
+
+        def move_waits():
+            connection.send(bytes([body.pop()]))
+            return store.map(store.master)["given"]
+
+        with self.s3.begin("PUT", key, bytes(body), {"Expect": "100-continue"}) as connection:
+            self.expect(connection.answer(), 100)
+            store.new_shard([]).start()
+            poll("the move has come to the key", 20 * SLOW, move_waits)
+            store.wait_settled(20)
+            self.ok(self.s3.put(key, b"again"))
+            self.refused(connection.send(bytes(body)).answer(), 503, "ServiceUnavailable")
+        self.has(key, b"again")
 
     def test_clients_see_no_errors(self):
         store, over = self.sharded(1), threading.Event()
