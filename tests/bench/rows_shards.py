@@ -1,5 +1,5 @@
 """Rows of shards: how fast records move, what clients notice of it, and three shards beside one master.
-Both stores are synced, and have a million records with metadata."""
+Both stores are synced, and have a million records with metadata; with FULL=1 ten."""
 import json
 import os
 import time
@@ -8,7 +8,8 @@ import means
 from means import Failed, Server, fetch, free_port, load, poll
 from rows import Row
 
-KEYS = 1000000
+MILLIONS = 10 if os.environ.get("FULL") else 1
+KEYS = MILLIONS * 1000000
 IDLE = ("shards-join", "shards-remove")
 BUSY = ("shards-move-get", "shards-move-put")
 BESIDE = ("shards-get", "shards-get-307", "shards-put", "shards-put-307", "shards-list")
@@ -111,10 +112,10 @@ def idle_rows(b, store):
         removals.append(move(4, store.begin_removal))
         return joined
     removals = []
-    b.row(Row("shards-join", "records moved to a fourth shard, of 1 million, idle", "", 50000.0, "/s",
-              "least"), there_and_back)
-    b.row(Row("shards-remove", "records moved from one of four shards, of 1 million, idle", "", 50000.0,
-              "/s", "least"), lambda: removals.pop(0) if removals else move(4, store.begin_removal))
+    b.row(Row("shards-join", "records moved to a fourth shard, of %d million, idle" % MILLIONS, "",
+              50000.0, "/s", "least"), there_and_back)
+    b.row(Row("shards-remove", "records moved from one of four shards, of %d million, idle" % MILLIONS,
+              "", 50000.0, "/s", "least"), lambda: removals.pop(0) if removals else move(4, store.begin_removal))
 
 
 def busy_row(b, store, name, what, clients):
@@ -163,8 +164,7 @@ def beside_rows(b, three, one):
 
 
 def index_bytes(store):
-    """On the disks, with what givers have deleted and LevelDB not dropped yet. These records
-    all have one MD5, and compress better than real ones."""
+    """On the disks, with what givers have deleted and LevelDB not dropped yet."""
     folders = [m.argv[m.argv.index("--db") + 1] for m in [store.master, *store.joined]]
     return sum(os.path.getsize(os.path.join(home, name))
                for folder in folders for home, _, names in os.walk(folder) for name in names) / KEYS
@@ -177,7 +177,7 @@ def all_rows(b):
     began, others_began = time.monotonic(), b.began
     try:
         for store, shards in ((one, 1), (three, 3)):
-            store.fill(KEYS)
+            store.fill(KEYS, "varied")
             store.start().resize(shards)
         b.start_clock()
         b.row(Row("shards-bytes", "index for each key, three shards after their joins", "one master",

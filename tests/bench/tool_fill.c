@@ -4,6 +4,7 @@
  *
  * Usage: tool_fill index DIR KEYS SUBVOLUMES VOLUME...   keys /bench/0000000000 and on, each on the
  *                                                        first three volumes of its order
+ *        tool_fill varied …                              the same, each with an MD5 of its own
  *        tool_fill volume DIR KEYS                       files of a volume without subvolumes, as
  *                                                        thick in its directories as those of a
  *                                                        million keys are: sixteen in each
@@ -42,6 +43,17 @@ static bool make_key(struct key *key, uint64_t number)
 
 /* --- an index --- */
 
+static bool varied;
+
+static const char *md5_of(uint64_t number, char hex[MD5_HEX + 1])
+{
+    unsigned char digest[MD5_SIZE];
+    if (!varied || md5_pair(&number, sizeof number, NULL, 0, digest))
+        return memcpy(hex, byte_md5, sizeof byte_md5);
+    md5_hex(digest, hex);
+    return hex;
+}
+
 static enum status add_key(struct newindex *index, uint64_t number, const char *const *volumes,
                            size_t count, unsigned subvolumes)
 {
@@ -52,7 +64,7 @@ static enum status add_key(struct newindex *index, uint64_t number, const char *
         return ST_INTERNAL;
     record_init(&record);
     record.state = KEY_LIVE;
-    memcpy(record.md5, byte_md5, sizeof byte_md5);
+    (void)md5_of(number, record.md5);
     enum status st = placement_rank(&key, volumes, count, subvolumes, places);
     for (size_t i = 0; !st && i < count && i < COPIES; i++)
         st = record_add_place(&record, places[i].name);
@@ -71,13 +83,13 @@ static enum status add_metadata(const char *dir, uint64_t keys)
     char *error = NULL;
     enum status st = batch ? ldb_open(&db, dir, &(struct ldb_options){0}, &error) : ST_NO_MEMORY;
     for (uint64_t i = 0; !st && i < keys; i++) {
-        char key[64];
+        char key[64], md5[MD5_HEX + 1];
         const struct meta meta = {
             i * 7919 % 5000000, 1700000000000 + i * 1009,
             "Content-Type: image/jpeg\nx-amz-meta-mtime: 1700000000.123456789\n"};
         int len = snprintf(key, sizeof key, "!i/bench/%010llu", (unsigned long long)i);
         buf_clear(&text);
-        meta_encode(&text, &meta, 0, byte_md5);
+        meta_encode(&text, &meta, 0, md5_of(i, md5));
         ldb_batch_put(batch, key, (size_t)len, text.data, text.len);
         if (i % 1000 == 0 || i + 1 == keys) {
             st = ldb_write(db, batch, false, &error);
@@ -179,10 +191,12 @@ int main(int argc, char **argv)
     unsigned long subvolumes = argc > 4 ? strtoul(argv[4], NULL, 10) : 0;
     if (argc == 4 && strcmp(argv[1], "volume") == 0 && keys)
         return fill_volume(argv[2], keys);
-    if (argc > 5 && argc - 5 <= VOLUMES_MAX && strcmp(argv[1], "index") == 0 && subvolumes)
+    varied = argc > 1 && strcmp(argv[1], "varied") == 0;
+    if (argc > 5 && argc - 5 <= VOLUMES_MAX && (varied || strcmp(argv[1], "index") == 0) &&
+        subvolumes)
         return fill_index(argv[2], keys, (unsigned)subvolumes, (const char *const *)argv + 5,
                           (size_t)argc - 5);
-    (void)fprintf(stderr, "Usage: tool_fill index DIR KEYS SUBVOLUMES VOLUME...\n"
+    (void)fprintf(stderr, "Usage: tool_fill index|varied DIR KEYS SUBVOLUMES VOLUME...\n"
                           "       tool_fill volume DIR KEYS\n");
     return 2;
 }
