@@ -82,9 +82,9 @@ class Store:
         server.dir = home
         return server
 
-    def fill(self, keys, kind="index"):
+    def fill(self, keys):
         """An index of so many keys, whose values are nowhere; before the start."""
-        run([TOOLS + "/tool_fill", kind, self.db, str(keys), str(self.subvolumes),
+        run([TOOLS + "/tool_fill", "index", self.db, str(keys), str(self.subvolumes),
              *[v.address for v in self.volumes]], 600)
 
     def start(self):

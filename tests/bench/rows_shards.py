@@ -27,6 +27,12 @@ class Sharded(means.Store):
         self.joined = []
         self.began = None  # the last move
 
+    def fill(self, keys):
+        """On volumes that the store has not: else the audit, which begins after a minute, would miss
+        the values, and ever more time would go into repairs."""
+        means.run([means.TOOLS + "/tool_fill", "varied", self.db, str(keys), str(self.subvolumes),
+                   *["127.0.0.1:%d" % free_port() for _ in self.volumes]], 600)
+
     def moves(self):
         return any(m["joins"] or m["leaves"] for m in map(map_of, [self.master, *self.joined]))
 
@@ -177,7 +183,7 @@ def all_rows(b):
     began, others_began = time.monotonic(), b.began
     try:
         for store, shards in ((one, 1), (three, 3)):
-            store.fill(KEYS, "varied")
+            store.fill(KEYS)
             store.start().resize(shards)
         b.start_clock()
         b.row(Row("shards-bytes", "index for each key, three shards after their joins", "one master",
