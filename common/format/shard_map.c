@@ -115,6 +115,20 @@ struct shard_way shard_map_way(const struct shard_map *map, const char *key, siz
     return way;
 }
 
+/* Most keys stay when a shard joins, and two scores tell that, however many shards there are. */
+unsigned shard_map_taker(const struct shard_map *map, const char *key, size_t len)
+{
+    if (map->joins) {
+        unsigned char ours[MD5_SIZE], theirs[MD5_SIZE];
+        score_of(key, len, map->self, ours);
+        score_of(key, len, map->joins, theirs);
+        if (memcmp(theirs, ours, MD5_SIZE) < 0)
+            return 0;
+    }
+    struct shard_way way = shard_map_way(map, key, len);
+    return way.from == map->self && way.to != map->self ? way.to : 0;
+}
+
 unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t len)
 {
     struct shard_way way = shard_map_way(map, key, len);

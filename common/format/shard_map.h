@@ -112,6 +112,9 @@ struct shard_way {
 };
 struct shard_way shard_map_way(const struct shard_map *map, const char *key, size_t len);
 
+/* To whom this shard gives a key in this move; 0: to nobody. */
+unsigned shard_map_taker(const struct shard_map *map, const char *key, size_t len);
+
 /* Who answers for a key: `self`, or the one to ask next. 0: it is in flight from here. */
 unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t len);
 

@@ -27,7 +27,7 @@
 enum {
     BATCH_KEYS = 2000,
     BATCH_BUSY = 500,            /* while clients may have to wait for it */
-    LOOK_MAX = 16000,            /* keys that are gone through for one */
+    LOOK_MAX = 128000,           /* keys that are gone through for one */
     BATCH_BYTES = ENTRY_MAX / 2, /* it is one entry of a log, with the map */
     LOCK_MS = 2,
     LONG_LOCK_MS = 50, /* then a key is left for a batch of its own */
@@ -173,7 +173,7 @@ static void note_lock(void *arg, const char *key, size_t len)
 {
     struct giver *giver = arg;
     if (shard_is_before(key, len, giver->locked) && !shard_is_before(key, len, giver->map->given) &&
-        shard_map_way(giver->map, key, len).to != giver->map->self)
+        shard_map_taker(giver->map, key, len))
         set_position(giver->locked, key, len);
 }
 
@@ -256,15 +256,14 @@ static void collect(void *arg)
             set_position(giver->end, least.key, least.len);
             break;
         }
-        struct shard_way way = shard_map_way(map, least.key, least.len);
-        bool goes = way.from == map->self && way.to != map->self;
+        unsigned taker = shard_map_taker(map, least.key, least.len);
         for (size_t i = 0; i < MOVED_KINDS; i++)
             has[i] = !compare(heads[i], least);
         giver->passed += has[0];
-        giver->moved += has[0] && goes;
+        giver->moved += has[0] && taker;
         for (size_t i = 0; i < MOVED_KINDS; i++) {
-            if (has[i] && goes) {
-                struct buf *ops = &giver->parts[shard_map_find(map, way.to) - map->shards].ops;
+            if (has[i] && taker) {
+                struct buf *ops = &giver->parts[shard_map_find(map, taker) - map->shards].ops;
                 size_t before = ops->len;
                 entry_add_op(ops, "", at[i].key, at[i].key_len, at[i].value, at[i].value_len);
                 bytes += ops->len - before;
