@@ -132,7 +132,8 @@ waiting()
     until [ -e "$logs/built" ]; do sleep 1; done
     with san-address,undefined step counted cluster "${plain_addresses[@]}" tools/run-cluster.sh together
     # Those in which most goes on at the same time; `make tsan` runs all of them.
-    with san-thread step one tsan-cluster "${plain_addresses[@]}" tools/run-cluster.sh test_06_overwrite test_07_crash
+    with san-thread step one tsan-cluster "${plain_addresses[@]}" tools/run-cluster.sh test_06_overwrite test_07_crash \
+        test_35_shard_lists
 }
 
 step needed deps tools/deps.sh test
