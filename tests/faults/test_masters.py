@@ -95,6 +95,8 @@ class PartitionTest(SeveralTest):
             hosts = Hosts()
             store = self.new_several(hosts=hosts)
             self.history_of(store, hosts, rng, seconds)
+            for etcd in store.etcds:  # one that comes back forces an election, in which nobody reads
+                etcd.wait_ready()
             self.end(store, "several masters: masters and etcd nodes cut off (history %d)" % number,
                      1, "%d s" % seconds)
             store.close(False)
