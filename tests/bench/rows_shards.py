@@ -121,7 +121,8 @@ def idle_rows(b, store):
     b.row(Row("shards-join", "records moved to a fourth shard, of %d million, idle" % MILLIONS, "",
               50000.0, "/s", "least"), there_and_back)
     b.row(Row("shards-remove", "records moved from one of four shards, of %d million, idle" % MILLIONS,
-              "", 50000.0, "/s", "least"), lambda: removals.pop(0) if removals else move(4, store.begin_removal))
+              "", 50000.0, "/s", "least"),
+          lambda: removals.pop(0) if removals else move(4, store.begin_removal))
 
 
 def busy_row(b, store, name, what, clients):
