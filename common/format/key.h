@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <string.h>
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -24,6 +25,13 @@ enum {
 #define KEY_OWN     "/admin/s3/"
 #define KEY_UPLOADS KEY_OWN "u" /* the marks of open uploads */
 bool key_is_own(const char *bytes, size_t len) MUST_CHECK;
+
+/* The order of the index, of any bytes: below, at or above 0, as with memcmp(). */
+static inline int key_order(const char *a, size_t a_len, const char *b, size_t b_len)
+{
+    int order = memcmp(a, b, a_len < b_len ? a_len : b_len);
+    return order ? order : (a_len > b_len) - (a_len < b_len);
+}
 
 struct buf;
 

@@ -83,9 +83,7 @@ void shard_map_follow(struct shard_map *map, const struct shard_map *later)
 
 bool shard_is_before(const char *key, size_t len, const char *position)
 {
-    size_t position_len = strlen(position);
-    int order = memcmp(key, position, len < position_len ? len : position_len);
-    return order < 0 || (order == 0 && len < position_len);
+    return key_order(key, len, position, strlen(position)) < 0;
 }
 
 static void score_of(const char *key, size_t len, unsigned name, unsigned char score[MD5_SIZE])

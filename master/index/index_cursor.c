@@ -142,8 +142,7 @@ bool index_cursor_next(struct index_cursor *cursor)
 
 static bool is_before(const char *bytes, size_t len, const struct buf *key)
 {
-    int order = memcmp(bytes, buf_text(key), len < key->len ? len : key->len);
-    return order < 0 || (order == 0 && len < key->len);
+    return key_order(bytes, len, buf_text(key), key->len) < 0;
 }
 
 /* Who has passed over the rest of a page is likely to do so again: the next one is short. */

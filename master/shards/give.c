@@ -230,8 +230,7 @@ static int compare(struct head a, struct head b)
 {
     if (!a.key || !b.key)
         return !a.key - !b.key;
-    int order = memcmp(a.key, b.key, a.len < b.len ? a.len : b.len);
-    return order ? order : (a.len > b.len) - (a.len < b.len);
+    return key_order(a.key, a.len, b.key, b.len);
 }
 
 /* The kinds are read side by side, so that a batch that grows too large can end at any key. */

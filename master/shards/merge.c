@@ -142,8 +142,7 @@ static int compare(const struct entry_op *a, const struct entry_op *b)
 {
     if (!a->key_len || !b->key_len)
         return !a->key_len - !b->key_len;
-    int order = memcmp(a->key, b->key, a->key_len < b->key_len ? a->key_len : b->key_len);
-    return order ? order : (a->key_len > b->key_len) - (a->key_len < b->key_len);
+    return key_order(a->key, a->key_len, b->key, b->key_len);
 }
 
 /* Of rows with one key the end of an answer counts, else the one that was read later. */
