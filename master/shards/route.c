@@ -82,10 +82,10 @@ static void wait_end(const struct wait *wait, enum status st, unsigned shard)
 {
     if (wait->located)
         wait->located(wait->arg, st, shard);
-    else if (st || shard)
-        route_to_shard(wait->worker, wait->arg, shard);
-    else
+    else if (wait->serve && !st && !shard)
         wait->serve(wait->worker, wait->arg, &wait->key);
+    else
+        route_to_shard(wait->worker, wait->arg, shard);
 }
 
 /* True where it has come to its end. */

@@ -6,18 +6,18 @@
 
 #include "master/shards/route.h"
 
-void shards_settle(struct worker *at UNUSED, shards_located *located, void *arg)
+void shards_settle(struct worker *worker UNUSED, shards_located *located, void *arg)
 {
     located(arg, ST_OK, 0);
 }
 
-bool route_if_gone(struct worker *at UNUSED, struct http_request *req UNUSED,
-                   const struct key *which UNUSED)
+bool route_if_gone(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                   const struct key *key UNUSED)
 {
     return false;
 }
 
-void route_to_shard(struct worker *at UNUSED, struct http_request *req UNUSED,
+void route_to_shard(struct worker *worker UNUSED, struct http_request *req UNUSED,
                     unsigned shard UNUSED)
 {
     ck_abort();

@@ -11,20 +11,22 @@
 
 /* --- there are no other shards --- */
 
-bool route_to_first(struct worker *at UNUSED, struct http_request *req UNUSED)
+bool route_to_first(struct worker *worker UNUSED, struct http_request *req UNUSED)
 {
     return false;
 }
 
-void shards_reply_when_known(struct worker *at UNUSED, struct http_request *req, const char *text)
+void shards_reply_when_known(struct worker *worker UNUSED, struct http_request *req,
+                             const char *text)
 {
     http_reply_status(req, ST_OK, text);
 }
 
-void shards_ask_all(struct worker *at UNUSED, const char *method UNUSED, const char *path UNUSED,
-                    unsigned timeout_ms UNUSED, shards_asked *done, void *arg)
+void shards_ask_all(struct worker *worker UNUSED, const char *method UNUSED,
+                    const char *path UNUSED, unsigned timeout_ms UNUSED, shards_asked *asked,
+                    void *arg)
 {
-    done(arg, NULL);
+    asked(arg, NULL);
 }
 
 unsigned shards_unaware(struct shards *shards UNUSED, bool all UNUSED)
