@@ -248,9 +248,6 @@ void volumes_each_owner(struct volumes *volumes,
 
 /* True, with its name, where a larder-volume that has answered is too old for shards. */
 bool volumes_lack_shards(struct volumes *volumes, char name[VOLUME_NAME_MAX + 1]);
-/* True where a volume says that the store has shards, of which this index knows nothing: it must
- * not be brought together with the volumes. `why`: for people, with the next step. */
-bool volumes_unknown_shards(struct volumes *volumes, char why[VOLUMES_WHY]);
 
 /* How many could take a new value now; how many were checked at least once. */
 void volumes_tally(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full);

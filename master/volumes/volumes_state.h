@@ -29,8 +29,8 @@ struct volume {
     char why[VOLUMES_WHY];    /* that something of it may not be used; "": nothing */
     struct subvolume_report *subvolumes;
     size_t subvolume_count;
-    bool lacks_shards, unknown_shards; /* as its last report has them */
-    bool checked;                      /* at least once since the start */
+    bool lacks_shards; /* as its last report has them */
+    bool checked;      /* at least once since the start */
 };
 
 struct volumes {

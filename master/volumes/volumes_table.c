@@ -394,20 +394,6 @@ bool volumes_lack_shards(struct volumes *volumes, char name[VOLUME_NAME_MAX + 1]
     return found;
 }
 
-bool volumes_unknown_shards(struct volumes *volumes, char why[VOLUMES_WHY])
-{
-    bool found = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    for (size_t i = 0; i < volumes->count && !found; i++) {
-        const struct volume *volume = volumes->list[i];
-        found = volume->unknown_shards && !volume->facts.removed;
-        if (found)
-            memcpy(why, volume->why, sizeof volume->why);
-    }
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return found;
-}
-
 /* What cannot be claimed by then, as on a full disk, is nothing to wait for. */
 bool volumes_is_settling(const struct volume *volume)
 {
@@ -505,7 +491,6 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
         volume->claims_since_ms = loop_now_ms();
     volume->claims = report->claims;
     volume->lacks_shards = report->lacks_shards;
-    volume->unknown_shards = report->unknown_shards;
     volume->recent = report->recent;
     volume->refused = report->foreign;
     memcpy(volume->why, report->why, sizeof volume->why);
