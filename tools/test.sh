@@ -15,7 +15,9 @@ logs=build/logs
 mkdir -p "$logs" || exit 1
 only=" $* "
 counts=$logs/counts # a line a step: PASSED FAILED
+failures=$logs/failures # what is said once more at the end
 : >"$counts"
+: >"$failures"
 current=() # processes to end with this one
 # A step that takes so long hangs. Its tests have limits of their own, so this is not for slow machines.
 limit=7200
@@ -75,12 +77,14 @@ tell()
 $(grep -nE "$errors" "$log" | cut -c 1-300 | head -n 20)
 ...
 $(tail -n 60 "$log")"
+        { echo "failed: $2"; grep -E "$errors" "$log" | cut -c 1-200 | head -n 4; } >>"$failures"
     fi
     printf '%s\n' "$said"
 }
 
 finish()
 {
+    cat "$failures"
     awk '{passed += $1; failed += $2}
         END {print passed + 0 " passed, " failed + 0 " failed"; exit failed || !passed}' "$counts"
     exit
