@@ -40,8 +40,8 @@ enum {
     RING = 512 * 1024,
     WHOLE_MAX = 64 * 1024, /* a value up to this length is sent when it is here whole */
     WATCH_MS = 250,
-    STALL_MS = 5000,    /* a replica that takes nothing for so long is dropped */
-    ANSWER_MS = 120000, /* a volume may need so long to make a large value durable */
+    STALL_MS = 5000,    /* a replica that takes nothing for so long is dropped, if it can be */
+    ANSWER_MS = 120000, /* a busy disk may need so long, to take more or to make it durable */
     JOINED_A_MS = 1024, /* bytes, at least */
     DOUBT_MS = 60000
 };
@@ -330,6 +330,17 @@ static void turned(void *arg)
     }
 }
 
+/* Whether the value would come to its copies without the replicas that stand still. Where all
+ * disks are busy, dropping one gains nothing, and dropping two fails an upload that was only slow.
+ */
+static bool others_suffice(const struct replicate *rep)
+{
+    size_t others = rep->stored + (rep->start ? 0 : rep->spec.candidate_count - rep->next);
+    for (size_t i = 0; i < rep->next; i++)
+        others += rep->replicas[i].call && rep->replicas[i].position >= readable_end(rep);
+    return others >= rep->spec.minimum;
+}
+
 /* Why a replica is dropped, that must not hold the others up; NULL: it is not. */
 static const char *stuck(const struct replica *replica, uint64_t now)
 {
@@ -340,7 +351,7 @@ static const char *stuck(const struct replica *replica, uint64_t now)
         return "another master may write by now";
     if (volumes_lost(rep->spec.worker->master->volumes, replica->place))
         return "the volume went down";
-    if (has_more && idle > STALL_MS)
+    if (has_more && idle > (others_suffice(rep) ? STALL_MS : ANSWER_MS))
         return "the volume takes no more bytes";
     if (rep->ended && !has_more &&
         idle > ANSWER_MS + (rep->spec.parts ? (uint64_t)rep->spec.length / JOINED_A_MS : 0))

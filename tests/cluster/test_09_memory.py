@@ -53,13 +53,14 @@ class MemoryTest(ClusterTest):
 
     def test_many_at_once(self):
         # On a busy machine a volume may be silent for a while; what counts here is memory.
-        c = self.new_cluster(volumes=3, master_options=["--voltimeout", "10s"])
+        c = self.new_cluster(volumes=3, master_options=["--voltimeout", "60s"])
         size = (2 if SMALL else 64) * MIB
         source, digest = self.make_file(c, size)
-        uploads = [subprocess.Popen(["curl", "-sSf", "-q", "-T", source, "-H", "Expect:",
-                                     c.key_url("/many/%d" % i)], stderr=subprocess.PIPE)
+        uploads = [subprocess.Popen(["curl", "-q", "-sS", "--fail-with-body", "-T", source, "-H", "Expect:",
+                                     c.key_url("/many/%d" % i)],
+                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
                    for i in range(64)]
-        errors = [(u.communicate()[1], u.returncode) for u in uploads]
+        errors = [(u.communicate()[0], u.returncode) for u in uploads]
         self.assertEqual([e for e in errors if e[1]], [])
         for i in range(64):
             answer = self.expect(c.request("HEAD", "/many/%d" % i, follow=False), 302)

@@ -230,6 +230,28 @@ START_TEST(a_replica_that_stands_still_is_dropped)
 }
 END_TEST
 
+/* Two of three stand still: they go on after a minute, or never. */
+START_TEST(replicas_that_are_needed_are_waited_for)
+{
+    spec.candidate_count = 3;
+    start_big();
+    (void)replicate_data(rep, big, WINDOW + 1);
+    (void)takes_all("v1:1");
+    time_passes(60000);
+    ck_trace("");
+    if (_i) {
+        time_passes(61000);
+        ck_ended(ST_UNAVAILABLE);
+        return;
+    }
+    (void)takes_all("v2:1");
+    (void)takes_all("v3:1");
+    time_passes(1000);
+    ck_trace("");
+    ck_assert_uint_eq(rooms, 1);
+}
+END_TEST
+
 START_TEST(who_waits_for_the_client_is_not_to_blame)
 {
     start_big();
@@ -287,6 +309,7 @@ int main(void)
                                    {too_few_candidates, 1},
                                    {calls_cannot_be_started, 1},
                                    {a_replica_that_stands_still_is_dropped, 1},
+                                   {replicas_that_are_needed_are_waited_for, 2},
                                    {who_waits_for_the_client_is_not_to_blame, 1},
                                    {a_volume_that_went_down_is_dropped_at_once, 1},
                                    {a_volume_has_time_to_make_it_durable, 1},
