@@ -104,6 +104,9 @@ WRAP := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=strn
 $(OUT)/tests/flow/master_%: LDFLAGS += $(WRAP)
 $(patsubst %,$(OUT)/tests/unit/master_%,facts replicate replicate_agree replicate_whole volumes volumes_look volumes_page): LDFLAGS += $(WRAP)
 
+# See only_looks in tests/flow/volume_faults.h.
+$(OUT)/tests/flow/volume_%: LDFLAGS += -Wl,--wrap=subvolumes_check
+
 # A test that loses wake-ups; one without room for answers; one that counts what is allocated.
 $(OUT)/tests/flow/volume_put_races: LDFLAGS += -Wl,--wrap=pthread_cond_broadcast
 $(OUT)/tests/flow/volume_get_gone: LDFLAGS += -Wl,--wrap=memory_budget_take

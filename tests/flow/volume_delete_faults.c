@@ -103,17 +103,10 @@ static bool try_fault(const struct scenario *scenario, void (*check)(int status)
                       unsigned k)
 {
     int good = scenario->reads ? 200 : 204;
-    int status = 0;
-    for (int tries = 0; tries < 5; tries++) {
-        if (tries > 0)
-            end();
-        begin();
-        faults_arm(FAULT_ERROR, err, k);
-        status = ask(scenario->method, path, NULL, 0, scenario->field);
-        faults_disarm();
-        if (status != good || !passed_over())
-            break;
-    }
+    begin();
+    faults_arm(FAULT_ERROR, err, k);
+    int status = ask(scenario->method, path, NULL, 0, scenario->field);
+    faults_disarm();
     bool fired = faults.failed[0] != 0;
     ck_assert_msg(status == good || status == 500 || status == 507, "status %d", status);
     ck_assert_msg(fired || status == good, "status %d, and nothing failed", status);
@@ -185,9 +178,8 @@ START_TEST(test_get)
 }
 END_TEST
 
-/* A value is in the listing, or its directory is left to be asked for itself, or there is none.
- * How many of its calls leave the directory out where they fail. */
-static unsigned list_with_each_fault(void)
+/* A value is in the listing, or its directory is left to be asked for itself, or there is none. */
+START_TEST(test_list)
 {
     unsigned left_out = 0, refused = 0;
     bool fired = true;
@@ -213,15 +205,6 @@ static unsigned list_with_each_fault(void)
         ck_assert_uint_lt(k, MANY_CALLS);
     }
     ck_assert_uint_gt(refused, 5);
-    return left_out;
-}
-
-/* A look at the disk shifts the count of calls, so that one fails twice, or never. */
-START_TEST(test_list)
-{
-    unsigned left_out = 0;
-    for (int tries = 0; tries < 5 && left_out != 1; tries++)
-        left_out = list_with_each_fault();
     ck_assert_uint_eq(left_out, 1);
 }
 END_TEST

@@ -76,12 +76,26 @@ static inline void faults_disarm(void)
     (void)pthread_mutex_unlock(&faults.lock);
 }
 
+/* A volume looks at its disks each second, on threads that do nothing else. Their calls are not
+ * counted, or they would take a failure that is meant for a request. */
+static _Thread_local bool only_looks;
+
+struct subvolumes;
+void real_check(struct subvolumes *all) __asm__("__real_subvolumes_check");
+void wrapped_check(struct subvolumes *all) __asm__("__wrap_subvolumes_check");
+
+void wrapped_check(struct subvolumes *all)
+{
+    only_looks = gettid() != getpid();
+    real_check(all);
+}
+
 /* Counts a call; true (errno set) where it is the one that fails. */
 static inline bool fault_now(const char *name)
 {
     bool now = false;
     (void)pthread_mutex_lock(&faults.lock);
-    if (faults.armed && ++faults.calls == faults.at &&
+    if (faults.armed && !only_looks && ++faults.calls == faults.at &&
         (faults.kind == FAULT_ERROR || strcmp(name, "write") == 0)) {
         (void)snprintf(faults.failed, sizeof faults.failed, "%s", name);
         now = true;
@@ -93,9 +107,7 @@ static inline bool fault_now(const char *name)
     return now;
 }
 
-/* For a request that was answered well: whether a call failed that must not. The disk is looked at
- * each second, which may take the failure upon itself, so a test tries again: what a request passes
- * over, it passes over each time. */
+/* For a request that was answered well: whether a call failed that must not. */
 static inline bool passed_over(void)
 {
     return faults.failed[0] && strcmp(faults.failed, "close") != 0;

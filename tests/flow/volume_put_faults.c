@@ -93,19 +93,10 @@ static void check_refused(const struct scenario *scenario, int status, int err)
 /* Fails the k-th call. False where a PUT makes no such call. */
 static bool try_fault(const struct scenario *scenario, int err, unsigned k)
 {
-    int status = 0;
-    for (int tries = 0; tries < 5; tries++) {
-        if (tries > 0)
-            end();
-        begin(scenario);
-        faults_arm(FAULT_ERROR, err, k);
-        status = ask("PUT", path, scenario->value, scenario->len, scenario->field);
-        faults_disarm();
-        /* A look that took the failure has made the disk read-only under the PUT's hands. */
-        bool odd = status != (err == ENOSPC ? 507 : 500) || (faults.renamed && !has_sync_failed());
-        if (status >= 300 ? !odd : !passed_over())
-            break;
-    }
+    begin(scenario);
+    faults_arm(FAULT_ERROR, err, k);
+    int status = ask("PUT", path, scenario->value, scenario->len, scenario->field);
+    faults_disarm();
     bool fired = faults.failed[0] != 0;
     ck_assert_msg(faults_left_open() == 0, "%s: descriptors are left open", faults.failed);
     if (status == 201 || status == 204)
