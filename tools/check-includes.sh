@@ -20,20 +20,19 @@ for library in leveldb jansson; do
 done
 
 # rooms PART "ROOM...": from the top to the bottom; a file includes what is in its own room or below.
-# main and server are above all rooms of their program, what else is beside them is below all,
-# and so is the master's shards/shards.h.
+# main and server are above all rooms of their program, what else is beside them is below all.
 rooms()
 {
     grep -rnoE "#include \"$1/[^\"]+" "$1" | awk -F: -v part="$1" -v names="$2" '
         BEGIN { n = split(names, name, " "); for (i in name) height[part "/" name[i]] = n + 1 - i }
-        $1 !~ "^" part "/(main|server)[.]" && $3 !~ "shards/shards[.]h" {
+        $1 !~ "^" part "/(main|server)[.]" {
             here = $1; there = $3; sub(/.*"/, "", there)
             sub("/[^/]*$", "", here); sub("/[^/]*$", "", there)
             if (height[there] > height[here]) print $1 " includes a file of " there ", which is above it"
         }'
 }
 found=$(
-    rooms master "s3 requests shards cluster repair copies volumes index"
+    rooms master "s3 requests shards cluster repair copies volumes shards/map index"
     rooms volume "requests scrub masters values disk"
     rooms tools/larder "commands console recovery bench api terminal files"
     rooms common "checkpoint access http format base"

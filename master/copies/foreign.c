@@ -11,7 +11,7 @@
 #include "common/http/http_client.h"
 #include "common/http/http_request.h"
 #include "master/context.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 #define RESULT "Larder-Result"
 

@@ -18,7 +18,7 @@
 #include "master/index/index.h"
 #include "master/index/keylock.h"
 #include "master/index/record_cache.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
 

@@ -19,7 +19,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/repair/key_walk.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
 enum {

@@ -17,7 +17,7 @@
 #include "master/index/index.h"
 #include "master/index/keylock.h"
 #include "master/repair/janitor.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 enum { TRIES = 40, PAUSE_MS = 50 }; /* two seconds in all */
 

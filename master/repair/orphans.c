@@ -27,7 +27,7 @@
 #include "master/copies/fanout.h"
 #include "master/index/index.h"
 #include "master/index/keylock.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
 enum {

@@ -184,7 +184,7 @@ static bool take_row(void *arg, const struct entry_op *row)
     return entry != NULL;
 }
 
-static void merged(void *arg, enum status st, const char *why)
+static void finish(void *arg, enum status st, const char *why)
 {
     struct catalog *page = arg;
     page->st = st;
@@ -209,7 +209,7 @@ static bool merge_pages(struct catalog *page)
     page->merge = (struct merge){.start = &page->start,
                                  .expected = page->limit,
                                  .take = take_row,
-                                 .done = merged,
+                                 .done = finish,
                                  .arg = page};
     merge_start(&page->merge, page->worker, &path);
     return true;
@@ -272,16 +272,6 @@ static void complete(void *arg)
         page->done(page->arg, page->st);
 }
 
-static void settled(void *arg, enum status st, unsigned shard)
-{
-    struct catalog *page = arg;
-    char why[SHARDS_WHY];
-    if (st)
-        buf_adds(&page->why, shards_why(page->worker->master->shards, shard, why));
-    if (st || !pool_submit(page->worker->master->pool, &page->job))
-        page->done(page->arg, st ? st : ST_BUSY);
-}
-
 void catalog_start(struct catalog *page, struct worker *worker,
                    void (*done)(void *arg, enum status st), void *arg)
 {
@@ -298,7 +288,7 @@ void catalog_start(struct catalog *page, struct worker *worker,
         !buf_ok(&page->delimiter))
         done(arg, ST_NO_MEMORY);
     else if (!merge_pages(page))
-        shards_settle(worker, settled, page);
+        shards_submit(worker, &page->job, finish);
 }
 
 void catalog_free(struct catalog *page)

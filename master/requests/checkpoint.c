@@ -30,7 +30,7 @@
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
 #include "master/requests/snapshots.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 enum { BLOCK_MS = 60 * 1000 }; /* for a block to leave: about 4 KiB a second */
 

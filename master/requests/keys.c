@@ -223,16 +223,6 @@ static void keys_page_read(void *arg)
         keys_send(keys, keys->st, NULL);
 }
 
-static void keys_settled(void *arg, enum status st, unsigned shard)
-{
-    struct keys *keys = arg;
-    char why[SHARDS_WHY];
-    if (st)
-        keys_send(keys, st, shards_why(keys->worker->master->shards, shard, why));
-    else if (!pool_submit(keys->worker->master->pool, &keys->job))
-        keys_send(keys, ST_BUSY, NULL);
-}
-
 /* An empty ?start= is the beginning; one with a broken escape is refused, as it could skip keys. */
 static enum status parse(struct keys *keys)
 {
@@ -258,12 +248,13 @@ void keys_start(struct worker *worker, struct http_request *req)
     keys->job = (struct pool_job){
         .run = keys_read, .done = keys_page_read, .arg = keys, .loop = worker->loop};
     enum status st = parse(keys);
+    bool as_it_is = keys->own && http_request_has(req, "restored"); /* it is read to be repaired */
+    if (!st && as_it_is && !pool_submit(worker->master->pool, &keys->job))
+        st = ST_BUSY;
     if (st)
         keys_send(keys, st, NULL);
-    else if (keys->own && http_request_has(req, "restored")) /* it is read to be repaired */
-        keys_settled(keys, ST_OK, 0);
-    else if (!keys_merge(keys))
-        shards_settle(worker, keys_settled, keys);
+    else if (!as_it_is && !keys_merge(keys))
+        shards_submit(worker, &keys->job, keys_send);
 }
 
 static void keys_send(void *arg, enum status st, const char *why)

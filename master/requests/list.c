@@ -72,16 +72,6 @@ static bool is_merged(const struct list *list)
     return !list->own && shards_active(list->worker->master->shards);
 }
 
-static void list_settled(void *arg, enum status st, unsigned shard)
-{
-    struct list *list = arg;
-    char why[SHARDS_WHY];
-    if (st)
-        list_send(list, st, shards_why(list->worker->master->shards, shard, why));
-    else if (!pool_submit(list->worker->master->pool, &list->job))
-        list_send(list, ST_BUSY, NULL);
-}
-
 void list_start(struct worker *worker, struct http_request *req)
 {
     struct list *list = calloc(1, sizeof *list);
@@ -101,7 +91,7 @@ void list_start(struct worker *worker, struct http_request *req)
     else if (is_merged(list))
         list_merge(list);
     else
-        shards_settle(worker, list_settled, list);
+        shards_submit(worker, &list->job, list_send);
 }
 
 /* --- on the pool --- */

@@ -37,7 +37,7 @@
 #include "master/copies/stored.h"
 #include "master/requests/edit.h"
 #include "master/requests/flows.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
 enum {

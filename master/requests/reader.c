@@ -20,7 +20,7 @@
 #include "master/copies/foreign.h"
 #include "master/copies/stored.h"
 #include "master/repair/flag.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
 enum { WATCH_MS = 250, STALL_MS = 30000 };

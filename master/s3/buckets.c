@@ -19,7 +19,7 @@
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz0123456789"
 

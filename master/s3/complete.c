@@ -34,7 +34,7 @@
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 enum { PART_MIN = 5 * 1024 * 1024, ASKED_AT_ONCE = 16 };
 

@@ -20,7 +20,7 @@
 #include "master/requests/cors.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 enum target { STORE, BUCKET, OBJECT };
 enum needs {

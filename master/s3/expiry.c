@@ -19,7 +19,7 @@
 #include "master/requests/catalog.h"
 #include "master/s3/names.h"
 #include "master/s3/removal.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 enum { TICK_MS = 500, ROUND_MS = 10 * 60 * 1000, PAGE = 128 };
 

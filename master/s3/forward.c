@@ -24,7 +24,7 @@
 #include "master/s3/door.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 #define WRAP   "S3-"
 #define HOPS   "Larder-Hops"

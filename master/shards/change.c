@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/shards/state.h"
+#include "master/shards/parts.h"
 
 static void go_on(struct shards *shards);
 

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/pool.h"
 #include "common/http/http_client.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
@@ -140,28 +141,38 @@ static void send_text(struct follow *follow)
 /* --- what the rings have --- */
 
 struct range {
-    struct worker *worker;
+    struct master *master;
     struct http_request *req;
+    struct pool_job job;
+    struct buf rows;
 };
 
-static void range_settled(void *arg, enum status st, unsigned shard)
+static void range_read(void *arg)
 {
     struct range *range = arg;
-    struct master *master = range->worker->master;
-    struct buf rows = BUF_INIT;
     char name[16], text[48];
     uint64_t oldest, newest;
-    changes_range(master->changes, &oldest, &newest);
-    (void)snprintf(name, sizeof name, "%010u", shards_self(master->shards));
+    changes_range(range->master->changes, &oldest, &newest);
+    (void)snprintf(name, sizeof name, "%010u", shards_self(range->master->shards));
     (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, oldest, newest);
-    entry_add_op(&rows, "", name, strlen(name), text, strlen(text));
-    merge_end_rows(&rows, &(struct buf)BUF_INIT);
+    entry_add_op(&range->rows, "", name, strlen(name), text, strlen(text));
+    merge_end_rows(&range->rows, &(struct buf)BUF_INIT);
+}
+
+static void range_send(void *arg, enum status st, const char *why)
+{
+    struct range *range = arg;
     if (st)
-        route_to_shard(range->worker, range->req, shard);
+        http_reply_status(range->req, st, why);
     else
-        http_text_reply(range->req, 200, MERGE_ROWS, &rows);
-    buf_free(&rows);
+        http_text_reply(range->req, 200, MERGE_ROWS, &range->rows);
+    buf_free(&range->rows);
     free(range);
+}
+
+static void range_known(void *range)
+{
+    range_send(range, ST_OK, NULL);
 }
 
 void follow_range(struct worker *worker, struct http_request *req)
@@ -171,8 +182,11 @@ void follow_range(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *range = (struct range){worker, req};
-    shards_settle(worker, range_settled, range);
+    *range = (struct range){
+        .master = worker->master,
+        .req = req,
+        .job = {.run = range_read, .done = range_known, .arg = range, .loop = worker->loop}};
+    shards_submit(worker, &range->job, range_send);
 }
 
 static bool take_range(void *arg, const struct entry_op *row)

@@ -22,7 +22,7 @@
 #include "common/http/http_client.h"
 #include "master/index/index_cursor.h"
 #include "master/index/keylock.h"
-#include "master/shards/state.h"
+#include "master/shards/parts.h"
 
 enum {
     BATCH_KEYS = 2000,

@@ -15,7 +15,7 @@
 #include "common/base/pool.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
-#include "master/shards/state.h"
+#include "master/shards/parts.h"
 #include "master/volumes/volumes.h"
 
 enum {

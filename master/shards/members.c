@@ -19,8 +19,8 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_request.h"
+#include "master/shards/parts.h"
 #include "master/shards/route.h"
-#include "master/shards/state.h"
 #include "master/volumes/volumes.h"
 
 enum { CALL_BACK_MS = 2000 };

@@ -2,7 +2,7 @@
 #ifndef LARDER_MASTER_MEMBERS_H
 #define LARDER_MASTER_MEMBERS_H
 
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 struct buf;
 struct http_request;

@@ -10,7 +10,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/entry.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 #define MERGE_ROWS "application/octet-stream"
 

@@ -10,7 +10,7 @@
 #include "common/base/log.h"
 #include "common/http/http_text.h"
 #include "master/config.h"
-#include "master/shards/state.h"
+#include "master/shards/parts.h"
 #include "master/volumes/volumes.h"
 
 enum { VOUCH_MS = 5000 };

@@ -12,7 +12,7 @@
 #include "common/base/pool.h"
 #include "common/format/entry.h"
 #include "master/index/index_cursor.h"
-#include "master/shards/state.h"
+#include "master/shards/parts.h"
 
 enum { LOOK_MAX = 16000, BATCH_BYTES = 128 * 1024 };
 

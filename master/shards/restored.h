@@ -2,7 +2,7 @@
 #ifndef LARDER_MASTER_RESTORED_H
 #define LARDER_MASTER_RESTORED_H
 
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 /* Whether it knows which keys it holds, and (unless NULL) this is one. True without shards. */
 bool shards_is_placed(struct shards *shards, const struct key *key) MUST_CHECK;

@@ -11,7 +11,7 @@
 #include "common/base/md5.h"
 #include "master/repair/janitor.h"
 #include "master/shards/members.h"
-#include "master/shards/state.h"
+#include "master/shards/parts.h"
 #include "master/volumes/registry.h"
 
 void roll_write(struct volumes *volumes, struct buf *out)

@@ -2,7 +2,7 @@
 #ifndef LARDER_MASTER_ROUTE_H
 #define LARDER_MASTER_ROUTE_H
 
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 struct http_request;
 

@@ -16,7 +16,7 @@
 #include "common/http/http_server.h"
 #include "master/config.h"
 #include "master/index/index_cursor.h"
-#include "master/shards/state.h"
+#include "master/shards/parts.h"
 
 enum { ASK_MS = 10000, ANSWER_MS = 2000, AGAIN_US = 100000 };
 

@@ -2,16 +2,13 @@
 #ifndef LARDER_MASTER_START_H
 #define LARDER_MASTER_START_H
 
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 struct config;
 struct master;
 
 /* NULL: no memory. */
 struct shards *shards_new(struct master *master) MUST_CHECK;
-
-/* The `shards` of struct index_options. */
-bool shards_told(void *shards, const char *text, bool restored);
 
 /* When the index is open: sees to --join, which blocks, and takes the store's settings for the
  * options that were not given. What fails is logged. */

@@ -10,7 +10,7 @@
 #include "common/http/http_request.h"
 #include "master/repair/janitor.h"
 #include "master/shards/members.h"
-#include "master/shards/state.h"
+#include "master/shards/parts.h"
 
 struct take {
     struct master *master;

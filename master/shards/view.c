@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "master/shards/members.h"
-#include "master/shards/state.h"
+#include "master/shards/parts.h"
 
 bool shards_view(struct shards *shards, struct shard_view *view)
 {

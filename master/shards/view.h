@@ -2,7 +2,7 @@
 #ifndef LARDER_MASTER_VIEW_H
 #define LARDER_MASTER_VIEW_H
 
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 struct shard_view {
     unsigned name; /* 0: it has not joined yet */

@@ -21,7 +21,7 @@
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/plain_shards.h"
 #include "master/volumes/probe.h"
 #include "master/volumes/volumes.h"

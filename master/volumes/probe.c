@@ -18,7 +18,7 @@
 #include "common/http/http_tls.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/sharing.h"
 #include "master/volumes/volumes.h"

@@ -6,7 +6,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/index/index.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 static void add(struct reach *reach, const char *field)
 {

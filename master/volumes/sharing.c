@@ -7,7 +7,7 @@
 #include "common/format/shard_map.h"
 #include "master/context.h"
 #include "master/index/index.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 _Static_assert((int)SHARDS_MAX <= (int)OWNER_SHARDS_MAX, "a list has room for every map");
 

@@ -6,11 +6,6 @@
 
 #include "master/shards/route.h"
 
-void shards_settle(struct worker *worker UNUSED, shards_located *located, void *arg)
-{
-    located(arg, ST_OK, 0);
-}
-
 bool route_if_gone(struct worker *worker UNUSED, struct http_request *req UNUSED,
                    const struct key *key UNUSED)
 {

@@ -1,6 +1,6 @@
 /*
  * The shards of the store: whose a key is, and how another shard is reached (larder-shards(7)).
- * Like context.h this is for all rooms. Any thread, where no worker is taken.
+ * Any thread, where no worker is taken.
  */
 #ifndef LARDER_MASTER_SHARDS_H
 #define LARDER_MASTER_SHARDS_H
@@ -13,8 +13,12 @@
 
 struct http_call;
 struct http_call_spec;
+struct pool_job;
 struct shards;
 struct worker;
+
+/* The `shards` of struct index_options. */
+bool shards_told(void *shards, const char *text, bool restored);
 
 /* False where the store has never had a second shard. Up to shards_hold() all take NULL for such a
  * store. */
@@ -28,6 +32,8 @@ bool shards_is_here(struct shards *shards, const struct key *key) MUST_CHECK;
 bool shards_may_change(struct shards *shards, const struct key *key) MUST_CHECK;
 /* The shard to ask for a key. 0: this one, or none can be named now. */
 unsigned shards_other(struct shards *shards, const struct key *key);
+/* Both at one moment: true where the key is here (*other is 0), or another shard can be named. */
+bool shards_find(struct shards *shards, const struct key *key, unsigned *other) MUST_CHECK;
 /* Older files are no orphans; none is while keys move, as their giver may have been rebuilt. */
 uint64_t shards_since_ms(struct shards *shards);
 
@@ -43,19 +49,22 @@ bool shards_address(struct shards *shards, unsigned shard, char address[SHARD_AD
 enum { SHARDS_WHY = 512 };
 const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY]);
 
-/* --- waiting for a batch in flight (route.c) --- */
+/* --- waiting for a batch in flight (wait.c) --- */
 
 enum { SHARDS_WAIT_MS = 2000 };
 
 /* `shard`: the one to ask, which may know better; 0: this one. ST_SHARD, ST_NO_MEMORY. */
 typedef void shards_located(void *arg, enum status st, unsigned shard);
 
-/* Both call `located` once, as a rule before they return. The key is copied. */
+/* Calls `located` once, as a rule before it returns. The key is copied. */
 void shards_locate(struct worker *worker, const struct key *key, shards_located *located,
                    void *arg);
-/* For lists and counts: until this index has no record that another shard has changed before now.
- */
-void shards_settle(struct worker *worker, shards_located *located, void *arg);
+
+/* For lists: gives `job` to the pool as soon as this index has no record that another shard has
+ * changed before now. Or calls `refused` with the job's `arg`, perhaps before it returns; `why` may
+ * be NULL. */
+typedef void shards_refused(void *arg, enum status st, const char *why);
+void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused);
 
 /* --- requests to a shard, also to this one (call.c) --- */
 

@@ -4,7 +4,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 struct http_call *shards_call(struct worker *worker, unsigned shard,
                               const struct http_call_spec *spec, enum status *st)

@@ -2,15 +2,14 @@
  * The map in memory is a copy of the index's entry, which the index hands over after each write of
  * it, before the next write and before anybody is told: so also on masters that follow a log.
  */
-#include "master/shards/shards.h"
+#include "master/shards/map/shards.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/json.h"
 #include "common/base/log.h"
-#include "master/shards/start.h"
-#include "master/shards/state.h"
+#include "master/shards/map/state.h"
 
 bool shards_active(struct shards *shards)
 {
@@ -153,21 +152,28 @@ bool shards_may_change(struct shards *shards, const struct key *key)
 }
 
 /* Who is neither giver nor taker cannot tell which of them has the key: he names one that lives. */
-unsigned shards_other(struct shards *shards, const struct key *key)
+bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
 {
+    *other = 0;
     if (!shards_active(shards))
-        return 0;
+        return true;
     const struct shard_map *map = shards_hold(shards);
     unsigned owner = shards_serves(shards) ? shard_map_owner(map, key->bytes, key->len) : 0;
-    if (owner == map->self)
-        owner = 0;
-    if (owner && is_down(shards, owner)) {
+    if (owner != map->self)
+        *other = owner;
+    if (*other && is_down(shards, owner)) {
         unsigned giver = shard_map_way(map, key->bytes, key->len).from;
         if (giver != map->self)
-            owner = giver;
+            *other = giver;
     }
     shards_release(shards);
-    return owner;
+    return owner != 0;
+}
+
+unsigned shards_other(struct shards *shards, const struct key *key)
+{
+    unsigned other;
+    return shards_find(shards, key, &other) ? other : 0;
 }
 
 /* --- the others --- */

@@ -1,0 +1,131 @@
+/*
+ * A key in flight is waited for, some milliseconds as a rule. A redirect would be as safe, but go
+ * in circles between giver and taker.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/pool.h"
+#include "master/shards/map/state.h"
+
+enum { LOOK_MS = 2 };
+
+struct wait {
+    struct worker *worker;
+    /* True where it has come to its end. With a `failure` it does so in any case. */
+    bool (*look)(const struct wait *wait, enum status failure);
+    struct loop_timer *timer;
+    uint64_t until_ms;
+    union {
+        struct {
+            struct key key;
+            shards_located *located;
+            void *arg;
+        };
+        struct {
+            struct pool_job *job;
+            shards_refused *refused;
+            uint64_t number;           /* it came at this list, */
+            char sent[SHARD_POSITION]; /* … and this batch */
+        };
+    };
+};
+
+static bool wait_look(const struct wait *wait)
+{
+    struct shards *shards = wait->worker->master->shards;
+    (void)shards_hold(shards);
+    bool in_vain = shards->restored || loop_now_ms() >= wait->until_ms;
+    shards_release(shards);
+    return wait->look(wait, in_vain ? ST_SHARD : ST_OK);
+}
+
+static void wait_due(void *arg)
+{
+    struct wait *wait = arg;
+    if (!wait_look(wait)) {
+        loop_timer_set(wait->timer, LOOK_MS);
+        return;
+    }
+    loop_timer_free(wait->timer);
+    free(wait);
+}
+
+static void wait_start(struct wait *first)
+{
+    first->until_ms = loop_now_ms() + SHARDS_WAIT_MS;
+    if (wait_look(first))
+        return;
+    struct wait *wait = malloc(sizeof *wait);
+    first->timer = wait ? loop_timer_new(first->worker->loop, wait_due, wait) : NULL;
+    if (!first->timer) {
+        free(wait);
+        (void)first->look(first, ST_NO_MEMORY);
+        return;
+    }
+    *wait = *first;
+    loop_timer_set(wait->timer, LOOK_MS);
+}
+
+/* --- for a key --- */
+
+static bool look_for_key(const struct wait *wait, enum status failure)
+{
+    unsigned other;
+    bool found = shards_find(wait->worker->master->shards, &wait->key, &other);
+    if (found || failure)
+        wait->located(wait->arg, found ? ST_OK : failure, other);
+    return found || failure;
+}
+
+void shards_locate(struct worker *worker, const struct key *key, shards_located *located, void *arg)
+{
+    unsigned other;
+    if (shards_find(worker->master->shards, key, &other))
+        located(arg, ST_OK, other);
+    else
+        wait_start(&(struct wait){
+            .worker = worker, .look = look_for_key, .key = *key, .located = located, .arg = arg});
+}
+
+/* --- for a list --- */
+
+static void submit(struct worker *worker, struct pool_job *job, shards_refused *refused)
+{
+    if (!pool_submit(worker->master->pool, job))
+        refused(job->arg, ST_BUSY, NULL);
+}
+
+/* Later batches are not waited for: their records were right when the list was asked for. */
+static bool look_for_batch(const struct wait *wait, enum status failure)
+{
+    char why[SHARDS_WHY];
+    struct shards *shards = wait->worker->master->shards;
+    const struct shard_map *map = shards_hold(shards);
+    bool landed = shards_serves(shards) &&
+                  (map->number != wait->number || strcmp(map->given, wait->sent) >= 0);
+    shards_release(shards);
+    if (landed)
+        submit(wait->worker, wait->job, wait->refused);
+    else if (failure)
+        wait->refused(wait->job->arg, failure, shards_why(shards, 0, why));
+    return landed || failure;
+}
+
+void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused)
+{
+    struct shards *shards = worker->master->shards;
+    if (!shards_active(shards)) {
+        submit(worker, job, refused);
+        return;
+    }
+    const struct shard_map *map = shards_hold(shards);
+    struct wait wait = {.worker = worker,
+                        .look = look_for_batch,
+                        .job = job,
+                        .refused = refused,
+                        .number = map->number};
+    memcpy(wait.sent, map->sent, SHARD_POSITION);
+    shards_release(shards);
+    wait_start(&wait);
+}
