@@ -55,6 +55,7 @@ struct greeter {
     struct headline told;
     uint64_t contact_ms;      /* when --join is greeted next */
     char refusal[SHARDS_WHY]; /* the last one from there that was logged */
+    uint64_t rest_ms;         /* while nothing happens, disk and map are not looked at before */
     struct map_change change;
     struct pool_job job;
     bool changing, stopped;
@@ -264,6 +265,7 @@ static void look_for_news(struct greeter *greeter)
     if (!memcmp(&now, &greeter->told, sizeof now))
         return;
     greeter->told = now;
+    greeter->rest_ms = 0;
     (void)pthread_rwlock_wrlock(&shards->lock);
     for (size_t i = 0; i < shards->map->count; i++)
         shards->peers[i].due_ms = 0;
@@ -276,7 +278,7 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     return members_go_on(greeter->shards, map);
 }
 
-/* What has failed is tried at the next tick. */
+/* What has failed is tried again by a later tick. */
 static void decided(void *arg, enum status st UNUSED)
 {
     struct greeter *greeter = arg;
@@ -300,6 +302,14 @@ static void go_on(void *arg)
     map_change(greeter->shards, &greeter->change);
 }
 
+static bool is_at_rest(struct shards *shards)
+{
+    const struct shard_map *map = shards_hold(shards);
+    bool rests = shards_serves(shards) && map->standing == SHARD_WHOLE && !shard_map_moves(map);
+    shards_release(shards);
+    return rests;
+}
+
 static void tick(void *arg)
 {
     struct greeter *greeter = arg;
@@ -311,8 +321,11 @@ static void tick(void *arg)
     look_for_news(greeter);
     for (struct greeting *greeting; (greeting = next_due(greeter, now));)
         greet(greeter, greeting);
+    if (now < greeter->rest_ms && is_at_rest(greeter->shards))
+        return;
     giver_wake(greeter->shards->giver);
     if (!greeter->changing) {
+        greeter->rest_ms = now + PERIOD_MS;
         greeter->changing = true;
         greeter->job = (struct pool_job){
             .run = look_at_room, .done = go_on, .arg = greeter, .loop = greeter->worker->loop};
