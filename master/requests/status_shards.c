@@ -125,7 +125,7 @@ void status_add_problems(const struct shard_answers *all, struct verdict *verdic
         if (answer->json)
             verdict_adopt(verdict, json_member(answer->json, "problems"), name, answer->address);
         else
-            verdict_add(verdict, VERDICT_SOME_WRITES,
+            verdict_add(verdict, VERDICT_SOME_KEYS,
                         "Start its master; if it runs, look at its --advertise and --db. For a "
                         "lost index see larder-recovery(7)",
                         "shard %u (%s) does not answer: its keys and all lists are out of reach, "

@@ -58,6 +58,7 @@ void verdict_sentence(const struct verdict *verdict, char text[VERDICT_TEXT])
         "ready, but ",
         "ready, but some keys cannot be read: ",
         "ready, but some writes are refused: ",
+        "ready, but some reads and writes are refused: ",
         "writes are refused: ",
         "writes and reads are refused: ",
     };
@@ -71,7 +72,8 @@ static void add_text(struct buf *out, const char *name, const char *text)
     json_add_string(out, text, strlen(text));
 }
 
-static const char *const effects[] = {"", "nothing", "some reads", "some writes", "writes", "all"};
+static const char *const effects[] = {
+    "", "nothing", "some reads", "some writes", "some reads and writes", "writes", "all"};
 
 void verdict_json(const struct verdict *verdict, struct buf *out)
 {
@@ -104,8 +106,10 @@ void verdict_adopt(struct verdict *verdict, const struct json *problems, unsigne
         if (!news)
             continue;
         enum verdict_effect effect = VERDICT_CARE;
-        while (effect < VERDICT_SOME_WRITES && strcmp(effects[effect], refuses) != 0)
+        while (effect < VERDICT_ALL && strcmp(effects[effect], refuses) != 0)
             effect++;
+        if (effect >= VERDICT_WRITES)
+            effect = effect == VERDICT_ALL ? VERDICT_SOME_KEYS : VERDICT_SOME_WRITES;
         const char *advice = json_text(json_member(problem, "advice"));
         if (advice && strstr(advice, "--lost")) /* this master has not found them so */
             advice = "See that its machine reaches the volumes by these names (their --listen and "
@@ -157,7 +161,7 @@ static void look_at_other_shards(struct master *master, struct verdict *verdict)
     struct shard_view view;
     char why[SHARDS_WHY];
     if (shards_view(master->shards, &view) && view.away)
-        verdict_add(verdict, view.away < view.count ? VERDICT_SOME_WRITES : VERDICT_ALL, NULL, "%s",
+        verdict_add(verdict, view.away < view.count ? VERDICT_SOME_KEYS : VERDICT_ALL, NULL, "%s",
                     shards_why(master->shards, view.first_away, why));
 }
 

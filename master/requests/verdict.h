@@ -24,6 +24,7 @@ enum verdict_effect {
     VERDICT_CARE,        /* nothing is refused, but somebody should look */
     VERDICT_SOME_READS,  /* GETs of some keys are refused */
     VERDICT_SOME_WRITES, /* PUTs of some keys are */
+    VERDICT_SOME_KEYS,   /* … and their GETs */
     VERDICT_WRITES,      /* all PUTs are */
     VERDICT_ALL          /* … and all GETs */
 };

@@ -103,6 +103,7 @@ class Absences(Filled):
         first.kill()
         poll("it is missed", 20 * SLOW, lambda: store.at(second, "GET", gone, follow=False).status == 503)
         self.assertIn(first.address.encode(), store.at(second, "GET", gone).body)
+        self.assertIn("some reads and writes", store.admin("/admin/status", second)["verdict"])
         self.expect(store.at(second, "DELETE", there), 204)
         self.expect(fetch("POST", second.url + "/admin/shards?remove", b"3"), 503)
         first.start()
