@@ -21,6 +21,7 @@
 #include "master/index/index.h"
 #include "master/repair/census.h"
 #include "master/shards/view.h"
+#include "master/volumes/sharing.h"
 #include "master/volumes/volumes_state.h"
 
 void verdict_add(struct verdict *verdict, enum verdict_effect effect, const char *advice,
@@ -169,7 +170,11 @@ static void look_at_other_shards(struct master *master, struct verdict *verdict)
 
 static void look_at_backup(struct master *master, struct verdict *verdict)
 {
-    if (index_restored(master->index))
+    if (!index_restored(master->index))
+        return;
+    if (sharing_is_unknown(master))
+        verdict_add(verdict, VERDICT_WRITES, SHARING_ADVICE, SHARING_UNKNOWN);
+    else
         verdict_add(verdict, shards_active(master->shards) ? VERDICT_ALL : VERDICT_WRITES,
                     "Where a newer index is left, stop this master and use that; else run 'larder "
                     "verify --repair', which brings the two together",

@@ -241,7 +241,8 @@ class SharedVolumesTest(ShardsTest):
         os.rename(c.path("copy"), c.path("index"))
         c.master.start()
         self.says(c, c.master, "--join URL")
-        self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 409)
+        self.assertIn(b"--join URL", self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 409).body)
+        self.assertIn(b"--join URL", fetch("GET", c.url + "/admin/ready").body)
         self.expect(fetch("PUT", c.url + "/x", b"value"), 503)
         self.writes(c, second.start())
 
