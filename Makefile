@@ -104,7 +104,7 @@ WRAP := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=strn
 $(OUT)/tests/flow/master_%: LDFLAGS += $(WRAP)
 $(patsubst %,$(OUT)/tests/unit/master_%,facts replicate replicate_agree replicate_whole volumes volumes_look volumes_page): LDFLAGS += $(WRAP)
 
-# See only_looks in tests/flow/volume_faults.h.
+# See thread_does in tests/flow/volume_faults.h.
 $(OUT)/tests/flow/volume_%: LDFLAGS += -Wl,--wrap=subvolumes_check
 
 # A test that loses wake-ups; one without room for answers; one that counts what is allocated.

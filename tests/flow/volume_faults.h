@@ -12,6 +12,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -76,9 +77,16 @@ static inline void faults_disarm(void)
     (void)pthread_mutex_unlock(&faults.lock);
 }
 
-/* A volume looks at its disks each second, on threads that do nothing else. Their calls are not
- * counted, or they would take a failure that is meant for a request. */
-static _Thread_local bool only_looks;
+/* The threads that look at the disks each second, and those of the scrub, would take a failure that
+ * is meant for a request. They are known by a call that only they make, before any on a disk. */
+static _Thread_local enum { SERVES, LOOKS, SCRUBS } thread_does;
+static _Atomic bool scrub_fails; /* set by a test that is about it */
+
+int setpriority(__priority_which_t which UNUSED, id_t who UNUSED, int prio UNUSED)
+{
+    thread_does = SCRUBS;
+    return 0;
+}
 
 struct subvolumes;
 void real_check(struct subvolumes *all) __asm__("__real_subvolumes_check");
@@ -86,7 +94,8 @@ void wrapped_check(struct subvolumes *all) __asm__("__wrap_subvolumes_check");
 
 void wrapped_check(struct subvolumes *all)
 {
-    only_looks = gettid() != getpid();
+    if (gettid() != getpid())
+        thread_does = LOOKS;
     real_check(all);
 }
 
@@ -94,8 +103,10 @@ void wrapped_check(struct subvolumes *all)
 static inline bool fault_now(const char *name)
 {
     bool now = false;
+    if (thread_does == LOOKS || (thread_does == SCRUBS && !scrub_fails))
+        return false;
     (void)pthread_mutex_lock(&faults.lock);
-    if (faults.armed && !only_looks && ++faults.calls == faults.at &&
+    if (faults.armed && ++faults.calls == faults.at &&
         (faults.kind == FAULT_ERROR || strcmp(name, "write") == 0)) {
         (void)snprintf(faults.failed, sizeof faults.failed, "%s", name);
         now = true;

@@ -343,6 +343,7 @@ END_TEST
 static bool try_fault(int err, unsigned k)
 {
     through_cache = k % 8 != 0;
+    scrub_fails = true;
     begin(NULL);
     flip_a_bit(bad);
     faults_arm(FAULT_ERROR, err, k);
