@@ -16,13 +16,7 @@ if [ -d "${BASE:-}" ]; then
     BENCH_BASE=$(cd "$BASE" && pwd)
     export BENCH_BASE
 elif [ -n "${BASE:-}" ]; then
-    commit=$(git -C "$root" rev-parse --verify "$BASE^{commit}") || exit 1
-    BENCH_BASE=$root/build/base/$commit/bin
+    BENCH_BASE=$("$root/tools/build-commit.sh" "$BASE") || exit 1
     export BENCH_BASE
-    if [ ! -x "$BENCH_BASE/larder" ]; then
-        mkdir -p "$root/build/base/$commit" &&
-            git -C "$root" archive "$commit" | tar -x -C "$root/build/base/$commit" &&
-            make -s -C "$root/build/base/$commit" -j2 all || exit 1
-    fi
 fi
 exec python3 -B "$root/tests/bench/run.py" "$@"
