@@ -4,6 +4,7 @@ list at any master, and every program is killed meanwhile.
 A batch is in flight for milliseconds, so most blows are aimed: its taker is frozen until the giver is
 seen waiting for him. Only those are counted as having hit one. FAULTS_ROUNDS sets the rounds."""
 import collections
+import contextlib
 import os
 import random
 import subprocess
@@ -13,6 +14,7 @@ import unittest
 import means  # first: it says where the harness is
 import harness
 from harness import poll
+from inject import Injection
 from power import disks_for
 from sharded import KEYS, Sharded, between
 from shards import owner
@@ -57,6 +59,16 @@ class ShardsTest(FaultTest):
     def cut_power(self, victims):
         masters = [victim for victim in victims if victim in self.store.masters]
         self.store.disks.power_off(victims, self.rng, [master.disk for master in masters])
+
+    def fail_syncs(self, victims):
+        """What could not be synced is in the index's log all the same, and comes to light later."""
+        self.thaw()
+        with contextlib.ExitStack() as injections:
+            for master in [victim for victim in victims if victim in self.store.masters]:
+                master.wait_ready()
+                injections.enter_context(Injection(master.process, "fdatasync",
+                                                   "error=EIO:when=%d" % self.rng.randint(1, 6)))
+            time.sleep(0.5)
 
     def depose(self, victims):
         """Writers of groups are killed or frozen, until another one writes."""
@@ -199,6 +211,10 @@ class ShardsTest(FaultTest):
     def test_groups(self):
         means.need_tools("etcd")
         self.play("writers of groups killed or frozen", means.rounds(1, 10), self.depose, masters=2)
+
+    def test_syncs(self):
+        means.need_strace()
+        self.play("syncs of indexes fail", means.rounds(1, 10), self.fail_syncs)
 
     def test_power(self):
         self.play("power loss of indexes", means.rounds(1, 10), self.cut_power,

@@ -1,5 +1,6 @@
 /* Files that no record knows are found and removed, and no others, over fakes. */
 #include "master/repair/orphans.h"
+#include "master/shards/map/state.h"
 #include "tests/flow/fake_ask.h"
 #include "tests/flow/fake_client.h"
 #include "tests/flow/fake_index.h"
@@ -139,6 +140,26 @@ START_TEST(a_file_in_no_record_is_removed)
     ck_trace("unlock ");
     ck_index(records[_i][0], records[_i][1]);
     walk_is_over(1, 1);
+}
+END_TEST
+
+/* The key is this shard's in each case. While keys move, a rebuilt giver may have left it out. */
+START_TEST(a_shard_removes_nothing_while_keys_move)
+{
+    struct shard_map *map = shard_map_new(2);
+    struct shards shards = {.active = true, .lock = PTHREAD_RWLOCK_INITIALIZER, .map = map};
+    *map = (struct shard_map){.number = 2, .count = 2, .since_ms = _i == 2 ? STORED_MS + 1 : 0};
+    map->shards[0].name = 1;
+    map->shards[1].name = 2;
+    map->self = shard_map_way(map, "/k", 2).to;
+    map->leaves = _i == 1 ? 3 - map->self : 0;
+    fake_master.shards = &shards;
+    walk_to_file(NAME ".7", STORED_MS);
+    if (!_i)
+        volumes_answer("204");
+    walk_is_over(1, !_i);
+    fake_master.shards = NULL;
+    free(map);
 }
 END_TEST
 
@@ -397,6 +418,7 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{a_file_in_no_record_is_removed, 6},
+                                   {a_shard_removes_nothing_while_keys_move, 3},
                                    {what_a_record_knows_stays, 6},
                                    {a_copy_that_may_be_needed_stays, 4},
                                    {too_young_or_older_than_the_index, 8},
