@@ -147,6 +147,7 @@ static bool start_replicas(struct copy_job *job)
         .candidate_count = job->spec.target_count,
         .wanted = job->spec.target_count,
         .minimum = 1,
+        .impatient = true, /* it holds the key, and is tried again later */
         .length = length ? strtoll(length, NULL, 10) : -1,
         .type = type ? buf_text(&job->type) : NULL,
         .fields = buf_text(&job->fields),

@@ -83,6 +83,7 @@ struct replicate {
     enum status refusal; /* of a volume that no other try would change; ST_OK: none */
     struct buf failures; /* replicate_failures() */
     uint64_t term;       /* of several masters, in which it began; 0: there is one only */
+    uint64_t needed_ms;  /* when those that stood still were last found to be needed */
     struct loop_timer *turn;
     struct loop_timer *watch; /* looks for replicas that stand still */
 };
@@ -351,7 +352,7 @@ static const char *stuck(const struct replica *replica, uint64_t now)
         return "another master may write by now";
     if (volumes_lost(rep->spec.worker->master->volumes, replica->place))
         return "the volume went down";
-    if (has_more && idle > (others_suffice(rep) ? STALL_MS : ANSWER_MS))
+    if (has_more && idle > (now - rep->needed_ms > STALL_MS ? STALL_MS : ANSWER_MS))
         return "the volume takes no more bytes";
     if (rep->ended && !has_more &&
         idle > ANSWER_MS + (rep->spec.parts ? (uint64_t)rep->spec.length / JOINED_A_MS : 0))
@@ -365,6 +366,8 @@ static void watched(void *arg)
     uint64_t now = loop_now_ms();
     if (is_over(rep))
         rep->next = rep->spec.candidate_count; /* no other is tried */
+    if (!rep->spec.impatient && !others_suffice(rep))
+        rep->needed_ms = now;
     for (size_t i = 0; i < rep->spec.candidate_count; i++) {
         struct replica *replica = &rep->replicas[i];
         const char *why = replica->call ? stuck(replica, now) : NULL;

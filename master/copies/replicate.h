@@ -37,6 +37,7 @@ struct replicate_spec {
                            anything, and no digest is computed here: all candidates are larder's */
     bool checked_late;  /* the owner may find fault with the bytes until replicate_end(): the last
                            one is held back */
+    bool impatient;     /* a volume that stands still is dropped also where it is needed */
     /* Instead of bytes: the list of the parts that each candidate has, and joins
      * (larder-protocol(7), 'Parts'). It stays until replicate_free(). Only replicate_end() follows.
      */

@@ -67,6 +67,7 @@ struct put {
     struct loop_timer *pause;
     uint64_t received_then; /* when that was set */
     unsigned pauses;        /* in a row */
+    bool starved;           /* it is the volumes that make it pause, not the client */
     uint64_t due;           /* of its intent */
     bool called, ended;     /* the source has gone on meanwhile; to its end */
     enum status failure;    /* that waits for the end of LEAVING or RETURNING */
@@ -286,6 +287,7 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
     }
     size_t taken = replicate_data(put->rep, data, len);
     put->received += taken;
+    put->starved = taken < len;
     if (limit && put->received > limit) { /* a chunked body did not say so before */
         put_end(put, ST_TOO_LARGE);
         return len;
@@ -347,7 +349,8 @@ static void put_paused(void *arg)
 {
     struct put *put = arg;
     bool stays = shards_may_change(put->edit.worker->master->shards, &put->edit.key);
-    put->pauses = put->received == put->received_then ? put->pauses + 1 : 0;
+    bool silent = put->received == put->received_then && (stays || !put->starved);
+    put->pauses = silent ? put->pauses + 1 : 0;
     if (put->pauses < (stays ? 1 : MOVE_PAUSES)) {
         watch_pauses(put);
     } else if (!put->ended) {

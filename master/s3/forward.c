@@ -32,7 +32,7 @@
 
 enum {
     WATCH_MS = 500,
-    STALL_MS = 180000, /* longer than the writer waits for a key and for its volumes */
+    STALL_MS = 300000, /* longer than the writer waits for a key and for its volumes */
     ANSWER_MAX = 16 * 1024 * 1024
 };
 

@@ -245,10 +245,22 @@ START_TEST(replicas_that_are_needed_are_waited_for)
         return;
     }
     (void)takes_all("v2:1");
+    time_passes(4000); /* the last one has held the others up only from now on */
     (void)takes_all("v3:1");
     time_passes(1000);
     ck_trace("");
     ck_assert_uint_eq(rooms, 1);
+}
+END_TEST
+
+START_TEST(who_can_try_again_does_not_wait)
+{
+    spec.candidate_count = 3;
+    spec.impatient = true;
+    start_big();
+    (void)replicate_data(rep, big, WINDOW + 1);
+    time_passes(5500);
+    ck_ended(ST_UNAVAILABLE);
 }
 END_TEST
 
@@ -310,6 +322,7 @@ int main(void)
                                    {calls_cannot_be_started, 1},
                                    {a_replica_that_stands_still_is_dropped, 1},
                                    {replicas_that_are_needed_are_waited_for, 2},
+                                   {who_can_try_again_does_not_wait, 1},
                                    {who_waits_for_the_client_is_not_to_blame, 1},
                                    {a_volume_that_went_down_is_dropped_at_once, 1},
                                    {a_volume_has_time_to_make_it_durable, 1},
