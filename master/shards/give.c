@@ -348,7 +348,9 @@ static enum status send_part(struct giver *giver, struct part *part, const struc
     changes_range(giver->worker->master->changes, &oldest, &newest);
     buf_addf(&url, "&after=%" PRIu64, newest);
     buf_adds(&range, "Larder-Batch: begin=");
-    key_encode(&range, map->given, strlen(map->given));
+    /* Without its entries the part must not advance a taker whose index has been set back. */
+    const char *begin = part->has_it ? giver->end : map->given;
+    key_encode(&range, begin, strlen(begin));
     buf_adds(&range, "&end=");
     key_encode(&range, giver->end, strlen(giver->end));
     const char *const fields[] = {range.data, NULL};

@@ -51,7 +51,7 @@ static enum status parse(struct take *take, const struct buf *body)
                &take->after) < 5 ||
         !range || key_query(range, strlen(range), "begin", take->begin, SHARD_POSITION) < 0 ||
         key_query(range, strlen(range), "end", take->end, SHARD_POSITION) < 0 ||
-        strcmp(take->begin, take->end) >= 0 || strcmp(take->end, SHARD_END) > 0 ||
+        strcmp(take->begin, take->end) > 0 || strcmp(take->end, SHARD_END) > 0 ||
         entry_decode(&entry, buf_text(body), body->len))
         return ST_BAD_REQUEST;
     for (const char *at = entry.ops; entry_next_op(&at, entry.ops + entry.ops_len, &op);)
