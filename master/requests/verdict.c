@@ -149,7 +149,8 @@ static void look_at_shard(struct master *master, struct verdict *verdict)
         verdict_add(
             verdict, VERDICT_CARE,
             "It goes on by itself when that shard is up, and reaches the volumes (their --base) "
-            "and all masters (their --advertise). A new one that has no keys yet can be removed",
+            "and all masters (their --advertise). A new one that was sent no keys yet can be "
+            "removed",
             "the move of keys waits for shard %u", view.awaited);
     else if (view.still_ms >= STILL_MS)
         verdict_add(verdict, VERDICT_CARE,

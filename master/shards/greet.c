@@ -291,9 +291,8 @@ static void look_at_room(void *arg)
     struct shards *shards = greeter->shards;
     const struct shard_map *map = shards_hold(shards);
     uint64_t needed = (SPARE_MIB + map->count) << 20;
-    bool takes = !map->self || !shard_map_has_taken(map);
     shards_release(shards);
-    shards->cramped = takes && !index_has_spare(shards->master->index, needed);
+    shards->lacks_room = !index_has_spare(shards->master->index, needed);
 }
 
 static void go_on(void *arg)

@@ -24,13 +24,14 @@ bool report_is_ready(struct shards *shards)
     const struct shard_map *map = shards_hold(shards);
     bool knows =
         map->number ? shards_serves(shards) && shards->roll : map->self && !shards->restored;
+    bool cramped = shards_are_cramped(shards);
     bool joins = map->joins == map->self;
     shards_release(shards);
     volumes_tally(master->volumes, &writable, &checked, &full);
     if (joins && writable + full < master->config->min_replicas &&
         writable + full < volumes_members(master->volumes))
         return false;
-    return knows && !shards->cramped && master_may_write(master) && !index_health(master->index) &&
+    return knows && !cramped && master_may_write(master) && !index_health(master->index) &&
            !volumes_settling(master->volumes, master->config->replicas);
 }
 

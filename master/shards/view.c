@@ -17,7 +17,7 @@ bool shards_view(struct shards *shards, struct shard_view *view)
     *view = (struct shard_view){.name = map->self,
                                 .removed = map->self && !member,
                                 .serves = shards_serves(shards),
-                                .cramped = shards->cramped,
+                                .cramped = shards_are_cramped(shards),
                                 .count = map->count,
                                 .gives = moves && !shard_map_has_given(map),
                                 .passed = map->passed,

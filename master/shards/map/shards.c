@@ -129,6 +129,11 @@ bool shards_serves(const struct shards *shards)
            (map->standing == SHARD_WHOLE || map->standing == SHARD_PLACED);
 }
 
+bool shards_are_cramped(const struct shards *shards)
+{
+    return shards->lacks_room && (!shards->map->self || !shard_map_has_taken(shards->map));
+}
+
 static bool has_key(struct shards *shards, const struct key *key, bool changes)
 {
     if (!shards_active(shards))

@@ -30,8 +30,8 @@ struct purged {
 struct shards {
     struct master *master;
     _Atomic bool active;
-    _Atomic bool cramped;  /* it is to take keys, and the disk of its index is nearly full */
-    _Atomic uint64_t roll; /* see struct shard_report */
+    _Atomic bool lacks_room; /* the disk of its index is nearly full */
+    _Atomic uint64_t roll;   /* see struct shard_report */
     /* Set at the start: */
     char address[SHARD_ADDRESS];   /* of this master */
     char contact[SHARD_ADDRESS];   /* --join; "": none */
@@ -58,6 +58,8 @@ struct shards {
 struct peer *shards_peer(const struct shards *shards, unsigned name);
 /* With the lock held: whether map and records can be gone by. */
 bool shards_serves(const struct shards *shards) MUST_CHECK;
+/* With the lock held: it is to take keys, and lacks room for them. */
+bool shards_are_cramped(const struct shards *shards) MUST_CHECK;
 /* With the lock held: a shard that is not ready for keys to move by this list; 0: none. */
 unsigned shards_laggard(const struct shards *shards);
 
