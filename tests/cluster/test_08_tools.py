@@ -321,7 +321,7 @@ class RebalanceTest(ToolTest):
 
 class VerifyTest(ToolTest):
     def test_planted_damage_is_found(self):
-        c = self.new_cluster(volumes=4, replicas=3)
+        c = self.new_cluster(volumes=4, replicas=3, volume_options=["--scrub-days", "0"])
         for name in ("good", "missing", "cut", "changed"):
             self.expect(c.put("/verify/" + name, "x" * 1000), 201)
         self.assertTrue(self.verify(c)["ok"])
