@@ -60,7 +60,6 @@ struct master {
     /* Of loop_now_ms(): a volume has lately stored something else than was meant. */
     atomic_uint_fast64_t doubt_until_ms;
     _Atomic bool vouched;        /* a volume has accepted this index since the start */
-    _Atomic bool unknown_shards; /* a volume has told of shards, and this index knew of none */
     _Atomic unsigned last_shard; /* the highest name that a volume has known in this store */
 };
 

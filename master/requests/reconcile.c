@@ -29,7 +29,6 @@
 #include "master/requests/input.h"
 #include "master/shards/members.h"
 #include "master/shards/restored.h"
-#include "master/volumes/sharing.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -183,7 +182,9 @@ static void reconcile_begin(void *arg)
                        reconcile->busy);
         leave(reconcile->req);
         reconcile_finish(reconcile, ST_CONFLICT,
-                         sharing_is_unknown(master) ? SHARING_UNKNOWN ". " SHARING_ADVICE : detail);
+                         shards_are_unknown(master->shards) ? SHARDS_UNKNOWN
+                             ". " SHARDS_UNKNOWN_ADVICE
+                                                            : detail);
     } else {
         volumes_each_owner(master->volumes, note_owner, reconcile);
         for (size_t i = 0; i < reconcile->turn_count; i++)

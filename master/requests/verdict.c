@@ -21,7 +21,6 @@
 #include "master/index/index.h"
 #include "master/repair/census.h"
 #include "master/shards/view.h"
-#include "master/volumes/sharing.h"
 #include "master/volumes/volumes_state.h"
 
 void verdict_add(struct verdict *verdict, enum verdict_effect effect, const char *advice,
@@ -173,8 +172,8 @@ static void look_at_backup(struct master *master, struct verdict *verdict)
 {
     if (!index_restored(master->index))
         return;
-    if (sharing_is_unknown(master))
-        verdict_add(verdict, VERDICT_WRITES, SHARING_ADVICE, SHARING_UNKNOWN);
+    if (shards_are_unknown(master->shards))
+        verdict_add(verdict, VERDICT_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
     else
         verdict_add(verdict, shards_active(master->shards) ? VERDICT_ALL : VERDICT_WRITES,
                     "Where a newer index is left, stop this master and use that; else run 'larder "

@@ -54,7 +54,7 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
 
 /* One judgement, while it is made. */
 struct look {
-    struct master *master;
+    const struct master *master;
     const char *name;
     struct volume_report *report;
     enum ownership root;
@@ -87,9 +87,9 @@ static enum ownership judge_without_shards(const struct look *look, struct buf *
     }
     if (older) {
         (void)snprintf(report->why, sizeof report->why,
-                       "%s says that " SHARING_UNKNOWN ". " SHARING_ADVICE, look->name);
+                       "%s says that " SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE, look->name);
         report->unknown_shards = true;
-        look->master->unknown_shards = true;
+        shards_note_unknown(look->master->shards);
         return index_restored(index) ? OWNERSHIP_WAIT : OWNERSHIP_OLDER;
     }
     if (!list->number && last == list->last)

@@ -9,10 +9,10 @@
 #include <stddef.h>
 
 #include "common/base/buf.h"
-#include "master/context.h"
-#include "master/shards/map/shards.h"
 #include "master/volumes/ownership.h"
 #include "master/volumes/volumes.h"
+
+struct master;
 
 /* What a health check has found of shards. Zeroed is empty. */
 struct sharing {
@@ -37,15 +37,5 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
  * is to be told, if any. */
 enum ownership sharing_judge(struct master *master, const char *name, struct volume_report *report,
                              enum ownership root, struct buf *tell);
-
-/* Whether this index is from before the store's first join; and what is said then. */
-static inline bool sharing_is_unknown(const struct master *master)
-{
-    return master->unknown_shards && !shards_active(master->shards);
-}
-#define SHARING_UNKNOWN "the store has shards, of which this index knows nothing"
-#define SHARING_ADVICE                                                                             \
-    "Start this master with --join URL of one of them; if all their indexes are lost, 'larder "    \
-    "rebuild'"
 
 #endif

@@ -241,6 +241,10 @@ class SharedVolumesTest(ShardsTest):
         os.rename(c.path("copy"), c.path("index"))
         c.master.start()
         self.says(c, c.master, "--join URL")
+        poll("it serves no key", 20 * SLOW, lambda: fetch("GET", c.url + "/x").status == 503)
+        for path in "/x", "/?list", "/?list&sizes":
+            self.assertIn(b"--join URL", self.expect(fetch("GET", c.url + path), 503).body)
+        self.expect(fetch("GET", c.url + "/x?relay"), 503)
         self.assertIn(b"--join URL", self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 409).body)
         self.assertIn(b"--join URL", fetch("GET", c.url + "/admin/ready").body)
         self.expect(fetch("PUT", c.url + "/x", b"value"), 503)

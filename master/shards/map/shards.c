@@ -47,6 +47,22 @@ uint64_t shards_since_ms(struct shards *shards)
     return since_ms;
 }
 
+void shards_note_unknown(struct shards *shards)
+{
+    if (shards)
+        shards->unknown = true;
+}
+
+bool shards_are_unknown(struct shards *shards)
+{
+    if (!shards || !shards->unknown || shards->active)
+        return false;
+    (void)shards_hold(shards);
+    bool restored = shards->restored;
+    shards_release(shards);
+    return restored;
+}
+
 /* --- the index tells --- */
 
 static struct shard_map *read_map(const struct shards *shards, const char *text)
@@ -137,7 +153,7 @@ bool shards_are_cramped(const struct shards *shards)
 static bool has_key(struct shards *shards, const struct key *key, bool changes)
 {
     if (!shards_active(shards))
-        return true;
+        return !shards_are_unknown(shards);
     const struct shard_map *map = shards_hold(shards);
     bool has = shards_serves(shards) && shard_map_owner(map, key->bytes, key->len) == map->self;
     if (has && changes && shard_is_before(key->bytes, key->len, shards->closed))
@@ -161,7 +177,7 @@ bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
 {
     *other = 0;
     if (!shards_active(shards))
-        return true;
+        return !shards_are_unknown(shards);
     const struct shard_map *map = shards_hold(shards);
     unsigned owner = shards_serves(shards) ? shard_map_owner(map, key->bytes, key->len) : 0;
     if (owner != map->self)
@@ -213,6 +229,7 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
 {
     char address[SHARD_ADDRESS];
     const char *why = "does not answer: start its master; 'larder status' tells more";
+    bool unknown = shards_are_unknown(shards);
     if (shards_address(shards, shard, address))
         why = "does not serve now; try again, or see 'larder status'";
     const struct shard_map *map = shards_hold(shards);
@@ -223,7 +240,9 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
                   ? "has an index that is out of date: run 'larder verify --repair'"
                   : "is handing these keys to another; try again, or see 'larder status'";
     }
-    if (!map->self)
+    if (unknown)
+        (void)snprintf(text, SHARDS_WHY, SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE);
+    else if (!map->self)
         (void)snprintf(text, SHARDS_WHY,
                        "this master has not joined the store at %s yet; its log says why",
                        shards->contact);

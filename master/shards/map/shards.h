@@ -37,6 +37,15 @@ bool shards_find(struct shards *shards, const struct key *key, unsigned *other) 
 /* Older files are no orphans; none is while keys move, as their giver may have been rebuilt. */
 uint64_t shards_since_ms(struct shards *shards);
 
+/* A volume has told of shards, and this index knows of none. Where it is a restored or older one,
+ * it is from before the first join, and serves no key until it has met them. */
+void shards_note_unknown(struct shards *shards);
+bool shards_are_unknown(struct shards *shards) MUST_CHECK;
+#define SHARDS_UNKNOWN "the store has shards, of which this index knows nothing"
+#define SHARDS_UNKNOWN_ADVICE                                                                      \
+    "Start this master with --join URL of one of them; if all their indexes are lost, 'larder "    \
+    "rebuild'"
+
 /* The map stands still between these two. Nothing may block there, nor call what else is here. */
 const struct shard_map *shards_hold(struct shards *shards);
 void shards_release(struct shards *shards);

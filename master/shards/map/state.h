@@ -30,6 +30,7 @@ struct purged {
 struct shards {
     struct master *master;
     _Atomic bool active;
+    _Atomic bool unknown;    /* see shards_note_unknown() */
     _Atomic bool lacks_room; /* the disk of its index is nearly full */
     _Atomic uint64_t roll;   /* see struct shard_report */
     /* Set at the start: */

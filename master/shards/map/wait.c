@@ -115,7 +115,7 @@ static bool look_for_batch(const struct wait *wait, enum status failure)
 void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused)
 {
     struct shards *shards = worker->master->shards;
-    if (!shards_active(shards)) {
+    if (!shards_active(shards) && !shards_are_unknown(shards)) {
         submit(worker, job, refused);
         return;
     }
