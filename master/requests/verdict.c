@@ -176,8 +176,8 @@ static void look_at_backup(struct master *master, struct verdict *verdict)
         verdict_add(verdict, VERDICT_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
     else
         verdict_add(verdict, shards_active(master->shards) ? VERDICT_ALL : VERDICT_WRITES,
-                    "Where a newer index is left, stop this master and use that; else run 'larder "
-                    "verify --repair', which brings the two together",
+                    "Where a newer index is left, restart the master that has the old one on that; "
+                    "else run 'larder verify --repair', which brings the two together",
                     "the index was restored from a backup or is an older copy, and may not be what "
                     "the volumes have");
 }
@@ -551,7 +551,8 @@ void verdict_of_master(struct master *master, struct verdict *verdict)
     look_at_cluster(master, verdict);
     look_at_shard(master, verdict);
     look_at_index(master, verdict);
-    if (shards_self(master->shards)) /* else it only redirects */
+    struct shard_view view;
+    if (!shards_view(master->shards, &view) || !view.emptied)
         look_at_volumes(master, verdict);
 }
 

@@ -16,6 +16,8 @@ bool shards_view(struct shards *shards, struct shard_view *view)
     bool moves = member && writes && shard_map_moves(map);
     *view = (struct shard_view){.name = map->self,
                                 .removed = map->self && !member,
+                                .emptied = !member ||
+                                           (map->leaves == map->self && shard_map_has_given(map)),
                                 .serves = shards_serves(shards),
                                 .cramped = shards_are_cramped(shards),
                                 .count = map->count,

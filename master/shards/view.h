@@ -7,6 +7,7 @@
 struct shard_view {
     unsigned name; /* 0: it has not joined yet */
     bool removed, serves, cramped;
+    bool emptied; /* it only redirects, and volumes may refuse it by now */
     size_t count;
     size_t away;                 /* others that are down, or whose index is out of date, */
     unsigned first_away;         /* and one of them */

@@ -489,7 +489,8 @@ static void report_restore(const struct backup *backup, const char *db)
     else
         say("Start its master; it serves reads, and refuses writes until 'larder verify --repair' "
             "has\n"
-            "brought index and volumes together.\n");
+            "brought index and volumes together. If the store has got shards since the backup,\n"
+            "give it --join URL of one of them; then it serves no key until the repair.\n");
     buf_free(&text);
 }
 
