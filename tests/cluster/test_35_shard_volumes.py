@@ -246,7 +246,7 @@ class SharedVolumesTest(ShardsTest):
             self.assertIn(b"--join URL", self.expect(fetch("GET", c.url + path), 503).body)
         self.expect(fetch("GET", c.url + "/x?relay"), 503)
         self.assertIn(b"--join URL", self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 409).body)
-        self.assertIn(b"--join URL", fetch("GET", c.url + "/admin/ready").body)
+        self.assertIn("--join URL", c.admin("/admin/status")["problems"][0]["advice"])
         self.expect(fetch("PUT", c.url + "/x", b"value"), 503)
         self.writes(c, second.start())
 
