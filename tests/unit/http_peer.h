@@ -6,6 +6,7 @@
 #define LARDER_TESTS_UNIT_HTTP_PEER_H
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -163,8 +164,10 @@ static inline void *serve(void *arg)
 static inline void *accept_all(void *arg UNUSED)
 {
     int fd;
-    while ((fd = accept(listener, NULL, NULL)) >= 0) {
+    while ((fd = accept(listener, NULL, NULL)) >= 0 || errno == EMFILE) {
         pthread_t thread;
+        if (fd < 0) /* a test has taken all descriptors for a moment */
+            continue;
         atomic_fetch_add(&connections, 1);
         if (pthread_create(&thread, NULL, serve, (void *)(intptr_t)fd) == 0)
             (void)pthread_detach(thread);
