@@ -9,7 +9,7 @@ import threading
 import time
 import unittest
 
-from harness import SLOW, BIN, Server, fetch, free_port, poll
+from harness import SLOW, BIN, Raw, Server, fetch, free_port, poll
 from http11 import temp_root
 
 CLIENTS = 80  # more than a volume has threads for two disks
@@ -150,6 +150,24 @@ class DisksTest(unittest.TestCase):
         poll("all are up again", 30 * SLOW, lambda: set(self.states().values()) == {"up"})
         self.volume.stop()
         self.assertEqual(self.volume.problems, [])
+
+    def test_an_upload_that_has_begun_waits(self):
+        need_disks()
+        disk = self.new_disk(1, ("sv00",))
+        self.volume.start()
+        self.addCleanup(self.volume.kill)
+        self.assertEqual(self.put("/sv00/aa/bb/first"), 201)
+        upload = Raw(self.volume.port)
+        self.addCleanup(upload.close)
+        upload.send(b"PUT /sv00/aa/bb/begun HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\na")
+        disk.hang()
+        self.addCleanup(disk.go_on)  # or the volume could not be killed
+        poll("it counts as hanging", 60 * SLOW, lambda: self.states()["sv00"] == "missing")
+        upload.send(b"b")
+        self.assertEqual(self.put("/sv00/aa/bb/late"), 503)
+        disk.go_on()
+        self.assertEqual(upload.answer().status, 201)
+        poll("the log tells of it", 30 * SLOW, lambda: "event=hung" in self.volume.log_text())
 
     def test_start_while_a_disk_hangs(self):
         need_disks()

@@ -272,12 +272,11 @@ void subvolume_note_written(struct subvolume *sub, uint64_t bytes)
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
-/* By what is known, so that a request for a disk that is away, full or broken is answered before
- * its body, on the loop. */
-enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint64_t bytes)
+/* `waits`: that the disk hangs is no reason to refuse. */
+static enum status admit(struct subvolume *sub, enum subvolume_use use, uint64_t bytes, bool waits)
 {
     (void)pthread_mutex_lock(&sub->lock);
-    enum subvolume_state state = state_now(sub);
+    enum subvolume_state state = waits ? sub->state : state_now(sub);
     /* One that was never there is no disk that is away: a write makes it. */
     bool absent = state == SUBVOLUME_MISSING && !sub->id[0] && !sub->was_present && !sub->refused;
     /* Whether the value, by its announced length, would go below the reserve. */
@@ -290,6 +289,20 @@ enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint6
     if (use == SUBVOLUME_WRITE && (state == SUBVOLUME_FULL || !fits))
         return ST_NO_SPACE;
     return ST_OK;
+}
+
+/* By what is known, so that a request for a disk that is away, full or broken is answered before
+ * its body, on the loop. */
+enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint64_t bytes)
+{
+    return admit(sub, use, bytes, false);
+}
+
+/* A value that was let in waits for a disk that hangs, since its sender cannot begin again. Its
+ * turn often comes just because the disk goes on, before the look that hung has ended. */
+static enum status admit_again(struct subvolume *sub, enum subvolume_use use)
+{
+    return admit(sub, use, 0, use == SUBVOLUME_WRITE);
 }
 
 /* --- Errors --- */
@@ -601,9 +614,15 @@ static void try_disk(const struct subvolume *sub)
 static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64_t since)
 {
     (void)pthread_mutex_lock(&sub->lock);
+    uint64_t took = since ? 0 : loop_now_ms() - sub->checking_since;
     sub->checking_since = since;
     (void)pthread_mutex_unlock(&sub->lock);
     disk_queue_look(queue, since);
+    if (took > CHECK_STUCK_MS)
+        log_event(LOG_WARN, "subvolume",
+                  "subvolume=\"%s\" event=hung seconds=%llu advice=\"the disk answers again; see "
+                  "its load, and the kernel's log\"",
+                  sub->name, (unsigned long long)took / 1000);
 }
 
 /* Where its disk hangs nobody else is to get stuck there. */
@@ -718,7 +737,7 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
         (void)subvolume_check(sub, true);
         if (!is_known(sub, &directory, &claimed))
             return ST_UNAVAILABLE;
-        enum status admitted = subvolume_admit(sub, use, 0);
+        enum status admitted = admit_again(sub, use);
         if (admitted)
             return admitted;
     }
@@ -730,7 +749,7 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
 int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *request,
                     enum status *st)
 {
-    *st = subvolume_admit(sub, use, 0);
+    *st = admit_again(sub, use);
     if (*st)
         return -1;
     int fd = open_directory(sub, use, request, st);

@@ -101,7 +101,8 @@ enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use,
 /*
  * Opens the subvolume's directory for one operation, after making sure that it is the one that it
  * was. Blocks. The descriptor (the caller closes it, by the disk's close), or -1 with *st set: as
- * subvolume_admit(), and ST_NOT_FOUND where there is no such directory.
+ * subvolume_admit(), and ST_NOT_FOUND where there is no such directory. A write, which must have
+ * been admitted before, waits for a disk that hangs.
  */
 int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *request,
                     enum status *st) MUST_CHECK;

@@ -134,7 +134,7 @@ void flow_refuse(struct http_request *req, enum status st)
 {
     const char *detail = NULL;
     if (st == ST_UNAVAILABLE)
-        detail = "the disk of this path is away, or is not the one that it was";
+        detail = "the disk of this path is away, hangs, or is not the one that it was";
     else if (st == ST_CONFLICT)
         detail = "a directory stands at this path, or a file where a directory would have to";
     else if (st == ST_FORBIDDEN)
