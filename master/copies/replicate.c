@@ -43,7 +43,8 @@ enum {
     STALL_MS = 5000,    /* a replica that takes nothing for so long is dropped, if it can be */
     ANSWER_MS = 120000, /* a busy disk may need so long, to take more or to make it durable */
     JOINED_A_MS = 1024, /* bytes, at least */
-    DOUBT_MS = 60000
+    DOUBT_MS = 60000,
+    REASON_SIZE = 160
 };
 
 /* A candidate, and what became of it. */
@@ -207,15 +208,30 @@ static const char *judge(const struct replica *replica, const struct http_call *
 
 static void launch(struct replicate *rep);
 
-/* `http`: the volume's answer; 0: there was none. */
-static void replica_failed(struct replica *replica, const char *why, int http)
+/* The reason that a volume gives with a 503, which has many; nginx's pages say no more than the
+ * status. */
+static void read_reason(const struct http_call *answer, char reason[REASON_SIZE])
+{
+    size_t len;
+    const char *text = http_call_body(answer, &len);
+    const char *type = http_call_field(answer, "Content-Type");
+    if (len && type && strstr(type, "text/plain"))
+        (void)snprintf(reason, REASON_SIZE, ": %.*s", (int)strcspn(text, "\r\n\""), text);
+}
+
+/* `answer`: the volume's; NULL: there was none. */
+static void replica_failed(struct replica *replica, const char *why, const struct http_call *answer)
 {
     struct replicate *rep = replica->rep;
-    log_event(LOG_WARN, "replicate", "request=%s place=%s sent=%" PRIu64 " http=%d error=\"%s\"",
-              rep->spec.request, replica->place, replica->position, http, why);
+    int http = answer ? http_call_status(answer) : 0;
+    char reason[REASON_SIZE] = "";
+    if (http == 503)
+        read_reason(answer, reason);
+    log_event(LOG_WARN, "replicate", "request=%s place=%s sent=%" PRIu64 " http=%d error=\"%s%s\"",
+              rep->spec.request, replica->place, replica->position, http, why, reason);
     buf_addf(&rep->failures, "%s%s: %s", rep->failures.len ? "; " : "", replica->place, why);
     if (http)
-        buf_addf(&rep->failures, " (HTTP %d)", http);
+        buf_addf(&rep->failures, " (HTTP %d)%s", http, reason);
     replica->end = REPLICA_FAILED;
     replica->call = NULL;
     rep->running--;
@@ -231,7 +247,7 @@ static void replica_answered(void *arg, struct http_call *call, enum status st)
     if (st == ST_UNAVAILABLE || st == ST_PEER_TIMEOUT)
         volumes_failed(rep->spec.worker->master->volumes, replica->place);
     if (wrong) {
-        replica_failed(replica, wrong, st ? 0 : http_call_status(call));
+        replica_failed(replica, wrong, st ? NULL : call);
         return;
     }
     replica->end = REPLICA_STORED;
@@ -376,7 +392,7 @@ static void watched(void *arg)
         http_call_cancel(replica->call);
         if (!is_over(rep))
             volumes_failed(rep->spec.worker->master->volumes, replica->place);
-        replica_failed(replica, why, 0);
+        replica_failed(replica, why, NULL);
     }
     loop_timer_set(rep->watch, WATCH_MS);
 }
