@@ -62,6 +62,7 @@ struct claims {
     bool untold;               /* the last list was refused, and the log has that */
     bool ours;                 /* some disk is this store's */
     bool older;                /* … was written to by a newer copy of this index */
+    bool taken;                /* DIR is ours, and a look has found no other disk left to claim */
     bool changed;              /* a claim since the last look has succeeded */
 };
 
@@ -280,6 +281,12 @@ static enum volume_state state_for(enum ownership owned, bool has_values, bool s
     return refused ? VOLUME_FOREIGN : VOLUME_READ_ONLY;
 }
 
+/* Its last claim has failed, and not because the disk was slow. */
+static bool is_refused(const struct disk *disk)
+{
+    return disk && disk->refused > 0 && disk->refused != 503;
+}
+
 /* As sharing_judge(); tells the list. */
 static enum ownership look_at_shards(struct claims *claims, struct volume_report *report,
                                      enum ownership root)
@@ -390,13 +397,16 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
             claim->if_empty = owned == OWNERSHIP_EMPTY;
             claim->saw = beside ? (struct turn){.number = 0} : has->owner.turn;
         }
-        /* A disk that another shard has just made takes this one's values unclaimed, too. */
-        if (beside && owned == OWNERSHIP_FREE && root == OWNERSHIP_OURS && !is.moved)
+        /* A disk that an upload has just made, of this shard or another, takes values unclaimed. */
+        bool made =
+            beside ? !is.moved : claims->taken && !has->owner.store[0] && !is_refused(claim);
+        if (made && owned == OWNERSHIP_FREE && root == OWNERSHIP_OURS)
             continue;
         report->claims += usable && !why[0];
         if (disk->state < state)
             disk->state = state;
     }
+    claims->taken = root == OWNERSHIP_OURS && (claims->taken || !report->claims);
     /* An index that is too old for one disk takes no other: that would lock the newer one out. */
     if (idle && !(starting && claims->older)) {
         claims->next = 0;

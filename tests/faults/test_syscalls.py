@@ -1,11 +1,13 @@
 """One system call of a master or a volume fails, lies, or is the last one of the process, while a key
 is written, overwritten, read and deleted."""
 import glob
+import os
 import random
 import time
 import unittest
 
 import means
+from harness import SLOW, ClusterTest, fetch
 from inject import Injection
 from store import FaultTest, poll
 
@@ -137,6 +139,31 @@ class SyscallTest(FaultTest):
     def test_master(self):
         self.play("one system call of the master fails", lambda store, rng: store.master,
                   MASTER_CALLS)
+
+
+class AnswersTest(ClusterTest):
+    """What clients are told meanwhile."""
+
+    def test_a_new_subvolume_on_a_slow_disk(self):
+        """Writes are taken between the moment at which it is made and that at which it has an owner."""
+        means.need_strace()
+        c = self.new_cluster(volumes=1, subvolumes=2, master_options=["--voltimeout", "60s"])
+        made = c.volumes[0].dir + "/sv00"
+
+        def is_claimed():
+            self.assertEqual(fetch("GET", c.url + "/admin/ready").body, b"ready\n")
+            return os.path.exists(made + "/.larder/owner")
+        with Injection(c.volumes[0].process, "fsync", "delay_enter=500000"):
+            os.mkdir(made)
+            poll("it is claimed", 60 * SLOW, is_claimed)
+        for n in range(10):
+            self.expect(c.put("/%d" % n, "x"), 201)
+
+    def test_the_reason_of_a_volume(self):
+        means.need_strace()
+        c = self.new_cluster(volumes=1, master_options=["--voltimeout", "60s"])
+        with Injection(c.volumes[0].process, "fsetxattr", "error=EMFILE"):
+            self.assertIn(b"(HTTP 503): too many requests at once", self.expect(c.put("/k", "x"), 503).body)
 
 
 class KilledAtTest(FaultTest):
