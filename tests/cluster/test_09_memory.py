@@ -52,12 +52,13 @@ class MemoryTest(ClusterTest):
         os.remove(source)
 
     def test_many_at_once(self):
-        # On a busy machine a volume may be silent for a while; what counts here is memory.
+        # What counts here is memory. Under this load a volume may be silent for a while, and a disk may
+        # stand for more than 10 s: who comes then is rightly told to try again.
         c = self.new_cluster(volumes=3, master_options=["--voltimeout", "60s"])
         size = (2 if SMALL else 64) * MIB
         source, digest = self.make_file(c, size)
         uploads = [subprocess.Popen(["curl", "-q", "-sS", "--fail-with-body", "-T", source, "-H", "Expect:",
-                                     c.key_url("/many/%d" % i)],
+                                     "--retry", "30", c.key_url("/many/%d" % i)],
                                     stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
                    for i in range(64)]
         errors = [(u.communicate()[0], u.returncode) for u in uploads]
