@@ -273,9 +273,10 @@ static inline void twin_forget(int fd, uint64_t offset, uint64_t len)
     disk_real.forget(fd, offset, len);
 }
 
-static inline int twin_cached(int fd, uint64_t offset, uint64_t len)
+/* The test says what is in the page cache: the kernel drops pages when it likes. */
+static inline int twin_cached(int fd UNUSED, uint64_t offset UNUSED, uint64_t len UNUSED)
 {
-    return is_uncached() ? 0 : disk_real.cached(fd, offset, len);
+    return !is_uncached();
 }
 
 static inline int twin_spread(int fd, uint64_t offset, uint64_t len)

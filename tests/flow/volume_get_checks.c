@@ -150,6 +150,21 @@ START_TEST(test_verified_once)
 }
 END_TEST
 
+/* The same by the kernel's word. It may drop a page at any time, but not each time. */
+START_TEST(test_in_the_real_cache)
+{
+    enum { READS = 10 };
+    begin(path, sizes[_i]);
+    volume_stop();
+    volume_start(&disk_unsynced);
+    for (int i = 0; i < READS; i++)
+        ck_assert(value_is(path, value, sizes[_i]));
+    ck_assert_uint_gt(verified(), 0);
+    ck_assert_uint_lt(verified(), READS);
+    end();
+}
+END_TEST
+
 /* What has left the page cache comes from the disk: verified each time. */
 START_TEST(test_out_of_the_cache)
 {
@@ -402,6 +417,7 @@ int main(void)
     TCase *tcase = tcase_create("get");
     tcase_set_timeout(tcase, 110);
     tcase_add_loop_test(tcase, test_verified_once, 0, SIZES);
+    tcase_add_loop_test(tcase, test_in_the_real_cache, 0, SIZES);
     tcase_add_loop_test(tcase, test_out_of_the_cache, 0, SIZES);
     tcase_add_test(tcase, test_empty_value);
     tcase_add_test(tcase, test_plain_files);
