@@ -165,6 +165,9 @@ class DisksTest(unittest.TestCase):
         poll("it counts as hanging", 60 * SLOW, lambda: self.states()["sv00"] == "missing")
         upload.send(b"b")
         self.assertEqual(self.put("/sv00/aa/bb/late"), 503)
+        join = fetch("POST", self.volume.url + "/sv00/aa/bb/joined", b"/sv00/aa/bb/first\n",
+                     {"Larder-Joined": "1"}, timeout=10 * SLOW)
+        self.assertEqual(join.status, 503)
         disk.go_on()
         self.assertEqual(upload.answer().status, 201)
         poll("the log tells of it", 30 * SLOW, lambda: "event=hung" in self.volume.log_text())

@@ -200,6 +200,8 @@ static void parts_ended(void *arg, enum status st)
         st = ST_BAD_REQUEST;
     if (!st)
         st = buf_ok(&pull->parts) ? flow_fields(&pull->flow, &pull->fields) : ST_NO_MEMORY;
+    if (!st)
+        st = flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
     flow_run_in(pull->flow.service->pulls->queues, &pull->flow, st, pull_work, pull_finish);
 }
 
