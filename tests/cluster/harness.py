@@ -497,6 +497,12 @@ class ClusterTest(unittest.TestCase):
                       lambda: next((a for a in [request()] if a.status != 409), None))
         return self.expect(answer, *statuses)
 
+    def patiently(self, request, *statuses):
+        """As expect(), where gigabytes were just written: a disk that stands for 10 s is away (503)."""
+        answer = poll("the disk goes on", 120 * SLOW,
+                      lambda: next((a for a in [request()] if a.status != 503), None))
+        return self.expect(answer, *statuses)
+
     def expect(self, answer, *statuses):
         """The answer has one of these statuses."""
         if answer.status not in statuses:

@@ -13,7 +13,7 @@ class LatencyTest(ClusterTest):
 
     OPTIONS = {"volumes": 3}
 
-    def measure(self, seconds):
+    def measure(self, seconds, *statuses):
         """How long answers of the master took, sorted, in milliseconds."""
         c, took = self.cluster, []
         client, end = Client(), time.monotonic() + seconds
@@ -24,7 +24,7 @@ class LatencyTest(ClusterTest):
                     began = time.monotonic()
                     answer = client.request("GET", c.url + path, follow=False)
                     took.append((time.monotonic() - began) * 1000)
-                    self.expect(answer, 200, 302, 404)
+                    self.expect(answer, 200, 302, 404, *statuses)
                     time.sleep(0.005)  # a client of many, not a load of its own
         finally:
             client.close()
@@ -68,7 +68,7 @@ class LatencyTest(ClusterTest):
         try:
             took = []
             while any(u.poll() is None for u in uploads):
-                took += self.measure(0.2)
+                took += self.measure(0.2, 503)  # the disk may stand under this load
             # All processors and the disk are busy now: the scheduler alone takes its time.
             self.check("ten clients upload", sorted(took), 250 * SLOW)
         finally:
@@ -76,7 +76,7 @@ class LatencyTest(ClusterTest):
                 upload.wait()
         self.assertEqual([u.returncode for u in uploads], [0] * 10)
         for i in range(10):
-            self.expect(c.request("HEAD", "/upload/%d" % i), 200)
+            self.patiently(lambda: c.request("HEAD", "/upload/%d" % i), 200)
 
 
 if __name__ == "__main__":

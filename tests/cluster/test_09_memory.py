@@ -29,7 +29,7 @@ class MemoryTest(ClusterTest):
         self.assertLessEqual(peak, limit * SPARE * MIB)
 
     def test_one_large_value(self):
-        c = self.new_cluster(volumes=3)
+        c = self.new_cluster(volumes=3, master_options=["--voltimeout", "60s", "--min-replicas", "3"])
         size = (64 if SMALL else 1024) * MIB
         source, digest = self.make_file(c, size)
         for i, args in enumerate((("-T", source), ("-T", source, "-H",
@@ -38,7 +38,7 @@ class MemoryTest(ClusterTest):
                 continue  # once is enough for so many bytes
             key = "/large/%d" % i
             self.expect(c.curl(key, *args, timeout=300), 201)
-            answer = self.expect(c.request("HEAD", key), 200)
+            answer = self.patiently(lambda: c.request("HEAD", key), 200)
             self.assertEqual(answer.headers["content-length"], str(size))
             self.assertEqual(answer.hops[0][1]["content-md5"], digest)
         read = subprocess.run(["sh", "-c", 'curl -sL "$1" | md5sum', "-", c.key_url("/large/0")],
@@ -64,7 +64,7 @@ class MemoryTest(ClusterTest):
         errors = [(u.communicate()[0], u.returncode) for u in uploads]
         self.assertEqual([e for e in errors if e[1]], [])
         for i in range(64):
-            answer = self.expect(c.request("HEAD", "/many/%d" % i, follow=False), 302)
+            answer = self.patiently(lambda: c.request("HEAD", "/many/%d" % i, follow=False), 302)
             self.assertEqual(answer.headers["content-md5"], digest)
         self.check_memory("64 x %d MiB" % (size // MIB), c.master, 192)
         for volume in c.volumes:

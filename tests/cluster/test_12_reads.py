@@ -242,7 +242,7 @@ class DiskTest(ReadsTest):
             self.skipTest("needs Linux 6.5")
         for i, (key, value) in enumerate(values.items()):
             url, path = self.copy(c, key)
-            for round_ in range(2):
+            for _round in range(10):
                 before = self.metric(v, "reads_verified_total")
                 forget_pages(path)
                 for _ in range(3):

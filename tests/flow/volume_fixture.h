@@ -89,7 +89,13 @@ static inline void volume_start(const struct disk *disk)
 static inline void volume_stop(void)
 {
     http_fetcher_free(fetcher);
-    ck_assert(server_stop(volume, 10000));
+    /* It gives a look at the disk two seconds, and the real one may stand for longer. */
+    uint64_t began = loop_now_ms();
+    bool stopped = server_stop(volume, 10000);
+    ck_assert_msg(stopped || loop_now_ms() - began < 10000, "requests are still under way");
+    while (!stopped && loop_now_ms() - began < 30000)
+        stopped = server_stop(volume, 0);
+    ck_assert(stopped);
     server_free(volume);
     config_free(&volume_config);
 }
