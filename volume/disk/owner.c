@@ -588,6 +588,8 @@ enum status owners_claim(struct subvolumes *all, unsigned subvolume,
     enum status st = ST_NOT_FOUND;
     why[0] = '\0';
     int root = sub ? enter_disk(sub, &st) : -1;
+    if (st == ST_BUSY)
+        (void)snprintf(why, OWNERS_WHY, "the disk is slow or busy; try again later");
     if (root < 0)
         return st;
     st = claim_disk(subvolume_owner(sub), claim, root, why);
