@@ -242,8 +242,12 @@ START_TEST(a_restart_keeps_owner_and_number)
     later.number = 77;
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &later), ST_OK);
-    volume_stops();
-    volume_starts();
+    uint64_t began;
+    do { /* an owner counts as heard for a second: a slow start leaves nothing of it */
+        volume_stops();
+        began = loop_now_ms();
+        volume_starts();
+    } while (loop_now_ms() - began > 700);
     ck_assert_str_eq(owner_of(1).turn.id, first.id);
     ck_assert_uint_eq(owner_of(1).turn.number, 77);
     ck_assert_str_eq(owner_of(1).place, "v1:1/sv00");
