@@ -288,9 +288,21 @@ class Cluster:
         return Server("master", argv, self.port, "/admin/health", self.path("master.log"))
 
     def start_master(self, ready=True):
+        first = not os.path.exists(self.master.log)
         self.master.start()
         if ready:
             self.wait_master_ready()
+        if ready and first and len(self.volumes) > self.replicas:
+            poll("all volumes are claimed", 30 * SLOW, self._are_claimed)
+
+    def _are_claimed(self):
+        """A new store is ready with as many volumes as it wants copies; tests count on all of them."""
+        answer = fetch("GET", self.url + "/admin/volumes")
+        if answer.status in (401, 403):
+            return True
+        running = [v.address for v in self.volumes if v.running()]
+        return not any(v["state"] in ("unknown", "read-only") and v["address"] in running
+                       for v in json.loads(answer.body)["volumes"])
 
     def wait_master_ready(self):
         poll("the master can write", 30 * SLOW,
