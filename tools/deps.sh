@@ -10,11 +10,12 @@ set -eu
 
 BUILD="gcc libc6-dev make pkg-config libevent-dev libleveldb-dev
     libjansson-dev libssl-dev libexpat1-dev zlib1g-dev curl lowdown dpkg-dev"
-TEST="$BUILD git check python3 nginx-light clang clang-format clang-tidy libclang-rt-dev procps
+OLDER="git libcurl4-openssl-dev" # build-commit.sh: for upgrades from 78e279e, and comparisons with it
+TEST="$BUILD $OLDER check python3 nginx-light clang clang-format clang-tidy libclang-rt-dev procps
     strace xfsprogs e2fsprogs iproute2 nftables mount util-linux etcd-server nbdkit libnbd-bin fuse3
     shellcheck python3-venv openssl rclone restic s3cmd zsh chromium chromium-driver prometheus"
 MASTERS="$BUILD etcd-server"
-BENCH="$BUILD check python3 nginx-light gnuplot-nox etcd-server"
+BENCH="$BUILD $OLDER check python3 nginx-light gnuplot-nox etcd-server"
 
 here=$(dirname "$0")
 finish()
