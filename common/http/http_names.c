@@ -32,10 +32,11 @@ enum {
 struct name {
     char host[HTTP_NAMES_HOST]; /* "": not in use */
     char addresses[HTTP_NAMES_ADDRESSES];
-    int error;          /* of the last question */
-    bool asking;        /* a thread has it: it stays where it is */
-    uint64_t fresh_ms;  /* loop_now_ms() until which there is no need to ask again */
-    uint64_t wanted_ms; /* when somebody last wanted it */
+    char preferred[ADDRESS_SIZE]; /* the address that last accepted a connection, or "" */
+    int error;                    /* of the last question */
+    bool asking;                  /* a thread has it: it stays where it is */
+    uint64_t fresh_ms;            /* loop_now_ms() until which there is no need to ask again */
+    uint64_t wanted_ms;           /* when somebody last wanted it */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* over all of it */
@@ -56,6 +57,19 @@ static void add_address(char addresses[HTTP_NAMES_ADDRESSES], const struct addri
                        address);
 }
 
+/* Needs the lock. Moves the preferred address to the front of the list, if it is in the list. */
+static void put_preferred_first(struct name *name)
+{
+    char list[HTTP_NAMES_ADDRESSES + 2], wanted[ADDRESS_SIZE + 2];
+    (void)snprintf(list, sizeof list, ",%s,", name->addresses);
+    (void)snprintf(wanted, sizeof wanted, ",%s,", name->preferred);
+    const char *found = strstr(list, wanted);
+    if (!found || found == list)
+        return;
+    size_t before = (size_t)(found - list), len = strlen(name->preferred);
+    memcpy(mempcpy(name->addresses, name->preferred, len), list, before);
+}
+
 static void *ask(void *arg)
 {
     struct name *name = arg; /* its host does not change while `asking` */
@@ -72,6 +86,7 @@ static void *ask(void *arg)
     (void)pthread_mutex_lock(&lock);
     if (!error || error == EAI_NONAME)
         memcpy(name->addresses, addresses, sizeof addresses);
+    put_preferred_first(name);
     name->error = error;
     name->fresh_ms = loop_now_ms() + (error ? FAILED_MS : FRESH_MS);
     name->asking = false;
@@ -133,4 +148,15 @@ enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRE
     }
     (void)pthread_mutex_unlock(&lock);
     return found;
+}
+
+void http_names_prefer(const char *host, const char *address)
+{
+    (void)pthread_mutex_lock(&lock);
+    struct name *name = find_name(host);
+    if (name) {
+        (void)snprintf(name->preferred, sizeof name->preferred, "%s", address);
+        put_preferred_first(name);
+    }
+    (void)pthread_mutex_unlock(&lock);
 }

@@ -21,5 +21,8 @@ enum http_name {
  * none. Any thread; never blocks. */
 enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRESSES],
                                int *error) MUST_CHECK;
+/* Records that a connection to this address of `host` succeeded. http_names_find() lists it first
+ * from then on, for as long as the host has it. */
+void http_names_prefer(const char *host, const char *address);
 
 #endif

@@ -1,10 +1,8 @@
 /*
- * An HTTP/1.1 server on one loop: our own reading of heads and bodies on plain sockets. libevent's
- * evhttp is not under it: that hands over a request only when the whole body is in memory, accepts
- * two lengths, bare LF and NUL, has no limit on connections, and drops the answer of a client that
- * half-closes. Nor are its bufferevents: version 2.1 reads 4 KiB at a time, asks FIONREAD before
- * each, and writes only after another turn through epoll: seven system calls an answer instead of
- * three.
+ * An HTTP/1.1 server on one event loop. larder-design(7), 'HTTP', explains why it does not use
+ * evhttp. It does not use bufferevents either: those of libevent 2.1 read 4 KiB at a time, call
+ * FIONREAD before each read, and write only after another epoll_wait(), which makes seven system
+ * calls per response instead of three.
  *
  * Several servers, one a loop, listen on the same port (SO_REUSEPORT). http_request.h is what a
  * handler sees of it. Everything runs on the loop's thread. SIGPIPE must be ignored: sendfile

@@ -429,7 +429,7 @@ START_TEST(connections_are_kept)
         ck_assert_int_eq(of.status, 200);
     }
     ck_assert_int_eq(atomic_load(&connections), 1);
-    const struct http_call_spec spec = {.method = "GET", .url = url("/hello"), .done = one_of_many};
+    const struct http_call_spec spec = {.method = "GET", .url = url("/five"), .done = one_of_many};
     for (int round = 0; round < 2; round++) {
         left = 5;
         for (int i = 0; i < 5; i++)
@@ -498,15 +498,51 @@ START_TEST(kept_connections_give_way)
     close(next);
     struct rlimit few = {.rlim_cur = (rlim_t)next, .rlim_max = usual.rlim_max};
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &few), 0);
-    const struct http_call_spec spec = {.method = "GET", .url = url("/hello"), .done = one_of_many};
-    struct http_call *call = http_call_start(client, &spec);
+    struct outcome unanswered = {0};
+    run(&unanswered,
+        (struct http_call_spec){.method = "GET", .url = url("/hello"), .stall_ms = 200});
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &usual), 0);
-    http_call_cancel(call);
+    ck_assert_int_eq(unanswered.st, ST_PEER_TIMEOUT); /* So the request got a connection. */
     close(other);
     port = used;
     struct outcome again = {0};
     run(&again, (struct http_call_spec){.method = "GET", .url = url("/hello")});
     ck_assert_int_eq(atomic_load(&connections), 2);
+}
+END_TEST
+
+/* libcurl counts the retries of a handle over its whole life, and gives up after five. */
+START_TEST(many_stale_connections_in_a_row)
+{
+    for (int i = 0; i < 20; i++) {
+        struct outcome of = {0};
+        run(&of, (struct http_call_spec){.method = "GET", .url = url("/once")});
+        ck_assert_int_eq(of.st, ST_OK);
+        ck_assert_str_eq(of.body, "once");
+    }
+    ck_assert_int_eq(atomic_load(&connections), 20);
+}
+END_TEST
+
+/* The server has read the request, so it may have acted on it. */
+START_TEST(a_post_is_never_repeated)
+{
+    struct outcome first = {0}, post = {0};
+    run(&first, (struct http_call_spec){.method = "GET", .url = url("/once")});
+    run(&post, (struct http_call_spec){.method = "POST", .url = url("/once")});
+    ck_assert_int_eq(post.st, ST_PEER);
+    ck_assert_int_eq(atomic_load(&connections), 1);
+}
+END_TEST
+
+START_TEST(proxy_variables_are_ignored)
+{
+    struct outcome of = {0};
+    ck_assert_int_eq(setenv("http_proxy", url(""), 1), 0);
+    ck_assert_int_eq(setenv("all_proxy", url(""), 1), 0);
+    run(&of, (struct http_call_spec){.method = "GET", .url = url("/hello")});
+    ck_assert_str_eq(of.body, "hello");
+    ck_assert_int_eq(strncmp(last_request, "GET /hello ", 11), 0);
 }
 END_TEST
 
@@ -612,6 +648,9 @@ int main(void)
                                   nobody_there,
                                   connections_are_kept,
                                   kept_connections_give_way,
+                                  many_stale_connections_in_a_row,
+                                  a_post_is_never_repeated,
+                                  proxy_variables_are_ignored,
                                   a_loop_that_stood_still,
                                   cancelled_calls_are_silent,
                                   what_is_given_up_is_not_sent_later,

@@ -25,6 +25,7 @@ enum { BIG = 1024 * 1024, REQUEST_MAX = 4 * BIG };
 static int listener;
 static int port;
 static atomic_int connections;
+static pthread_barrier_t five;
 static char last_request[REQUEST_MAX]; /* written before its answer, read after it */
 static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER; /* of several connections' threads */
 
@@ -106,7 +107,9 @@ static inline bool answer(int fd, const char *text)
     if (!path)
         return false;
     path++;
-    if (strncmp(path, "/hello ", 7) == 0)
+    if (strncmp(path, "/five ", 6) == 0) /* It responds once five such requests are waiting. */
+        (void)pthread_barrier_wait(&five);
+    if (strncmp(path, "/hello ", 7) == 0 || strncmp(path, "/five ", 6) == 0)
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nX-Word: one\r\n\r\nhello");
     else if (strncmp(path, "/head ", 6) == 0)
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 500\r\n\r\n");
@@ -128,7 +131,11 @@ static inline bool answer(int fd, const char *text)
         send_text(fd, "HTTP/1.1 200 OK\r\n\r\nhello");
     else if (strncmp(path, "/last ", 6) == 0) /* it does not say that it closes */
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nlast");
-    else if (strncmp(path, "/junk ", 6) == 0)
+    else if (strncmp(path, "/once ", 6) == 0) { /* It hangs up after reading the next request. */
+        send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nonce");
+        (void)!recv(fd, (char[1024]){0}, 1024, 0);
+        return false;
+    } else if (strncmp(path, "/junk ", 6) == 0)
         send_text(fd, "220 mail.example.com ESMTP\r\n\r\n");
     else if (strncmp(path, "/more ", 6) == 0)
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nmore than that");
@@ -190,6 +197,7 @@ static inline int listen_somewhere(int *on)
 static inline void start_peer(void)
 {
     pthread_t thread;
+    ck_assert_int_eq(pthread_barrier_init(&five, NULL, 5), 0);
     listener = listen_somewhere(&port);
     ck_assert_int_eq(pthread_create(&thread, NULL, accept_all, NULL), 0);
     (void)pthread_detach(thread);

@@ -37,10 +37,10 @@
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/format/shard_map.h"
-#include "common/http/http_answer.h"
 #include "common/http/http_signing.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/bench/benchreport.h"
+#include "tools/larder/bench/http_answer.h"
 
 enum {
     HOPS_MAX = 50, /* as curl: shards send a key to and fro until both know of a move */

@@ -3,7 +3,7 @@
  * body by length, by chunks, or up to the end of the connection. Answers of 1xx are skipped: what
  * follows them is the answer (RFC 9110, 15.2).
  */
-#include "common/http/http_answer.h"
+#include "tools/larder/bench/http_answer.h"
 
 #include <string.h>
 #include <strings.h>

@@ -1,5 +1,5 @@
 /* Answers to our own requests, read in whatever pieces they come. */
-#include "common/http/http_answer.h"
+#include "tools/larder/bench/http_answer.h"
 
 #include <string.h>
 

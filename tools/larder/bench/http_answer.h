@@ -3,8 +3,8 @@
  * sockets. Strict, since our peers are masters, volumes and proxies before them, which all write
  * CRLF: what cannot be understood ends the exchange, and the connection with it.
  */
-#ifndef LARDER_COMMON_HTTP_ANSWER_H
-#define LARDER_COMMON_HTTP_ANSWER_H
+#ifndef LARDER_BENCH_HTTP_ANSWER_H
+#define LARDER_BENCH_HTTP_ANSWER_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,0 +1,69 @@
+/*
+ * The internals of the HTTP client, which is made of these files:
+ *
+ *   http_client.c    writes and signs a request, and reports the result to the caller
+ *   http_transfer.c  sends one request with libcurl
+ *   http_sockets.c   watches libcurl's sockets on the event loop
+ *   http_response.c  stores the response
+ *
+ * Everything runs on the thread of the client's event loop, so nothing is locked.
+ */
+#ifndef LARDER_COMMON_HTTP_CALL_H
+#define LARDER_COMMON_HTTP_CALL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/queue.h>
+
+#include "common/base/buf.h"
+#include "common/http/http_client.h"
+#include "common/http/http_names.h"
+#include "common/http/http_response.h"
+
+enum { HTTP_ORIGIN_SIZE = HTTP_NAMES_HOST + 24 };
+
+struct http_call {
+    struct http_client *client;
+    LIST_ENTRY(http_call) entry;
+    struct http_call_spec spec;    /* of its pointers, only `body` and `arg` are still valid */
+    char origin[HTTP_ORIGIN_SIZE]; /* "scheme://host:port"; empty if the URL is invalid */
+    struct buf request;            /* the request line and the signed headers */
+    bool repeatable;               /* it may be sent again if a reused connection was closed */
+    uint64_t deadline_ms;          /* on the clock of loop_now_ms(); 0 if it has none yet */
+    struct http_transfer *transfer;
+    struct http_response response;
+    char why[200]; /* see http_call_why() */
+};
+
+struct http_client {
+    struct loop *loop;
+    struct http_transfers *transfers;
+    LIST_HEAD(, http_call) calls;
+};
+
+/* --- http_client.c --- */
+
+/* Returns true, and records the reason, if the server demands TLS or rejects our signature. Such a
+ * server has not looked at the request, so the caller is told that it is unreachable. */
+bool http_call_is_turned_away(struct http_call *call) MUST_CHECK;
+/* Passes part of the response body to the caller's `write` function, or stores it if there is none.
+ * An error means that the call must end with that status. */
+enum status http_call_deliver(struct http_call *call, const char *data, size_t len) MUST_CHECK;
+/* Calls the caller's `done` function and frees the call, which must not have a transfer. */
+void http_call_finish(struct http_call *call, enum status st);
+
+/* --- http_transfer.c --- */
+
+/* Returns NULL if memory runs out. */
+struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle) MUST_CHECK;
+/* All transfers must have ended. NULL is allowed. */
+void http_transfers_free(struct http_transfers *transfers);
+
+/* Starts sending the call, and later ends it with http_call_finish(), but never before returning.
+ * Returns false if memory runs out. */
+bool http_transfer_start(struct http_call *call) MUST_CHECK;
+void http_transfer_resume(struct http_transfer *transfer);
+/* Aborts the transfer and detaches it from its call. */
+void http_transfer_cancel(struct http_transfer *transfer);
+
+#endif

@@ -1,0 +1,115 @@
+#include "common/http/http_sockets.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+struct http_socket {
+    struct http_sockets *sockets;
+    int fd;
+    bool ours;     /* it came from http_sockets_open(), so we will know when it is closed */
+    bool released; /* libcurl does not want its events at the moment */
+    const void *user;
+    struct loop_watch *watch;
+    bool readable, writable; /* the events of `watch` */
+};
+
+/* Returns the entry for a descriptor and creates it if necessary. Returns NULL without memory. */
+static struct http_socket *entry_for(struct http_sockets *sockets, int fd)
+{
+    size_t old_size = sockets->table_size, size = 2 * (size_t)fd + 1;
+    if ((size_t)fd >= old_size) {
+        struct http_socket **table =
+            reallocarray(sockets->table, size, sizeof(struct http_socket *));
+        if (!table)
+            return NULL;
+        memset(table + old_size, 0, (size - old_size) * sizeof(struct http_socket *));
+        sockets->table = table;
+        sockets->table_size = size;
+    }
+    if (!sockets->table[fd] && (sockets->table[fd] = malloc(sizeof(struct http_socket))))
+        *sockets->table[fd] = (struct http_socket){.sockets = sockets, .fd = fd};
+    return sockets->table[fd];
+}
+
+static void unwatch(struct http_socket *entry)
+{
+    loop_watch_free(entry->watch);
+    entry->watch = NULL;
+}
+
+int http_sockets_open(struct http_sockets *sockets, int family, int type, int protocol)
+{
+    int fd = socket(family, type | SOCK_CLOEXEC, protocol);
+    if (fd < 0)
+        return -1;
+    struct http_socket *entry = entry_for(sockets, fd);
+    if (!entry) {
+        (void)close(fd);
+        errno = ENOMEM;
+        return -1;
+    }
+    entry->ours = true;
+    sockets->open_count++;
+    return fd;
+}
+
+/* The watch is removed first, because another thread may reuse the descriptor at once. */
+int http_sockets_close(struct http_sockets *sockets, int fd)
+{
+    struct http_socket *entry = sockets->table[fd];
+    unwatch(entry);
+    entry->ours = false;
+    entry->user = NULL;
+    sockets->open_count--;
+    return close(fd);
+}
+
+static void socket_ready(void *arg, bool readable, bool writable)
+{
+    struct http_socket *entry = arg;
+    if (entry->released)
+        unwatch(entry);
+    else
+        entry->sockets->ready(entry->sockets->arg, entry->fd, readable, writable);
+}
+
+bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, bool writable,
+                        const void *user)
+{
+    struct http_socket *entry = entry_for(sockets, fd);
+    if (!entry)
+        return false;
+    entry->released = !readable && !writable;
+    if (entry->released) {
+        if (!entry->ours)
+            unwatch(entry);
+        return true;
+    }
+    entry->user = user;
+    if (entry->watch && entry->readable == readable && entry->writable == writable)
+        return true;
+    unwatch(entry);
+    entry->readable = readable;
+    entry->writable = writable;
+    entry->watch = loop_watch_new(sockets->loop, fd, readable, writable, socket_ready, entry);
+    return entry->watch != NULL;
+}
+
+bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const void *user)
+{
+    const struct http_socket *entry = (size_t)fd < sockets->table_size ? sockets->table[fd] : NULL;
+    return entry && entry->ours && entry->user == user;
+}
+
+void http_sockets_free(struct http_sockets *sockets)
+{
+    for (size_t fd = 0; fd < sockets->table_size; fd++) {
+        if (sockets->table[fd])
+            unwatch(sockets->table[fd]);
+        free(sockets->table[fd]);
+    }
+    free(sockets->table);
+}

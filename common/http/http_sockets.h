@@ -1,0 +1,41 @@
+/*
+ * The sockets of one libcurl multi handle, watched on an event loop. Internal to the HTTP client.
+ *
+ * libcurl asks for a socket to be watched at the start of every request and released at its end.
+ * The watch of a released socket stays in place until it fires, so that reusing a connection costs
+ * no epoll_ctl() call.
+ */
+#ifndef LARDER_COMMON_HTTP_SOCKETS_H
+#define LARDER_COMMON_HTTP_SOCKETS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+#include "common/base/loop.h"
+
+/* The caller sets the first three members and zeroes the others. */
+struct http_sockets {
+    struct loop *loop;
+    void (*ready)(void *arg, int fd, bool readable, bool writable);
+    void *arg;
+    unsigned open_count;        /* sockets from http_sockets_open() that are still open */
+    struct http_socket **table; /* indexed by descriptor */
+    size_t table_size;
+};
+
+/* Works like socket(2). The socket must be closed with http_sockets_close(). */
+int http_sockets_open(struct http_sockets *sockets, int family, int type, int protocol) MUST_CHECK;
+int http_sockets_close(struct http_sockets *sockets, int fd);
+
+/* Sets the events for which `ready` is called; with neither, the socket is released. `fd` may also
+ * be a descriptor that libcurl opened itself. Returns false if memory runs out. */
+bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, bool writable,
+                        const void *user) MUST_CHECK;
+/* Returns true if the socket is open and was last watched for `user`. */
+bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const void *user);
+
+/* Frees the table, after libcurl has closed its sockets. */
+void http_sockets_free(struct http_sockets *sockets);
+
+#endif

@@ -1,0 +1,857 @@
+/*
+ * Sends HTTP requests with libcurl's multi interface on an event loop. A transfer is one libcurl
+ * easy handle with its state. It serves one call at a time, and goes through these steps:
+ *
+ *   http_transfer_start  the request is handed to libcurl as options
+ *   resolve              the addresses of the host are looked up, without blocking
+ *   try_next_address     libcurl reuses or opens a connection to one of them
+ *   on_*                 libcurl reports progress, asks for the request body, returns the response
+ *   collect              after libcurl has returned, the caller gets data and results
+ *
+ * libcurl must not be called from its own callbacks. Therefore the only function of a caller that
+ * runs inside libcurl is `read`; received data waits until libcurl has returned.
+ *
+ * Two jobs stay with us. Names are resolved by http_names.h, because libcurl discards a DNS reply
+ * that arrives late, and blocks on its resolver thread when a transfer is cancelled. Timeouts run
+ * on our timers, because libcurl detects a stall only as an average over several seconds, and
+ * blames the server for the time in which our own thread was not scheduled.
+ */
+#include <arpa/inet.h>
+#include <assert.h>
+#include <curl/curl.h>
+#include <errno.h>
+#include <netdb.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/http/http_call.h"
+#include "common/http/http_sockets.h"
+#include "common/http/http_tls.h"
+
+enum {
+    /* libcurl allocates its buffers for every request. From 128 KiB on, the master's malloc() would
+     * map new pages each time, so streams get a little less. */
+    STREAM_BUFFER = 112 * 1024,
+    SMALL_BUFFER = 16 * 1024,
+    IDLE_SECONDS = 50, /* shorter than the idle timeout of larder's servers and of nginx */
+    RESOLVE_POLL_MS = 10,
+    RESOLVE_TIMEOUT_MS = 10 * 1000, /* a resolver repeats its query after 5 seconds */
+    CONNECT_TIMEOUT_MS = 1000,
+    SETUP_TIMEOUT_MS = 10 * 1000, /* for a TLS handshake, or for a proxy to connect */
+    SPARE_TRANSFERS = 256
+};
+
+enum stage {
+    RESOLVING, /* libcurl has the handle in all stages but this one */
+    QUEUED,
+    CONNECTING,
+    HANDSHAKING,
+    EXCHANGING
+};
+
+/* The state of one call, which is reset when the transfer is reused. */
+struct progress {
+    enum stage stage;
+    enum status failure; /* the result, if we have decided to end the transfer */
+    uint64_t resolve_deadline_ms, connect_deadline_ms;
+    uint64_t active_ms; /* when the stage began or data last moved */
+    char addresses[HTTP_NAMES_ADDRESSES];
+    const char *address, *next_address; /* point into `addresses`; NULL if none were looked up */
+    int fd;                             /* the socket that libcurl last used, or -1 */
+    int socket_error;                   /* errno, if this process could not create a socket */
+    bool evicted;                       /* an idle connection was already closed for this call */
+    unsigned attempts;                  /* how often the request has begun to leave */
+    uint64_t unread;                    /* bytes that `read` has yet to provide */
+    curl_off_t sent;                    /* bytes of the body that had left at the last timeout */
+    bool held;                          /* the caller wants no data until http_call_resume() */
+    bool paused;                        /* libcurl was told to pause in at least one direction */
+};
+
+struct http_transfer {
+    struct http_transfers *all;
+    LIST_ENTRY(http_transfer) entry; /* in all->spare, or in all->receiving if `received.len` */
+    struct http_call *call;
+    struct progress now;
+    CURL *easy;
+    struct loop_timer *timer;
+    struct loop_later later;
+    /* The server of the last call. A transfer is preferably reused for the same one. */
+    char origin[HTTP_ORIGIN_SIZE];
+    CURLU *url;
+    char host[HTTP_NAMES_HOST]; /* without brackets */
+    /* Memory that libcurl refers to. */
+    struct buf header_list; /* an array of struct curl_slist that points into the call's request */
+    struct curl_slist *connect_to;
+    char error[CURL_ERROR_SIZE];
+    /* libcurl passes on 16 KiB at a time. The caller gets everything that one read produced. */
+    struct buf received;
+};
+
+struct http_transfers {
+    struct loop *loop;
+    CURLM *multi;
+    struct http_sockets sockets;
+    struct loop_timer *timer; /* libcurl's timeout */
+    struct loop_later later;  /* the same, if it is zero */
+    bool in_libcurl;
+    bool evicting; /* the number of connections is capped; see evict_idle_connection() */
+    unsigned running, max_idle, spare_count;
+    LIST_HEAD(, http_transfer) spare, receiving;
+    struct buf spare_buffer; /* is lent to transfers as `received` */
+};
+
+static const char *proxy;
+
+void http_client_use_proxy(const char *url)
+{
+    proxy = url;
+}
+
+#define SET(option, value) (curl_easy_setopt(transfer->easy, CURLOPT_##option, value) == CURLE_OK)
+
+static void try_next_address(struct http_transfer *transfer);
+
+static bool is_https(const struct http_transfer *transfer)
+{
+    return strncmp(transfer->origin, "https:", 6) == 0;
+}
+
+/* An HTTP proxy forwards plain requests itself. Everything else passes through a tunnel. */
+static bool is_forwarded(const struct http_transfer *transfer)
+{
+    return proxy && strncasecmp(proxy, "socks", 5) != 0 && !is_https(transfer);
+}
+
+/* --- Ending a transfer --- */
+
+/* libcurl compares this limit with all connections, including those in use, when a transfer ends.
+ */
+static void set_running(struct http_transfers *all, unsigned running)
+{
+    all->running = running;
+    (void)curl_multi_setopt(all->multi, CURLMOPT_MAXCONNECTS,
+                            (long)all->max_idle + (running ? running - 1 : 0));
+}
+
+/* Takes the handle away from libcurl, which closes the connection if the transfer is incomplete. */
+static void leave_libcurl(struct http_transfer *transfer)
+{
+    assert(!transfer->all->in_libcurl);
+    if (transfer->now.stage == RESOLVING)
+        return;
+    (void)curl_multi_remove_handle(transfer->all->multi, transfer->easy);
+    set_running(transfer->all, transfer->all->running - 1);
+    transfer->now.stage = RESOLVING;
+    transfer->now.fd = -1;
+}
+
+static bool has_socket(const struct http_transfer *transfer)
+{
+    return http_sockets_is_used_by(&transfer->all->sockets, transfer->now.fd, transfer);
+}
+
+/* Makes the connection end with a TCP reset. After a normal close, the kernel would keep sending
+ * the request for minutes, and it could take effect long after the master has undone it. */
+static void reset_on_close(const struct http_transfer *transfer)
+{
+    const struct linger reset = {.l_onoff = 1, .l_linger = 0};
+    if (has_socket(transfer))
+        (void)setsockopt(transfer->now.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+}
+
+static void drop_received(struct http_transfer *transfer)
+{
+    if (transfer->received.len)
+        LIST_REMOVE(transfer, entry);
+    if (!transfer->received.data)
+        return;
+    buf_free(&transfer->all->spare_buffer);
+    transfer->all->spare_buffer = transfer->received;
+    buf_clear(&transfer->all->spare_buffer);
+    transfer->received = (struct buf)BUF_INIT;
+}
+
+static void transfer_free(struct http_transfer *transfer)
+{
+    curl_easy_cleanup(transfer->easy);
+    curl_url_cleanup(transfer->url);
+    curl_slist_free_all(transfer->connect_to);
+    loop_timer_free(transfer->timer);
+    buf_free(&transfer->header_list);
+    free(transfer);
+}
+
+/* Detaches the transfer from its call, and keeps it for another one if it is `clean`. libcurl never
+ * resets the pause state or the retry counter of a handle, so those disqualify it as well. */
+static void release(struct http_transfer *transfer, bool clean)
+{
+    struct http_transfers *all = transfer->all;
+    leave_libcurl(transfer);
+    drop_received(transfer);
+    loop_timer_clear(transfer->timer);
+    loop_later_clear(all->loop, &transfer->later);
+    transfer->call->transfer = NULL;
+    if (clean && !transfer->now.paused && transfer->now.attempts == 1 &&
+        all->spare_count < SPARE_TRANSFERS) {
+        (void)SET(UPLOAD_BUFFERSIZE, (long)SMALL_BUFFER); /* This frees the upload buffer. */
+        LIST_INSERT_HEAD(&all->spare, transfer, entry);
+        all->spare_count++;
+    } else {
+        transfer_free(transfer);
+    }
+}
+
+void http_transfer_cancel(struct http_transfer *transfer)
+{
+    reset_on_close(transfer);
+    release(transfer, false);
+}
+
+static void finish(struct http_transfer *transfer, enum status st)
+{
+    struct http_call *call = transfer->call;
+    if (st)
+        reset_on_close(transfer);
+    release(transfer, !st);
+    http_call_finish(call, st);
+}
+
+/* Ends the transfer at the end of this pass of the event loop. It may be called from anywhere. */
+static void fail_later(struct http_transfer *transfer, enum status st)
+{
+    if (!transfer->now.failure)
+        transfer->now.failure = st;
+    loop_later(transfer->all->loop, &transfer->later);
+}
+
+/* Records why there is no connection, for http_call_why(). */
+static void explain(struct http_transfer *transfer, CURLcode code)
+{
+    struct http_call *call = transfer->call;
+    const char *detail = transfer->error[0] ? transfer->error : curl_easy_strerror(code);
+    long number = 0;
+    if (transfer->now.stage == HANDSHAKING) {
+        (void)curl_easy_getinfo(transfer->easy, CURLINFO_SSL_VERIFYRESULT, &number);
+        (void)snprintf(call->why, sizeof call->why, HTTP_TLS_FAULT "%.190s",
+                       code == CURLE_OPERATION_TIMEDOUT ? "it does not answer the handshake in time"
+                       : code == CURLE_PEER_FAILED_VERIFICATION && number
+                           ? http_tls_certificate_fault(number)
+                           : http_tls_handshake_fault(detail));
+        return;
+    }
+    if (code == CURLE_COULDNT_CONNECT)
+        (void)curl_easy_getinfo(transfer->easy, CURLINFO_OS_ERRNO, &number);
+    (void)snprintf(call->why, sizeof call->why, "%s%.190s", proxy ? HTTP_PROXY_FAULT : "",
+                   number  ? strerror((int)number)
+                   : proxy ? detail
+                           : "");
+}
+
+/* Frees a descriptor for a new connection. libcurl has no function that closes idle connections,
+ * but it closes the oldest one to stay within a limit, so one is set for its next run. */
+static bool evict_idle_connection(struct http_transfer *transfer)
+{
+    struct http_transfers *all = transfer->all;
+    if (transfer->now.evicted || all->sockets.open_count < all->running)
+        return false;
+    transfer->now.evicted = all->evicting = true;
+    (void)curl_multi_setopt(all->multi, CURLMOPT_MAX_TOTAL_CONNECTIONS,
+                            (long)all->sockets.open_count);
+    return true;
+}
+
+/* Handles libcurl's result, or a timeout of ours. */
+static void ended(struct http_transfer *transfer, CURLcode code)
+{
+    struct progress *now = &transfer->now;
+    struct http_call *call = transfer->call;
+    if (now->failure || code == CURLE_OUT_OF_MEMORY) {
+        finish(transfer, now->failure ? now->failure : ST_NO_MEMORY);
+    } else if (now->socket_error && evict_idle_connection(transfer)) {
+        now->next_address = now->address;
+        try_next_address(transfer);
+    } else if (now->socket_error) { /* The server is not to blame for this. */
+        finish(transfer, status_of_errno(now->socket_error));
+    } else if (now->stage == EXCHANGING && call->response.status == 407 && is_forwarded(transfer)) {
+        (void)snprintf(call->why, sizeof call->why,
+                       HTTP_PROXY_FAULT "it requires a valid user name and password (HTTP 407)");
+        finish(transfer, ST_UNAVAILABLE);
+    } else if (now->stage == EXCHANGING) {
+        finish(transfer, code == CURLE_OPERATION_TIMEDOUT ? ST_PEER_TIMEOUT
+                         : code || !call->response.status ? ST_PEER
+                                                          : ST_OK);
+    } else if (now->stage == CONNECTING && now->next_address &&
+               loop_now_ms() < now->connect_deadline_ms) {
+        try_next_address(transfer);
+    } else {
+        explain(transfer, code);
+        finish(transfer, ST_UNAVAILABLE);
+    }
+}
+
+/* --- Timeouts --- */
+
+/* Returns the time at which the current stage has taken too long, or 0 if there is no limit. */
+static uint64_t stage_deadline(const struct http_transfer *transfer)
+{
+    const struct progress *now = &transfer->now;
+    unsigned stall_ms = transfer->call->spec.stall_ms;
+    if (now->stage == EXCHANGING)
+        return stall_ms ? now->active_ms + stall_ms : 0;
+    if (now->stage == CONNECTING && !proxy) /* Half of the time is saved for other addresses. */
+        return now->next_address ? (now->active_ms + now->connect_deadline_ms) / 2
+                                 : now->connect_deadline_ms;
+    return now->active_ms + (stall_ms && stall_ms < SETUP_TIMEOUT_MS ? stall_ms : SETUP_TIMEOUT_MS);
+}
+
+static uint64_t next_deadline(const struct http_transfer *transfer)
+{
+    uint64_t stage = stage_deadline(transfer), total = transfer->call->deadline_ms;
+    return stage && (!total || stage < total) ? stage : total;
+}
+
+static void set_timer(struct http_transfer *transfer)
+{
+    uint64_t due = next_deadline(transfer), now_ms = loop_now_ms();
+    if (due)
+        loop_timer_set(transfer->timer, due > now_ms ? due - now_ms : 0);
+    else
+        loop_timer_clear(transfer->timer);
+}
+
+static void enter(struct http_transfer *transfer, enum stage stage)
+{
+    transfer->now.stage = stage;
+    transfer->now.active_ms = loop_now_ms();
+    set_timer(transfer);
+}
+
+/* After this thread was not scheduled for a while, timers fire before the loop has seen all
+ * sockets. A connection may then be complete although libcurl does not know it yet. */
+static bool has_unseen_progress(const struct http_transfer *transfer)
+{
+    struct pollfd socket = {.fd = transfer->now.fd,
+                            .events = transfer->now.stage == CONNECTING ? POLLOUT : POLLIN};
+    bool connects = transfer->now.stage == CONNECTING && !proxy;
+    return (connects || transfer->now.stage == HANDSHAKING) && has_socket(transfer) &&
+           poll(&socket, 1, 0) > 0;
+}
+
+static void resolve(struct http_transfer *transfer);
+
+static void timer_fired(void *arg)
+{
+    struct http_transfer *transfer = arg;
+    struct progress *now = &transfer->now;
+    curl_off_t sent = 0;
+    if (now->failure)
+        return;
+    if (now->stage == RESOLVING) {
+        resolve(transfer);
+        return;
+    }
+    /* A pause is the caller's doing. A body in memory leaves without any callback. */
+    (void)curl_easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
+    const struct http_call_spec *spec = &transfer->call->spec;
+    if (now->paused || now->held || (spec->body && sent > now->sent && sent < spec->body_length))
+        now->active_ms = loop_now_ms();
+    now->sent = sent;
+    uint64_t due = next_deadline(transfer);
+    if (!due || loop_now_ms() < due || has_unseen_progress(transfer))
+        set_timer(transfer);
+    else
+        ended(transfer, CURLE_OPERATION_TIMEDOUT);
+}
+
+/* --- libcurl's callbacks for one transfer --- */
+
+/* If a reused connection turns out to be closed, libcurl repeats the request whatever its method.
+ * Returns false if that is not safe. */
+static bool may_send(struct http_transfer *transfer)
+{
+    if (transfer->now.attempts && !transfer->call->repeatable)
+        fail_later(transfer, ST_PEER);
+    return !transfer->now.failure;
+}
+
+static curl_socket_t on_open_socket(void *arg, curlsocktype kind UNUSED, struct curl_sockaddr *to)
+{
+    struct http_transfer *transfer = arg;
+    struct progress *now = &transfer->now;
+    unsigned timeout_ms = transfer->call->spec.connect_timeout_ms;
+    if (!may_send(transfer))
+        return CURL_SOCKET_BAD;
+    int fd = http_sockets_open(&transfer->all->sockets, to->family, to->socktype, to->protocol);
+    bool exhausted =
+        fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS);
+    now->socket_error = exhausted ? errno : 0;
+    if (!now->connect_deadline_ms)
+        now->connect_deadline_ms = loop_now_ms() + (timeout_ms ? timeout_ms : CONNECT_TIMEOUT_MS);
+    enter(transfer, CONNECTING);
+    return fd;
+}
+
+static int on_close_socket(void *sockets, curl_socket_t fd)
+{
+    return http_sockets_close(sockets, fd);
+}
+
+/* The first handshake of a process may have to read the system's CA certificates. That time does
+ * not count against the server. */
+static CURLcode on_tls_setup(CURL *easy UNUSED, void *context, void *arg)
+{
+    struct http_transfer *transfer = arg;
+    uint64_t began_ms = loop_now_ms();
+    if (!http_tls_trust(context, transfer->host))
+        return CURLE_OUT_OF_MEMORY;
+    if (transfer->call->deadline_ms)
+        transfer->call->deadline_ms += loop_now_ms() - began_ms;
+    enter(transfer, HANDSHAKING);
+    return CURLE_OK;
+}
+
+static int on_connected(void *arg, char *address, char *local_address UNUSED, int port UNUSED,
+                        int local_port UNUSED)
+{
+    struct http_transfer *transfer = arg;
+    struct progress *now = &transfer->now;
+    if (!may_send(transfer))
+        return CURL_PREREQFUNC_ABORT;
+    if (now->address && now->connect_deadline_ms)
+        http_names_prefer(transfer->host, address);
+    now->connect_deadline_ms = 0;
+    now->attempts++;
+    enter(transfer, EXCHANGING);
+    return CURL_PREREQFUNC_OK;
+}
+
+static size_t on_read(char *to, size_t size, size_t count, void *arg)
+{
+    struct http_transfer *transfer = arg;
+    struct progress *now = &transfer->now;
+    const struct http_call_spec *spec = &transfer->call->spec;
+    size_t max = now->unread < size * count ? (size_t)now->unread : size * count;
+    if (now->failure || !max)
+        return now->failure ? CURL_READFUNC_ABORT : 0;
+    size_t len = spec->read(spec->arg, to, max);
+    now->active_ms = loop_coarse_ms();
+    if (len == HTTP_READ_PAUSE) {
+        now->paused = true;
+        return CURL_READFUNC_PAUSE;
+    }
+    if (len > max || (!len && spec->body_length >= 0)) {
+        reset_on_close(transfer);
+        fail_later(transfer, ST_CLOSED);
+        return CURL_READFUNC_ABORT;
+    }
+    now->unread -= len;
+    return len;
+}
+
+static size_t on_header(char *line, size_t size, size_t count, void *arg)
+{
+    struct http_transfer *transfer = arg;
+    transfer->now.active_ms = loop_coarse_ms();
+    return http_response_add_line(&transfer->call->response, line, size * count) ? size * count : 0;
+}
+
+static size_t on_write(char *data, size_t size, size_t count, void *arg)
+{
+    struct http_transfer *transfer = arg;
+    struct http_transfers *all = transfer->all;
+    struct progress *now = &transfer->now;
+    struct buf *received = &transfer->received;
+    size_t len = size * count;
+    now->active_ms = loop_coarse_ms();
+    if (!len || now->failure)
+        return 0;
+    if (now->held || (transfer->call->spec.pause_after_write && received->len > STREAM_BUFFER)) {
+        now->paused = true;
+        return CURL_WRITEFUNC_PAUSE; /* libcurl keeps the data and offers it again. */
+    }
+    if (!received->data) {
+        *received = all->spare_buffer;
+        all->spare_buffer = (struct buf)BUF_INIT;
+    }
+    buf_add(received, data, len);
+    if (!buf_ok(received)) {
+        fail_later(transfer, ST_NO_MEMORY);
+        return 0;
+    }
+    if (received->len == len)
+        LIST_INSERT_HEAD(&all->receiving, transfer, entry);
+    return len;
+}
+
+/* --- Running libcurl --- */
+
+static struct http_transfer *transfer_of(CURL *easy)
+{
+    void *transfer = NULL;
+    (void)curl_easy_getinfo(easy, CURLINFO_PRIVATE, &transfer);
+    return transfer;
+}
+
+static void deliver(struct http_transfer *transfer)
+{
+    struct http_call *call = transfer->call;
+    enum status st = transfer->now.failure;
+    bool is_from_proxy = call->response.status == 407 && is_forwarded(transfer);
+    if (!st && !is_from_proxy) {
+        transfer->now.held = call->spec.pause_after_write && !http_call_is_turned_away(call);
+        st = http_call_deliver(call, transfer->received.data, transfer->received.len);
+        transfer->now.active_ms = loop_coarse_ms(); /* The CLI's `write` may block for long. */
+    }
+    drop_received(transfer);
+    if (st)
+        fail_later(transfer, st);
+}
+
+/* Runs after libcurl has returned. The callers' functions may start and cancel other calls. */
+static void collect(struct http_transfers *all)
+{
+    int remaining;
+    all->in_libcurl = false;
+    while (!LIST_EMPTY(&all->receiving))
+        deliver(LIST_FIRST(&all->receiving));
+    for (CURLMsg *message; (message = curl_multi_info_read(all->multi, &remaining));)
+        ended(transfer_of(message->easy_handle), message->data.result);
+}
+
+static void run(struct http_transfers *all, curl_socket_t fd, int events)
+{
+    int running;
+    all->in_libcurl = true;
+    (void)curl_multi_socket_action(all->multi, fd, events, &running);
+    if (all->evicting && fd == CURL_SOCKET_TIMEOUT) {
+        all->evicting = false;
+        (void)curl_multi_setopt(all->multi, CURLMOPT_MAX_TOTAL_CONNECTIONS, 0L);
+    }
+    collect(all);
+}
+
+static void run_socket(void *all, int fd, bool readable, bool writable)
+{
+    run(all, fd, (readable ? CURL_CSELECT_IN : 0) | (writable ? CURL_CSELECT_OUT : 0));
+}
+
+static void run_timeouts(void *all)
+{
+    run(all, CURL_SOCKET_TIMEOUT, 0);
+}
+
+static int on_set_timer(CURLM *multi UNUSED, long ms, void *arg)
+{
+    struct http_transfers *all = arg;
+    if (ms < 0)
+        loop_timer_clear(all->timer);
+    else if (ms)
+        loop_timer_set(all->timer, (uint64_t)ms);
+    else
+        loop_later(all->loop, &all->later);
+    return 0;
+}
+
+/* An error must not be returned to libcurl, which would then refuse all further transfers. */
+static int on_watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *data UNUSED)
+{
+    struct http_transfers *all = arg;
+    int events = what == CURL_POLL_REMOVE ? 0 : what;
+    struct http_transfer *transfer = events ? transfer_of(easy) : NULL;
+    bool watched = http_sockets_watch(&all->sockets, fd, events & CURL_POLL_IN,
+                                      events & CURL_POLL_OUT, transfer);
+    if (transfer)
+        transfer->now.fd = fd;
+    if (transfer && !watched)
+        fail_later(transfer, ST_NO_MEMORY);
+    return 0;
+}
+
+static void run_later(void *arg)
+{
+    struct http_transfer *transfer = arg;
+    struct http_transfers *all = transfer->all;
+    if (transfer->now.failure) {
+        finish(transfer, transfer->now.failure);
+        return;
+    }
+    transfer->now.paused = false;
+    all->in_libcurl = true; /* Unpausing may call on_write() at once. */
+    if (curl_easy_pause(transfer->easy, CURLPAUSE_CONT))
+        fail_later(transfer, ST_PEER);
+    collect(all);
+}
+
+void http_transfer_resume(struct http_transfer *transfer)
+{
+    transfer->now.held = false;
+    transfer->now.active_ms = loop_coarse_ms();
+    if (transfer->now.paused)
+        loop_later(transfer->all->loop, &transfer->later);
+}
+
+/* --- Starting a transfer --- */
+
+/* Points libcurl at the next address of a named host. libcurl reuses only connections that were
+ * made with the same address, so none is reused after the name has moved. */
+static bool select_address(struct http_transfer *transfer)
+{
+    struct progress *now = &transfer->now;
+    char rule[INET6_ADDRSTRLEN + 8];
+    curl_slist_free_all(transfer->connect_to);
+    transfer->connect_to = NULL;
+    now->address = now->next_address;
+    if (now->address) {
+        size_t len = strcspn(now->address, ",");
+        now->next_address = now->address[len] ? now->address + len + 1 : NULL;
+        (void)snprintf(rule, sizeof rule,
+                       memchr(now->address, ':', len) ? "::[%.*s]:" : "::%.*s:", (int)len,
+                       now->address);
+        transfer->connect_to = curl_slist_append(NULL, rule);
+    }
+    return SET(CONNECT_TO, transfer->connect_to) && (transfer->connect_to || !now->address);
+}
+
+static void try_next_address(struct http_transfer *transfer)
+{
+    struct http_transfers *all = transfer->all;
+    struct http_call *call = transfer->call;
+    leave_libcurl(transfer);
+    transfer->now.socket_error = 0;
+    transfer->error[0] = '\0';
+    if (!select_address(transfer) || curl_multi_add_handle(all->multi, transfer->easy)) {
+        fail_later(transfer, ST_NO_MEMORY);
+        return;
+    }
+    set_running(all, all->running + 1);
+    if (!call->deadline_ms && call->spec.timeout_ms)
+        call->deadline_ms = loop_now_ms() + call->spec.timeout_ms;
+    enter(transfer, QUEUED);
+}
+
+/* With a proxy, the name may be known only there, so it is left to libcurl and the proxy. */
+static void resolve(struct http_transfer *transfer)
+{
+    struct progress *now = &transfer->now;
+    struct in_addr numeric;
+    int error;
+    if (proxy || strchr(transfer->host, ':') || inet_pton(AF_INET, transfer->host, &numeric) == 1) {
+        try_next_address(transfer);
+        return;
+    }
+    enum http_name name = http_names_find(transfer->host, now->addresses, &error);
+    if (name == HTTP_NAME_KNOWN) {
+        now->next_address = now->addresses;
+        try_next_address(transfer);
+    } else if (name == HTTP_NAME_ASKED && loop_now_ms() < now->resolve_deadline_ms) {
+        loop_timer_set(transfer->timer, RESOLVE_POLL_MS);
+    } else {
+        (void)snprintf(transfer->call->why, sizeof transfer->call->why, "%s",
+                       gai_strerror(name == HTTP_NAME_ASKED ? EAI_AGAIN : error));
+        fail_later(transfer, ST_UNAVAILABLE);
+    }
+}
+
+/* libcurl's URL has no path, which libcurl would normalize. The path is set as the request target.
+ */
+static enum status set_origin(struct http_transfer *transfer, const char *origin)
+{
+    char *host = NULL, *port = NULL;
+    if (!*origin)
+        return ST_BAD_REQUEST;
+    if (strcmp(transfer->origin, origin) == 0)
+        return ST_OK;
+    CURLUcode code = curl_url_set(transfer->url, CURLUPART_URL, origin, CURLU_DISALLOW_USER);
+    if (!code)
+        code = curl_url_get(transfer->url, CURLUPART_HOST, &host, 0);
+    if (!code)
+        code = curl_url_get(transfer->url, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT);
+    bool valid = !code && strlen(host) < sizeof transfer->host && strcmp(port, "0") != 0;
+    if (valid) {
+        const char *name = host + (*host == '[');
+        *(char *)mempcpy(transfer->host, name, strcspn(name, "]")) = '\0';
+        (void)snprintf(transfer->origin, sizeof transfer->origin, "%s", origin);
+    }
+    curl_free(host);
+    curl_free(port);
+    return valid ? ST_OK : code == CURLUE_OUT_OF_MEMORY ? ST_NO_MEMORY : ST_BAD_REQUEST;
+}
+
+/* Cuts the header lines apart in place and lists them. In libcurl's notation, "Name;" is a header
+ * with an empty value, and "Name:" suppresses a header that libcurl would add. */
+static bool set_headers(struct http_transfer *transfer, char *line)
+{
+    static char *const suppressed[] = {"Accept:", "Expect:", "Content-Type:"};
+    struct buf *nodes = &transfer->header_list;
+    buf_clear(nodes);
+    for (char *end; (end = strstr(line, "\r\n")) && end != line; line = end + 2) {
+        *end = '\0';
+        char *colon = strchr(line, ':');
+        if (colon && !colon[1 + strspn(colon + 1, " \t")])
+            (void)stpcpy(colon, ";");
+        buf_add(nodes, &(struct curl_slist){.data = line}, sizeof(struct curl_slist));
+    }
+    for (size_t i = 0; i < sizeof suppressed / sizeof *suppressed; i++)
+        buf_add(nodes, &(struct curl_slist){.data = suppressed[i]}, sizeof(struct curl_slist));
+    if (!buf_ok(nodes))
+        return false;
+    struct curl_slist *list = (void *)nodes->data;
+    for (size_t i = 1; i < nodes->len / sizeof *list; i++)
+        list[i - 1].next = &list[i];
+    return SET(HTTPHEADER, list);
+}
+
+static bool set_target(struct http_transfer *transfer, const char *target)
+{
+    if (!is_forwarded(transfer))
+        return SET(REQUEST_TARGET, target);
+    struct buf url = BUF_INIT;
+    buf_addf(&url, "%s%s", transfer->origin, target);
+    bool ok = buf_ok(&url) && SET(REQUEST_TARGET, url.data);
+    buf_free(&url);
+    return ok;
+}
+
+/* A body in memory is given as POSTFIELDS, so that a short one leaves together with the headers. */
+static bool set_body(struct http_transfer *transfer, const struct http_call_spec *spec)
+{
+    curl_off_t length = spec->body_length;
+    if ((length < 0 || length > SMALL_BUFFER) && !SET(UPLOAD_BUFFERSIZE, (long)STREAM_BUFFER))
+        return false;
+    if (spec->body || !length)
+        return SET(POSTFIELDSIZE_LARGE, length) && SET(POSTFIELDS, spec->body ? spec->body : "");
+    return SET(UPLOAD, 1L) && SET(INFILESIZE_LARGE, length);
+}
+
+/* Handles are reused without curl_easy_reset(), so every option that varies is set for each call.
+ * HTTPGET undoes NOBODY, UPLOAD and POSTFIELDS. */
+static bool set_request(struct http_transfer *transfer)
+{
+    const struct http_call_spec *spec = &transfer->call->spec;
+    char *rest = transfer->call->request.data;
+    const char *method = strsep(&rest, " "), *target = strsep(&rest, " ");
+    return set_target(transfer, target) && set_headers(transfer, strchr(rest, '\n') + 1) &&
+           SET(CUSTOMREQUEST, method) && SET(POSTFIELDS, NULL) && SET(HTTPGET, 1L) &&
+           SET(BUFFERSIZE, (long)(spec->write ? STREAM_BUFFER : SMALL_BUFFER)) &&
+           (strcmp(method, "HEAD") != 0 || SET(NOBODY, 1L)) &&
+           (!spec->has_body || set_body(transfer, spec));
+}
+
+/* Setting PROXY and NOPROXY keeps libcurl from reading them from the environment. The CA
+ * certificates come from http_tls_trust(), because libcurl would load them for each connection. */
+static bool set_fixed_options(struct http_transfer *transfer)
+{
+    return SET(PRIVATE, transfer) && SET(CURLU, transfer->url) &&
+           SET(ERRORBUFFER, transfer->error) && SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) &&
+           SET(PROTOCOLS_STR, "http,https") && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
+           SET(PROXY, proxy ? proxy : "") && SET(NOPROXY, "") &&
+           SET(SUPPRESS_CONNECT_HEADERS, 1L) && SET(MAXAGE_CONN, (long)IDLE_SECONDS) &&
+           SET(CAINFO, NULL) && SET(CAPATH, NULL) && SET(SSL_SESSIONID_CACHE, 0L) &&
+           SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(SSL_CTX_FUNCTION, on_tls_setup) &&
+           SET(SSL_CTX_DATA, transfer) && SET(OPENSOCKETFUNCTION, on_open_socket) &&
+           SET(OPENSOCKETDATA, transfer) && SET(CLOSESOCKETFUNCTION, on_close_socket) &&
+           SET(CLOSESOCKETDATA, &transfer->all->sockets) && SET(PREREQFUNCTION, on_connected) &&
+           SET(PREREQDATA, transfer) && SET(READFUNCTION, on_read) && SET(READDATA, transfer) &&
+           SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, transfer) &&
+           SET(WRITEFUNCTION, on_write) && SET(WRITEDATA, transfer);
+}
+
+/* Returns a spare transfer, preferably one whose URL is already parsed, or a new one. */
+static struct http_transfer *transfer_get(struct http_transfers *all, const char *origin)
+{
+    struct http_transfer *transfer = LIST_FIRST(&all->spare);
+    while (transfer && strcmp(transfer->origin, origin) != 0 && LIST_NEXT(transfer, entry))
+        transfer = LIST_NEXT(transfer, entry);
+    if (transfer) {
+        LIST_REMOVE(transfer, entry);
+        all->spare_count--;
+        return transfer;
+    }
+    if (!(transfer = calloc(1, sizeof *transfer)))
+        return NULL;
+    transfer->all = all;
+    transfer->later = (struct loop_later){.fn = run_later, .arg = transfer};
+    transfer->timer = loop_timer_new(all->loop, timer_fired, transfer);
+    transfer->easy = curl_easy_init();
+    transfer->url = curl_url();
+    if (transfer->timer && transfer->easy && transfer->url && set_fixed_options(transfer))
+        return transfer;
+    transfer_free(transfer);
+    return NULL;
+}
+
+bool http_transfer_start(struct http_call *call)
+{
+    const struct http_call_spec *spec = &call->spec;
+    struct http_transfer *transfer = transfer_get(call->client->transfers, call->origin);
+    if (!transfer)
+        return false;
+    transfer->call = call;
+    transfer->now = (struct progress){
+        .resolve_deadline_ms =
+            loop_now_ms() + (spec->name_timeout_ms ? spec->name_timeout_ms : RESOLVE_TIMEOUT_MS),
+        .fd = -1,
+        .unread = (uint64_t)spec->body_length};
+    call->transfer = transfer;
+    enum status st = set_origin(transfer, call->origin);
+    if (st || !set_request(transfer))
+        fail_later(transfer, st ? st : ST_NO_MEMORY);
+    else
+        resolve(transfer);
+    return true;
+}
+
+/* --- All transfers of a client --- */
+
+/* If libcurl cannot be initialized, creating a handle fails later. */
+static void init_libcurl(void)
+{
+    http_tls_init();
+    (void)curl_global_init(CURL_GLOBAL_DEFAULT);
+}
+
+struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, init_libcurl);
+    struct http_transfers *all = calloc(1, sizeof *all);
+    if (!all)
+        return NULL;
+    all->loop = loop;
+    all->max_idle = max_idle;
+    all->sockets = (struct http_sockets){.loop = loop, .ready = run_socket, .arg = all};
+    all->later = (struct loop_later){.fn = run_timeouts, .arg = all};
+    all->timer = loop_timer_new(loop, run_timeouts, all);
+    all->multi = curl_multi_init();
+    if (all->timer && all->multi &&
+        !curl_multi_setopt(all->multi, CURLMOPT_SOCKETFUNCTION, on_watch_socket) &&
+        !curl_multi_setopt(all->multi, CURLMOPT_SOCKETDATA, all) &&
+        !curl_multi_setopt(all->multi, CURLMOPT_TIMERFUNCTION, on_set_timer) &&
+        !curl_multi_setopt(all->multi, CURLMOPT_TIMERDATA, all) &&
+        !curl_multi_setopt(all->multi, CURLMOPT_PIPELINING, (long)CURLPIPE_NOTHING))
+        return all;
+    http_transfers_free(all);
+    return NULL;
+}
+
+/* The timers are freed last, because libcurl uses them until it is cleaned up. */
+void http_transfers_free(struct http_transfers *all)
+{
+    if (!all)
+        return;
+    struct http_transfer *next;
+    for (struct http_transfer *transfer = LIST_FIRST(&all->spare); transfer; transfer = next) {
+        next = LIST_NEXT(transfer, entry);
+        transfer_free(transfer);
+    }
+    (void)curl_multi_cleanup(all->multi);
+    http_sockets_free(&all->sockets);
+    loop_later_clear(all->loop, &all->later);
+    loop_timer_free(all->timer);
+    buf_free(&all->spare_buffer);
+    free(all);
+}
