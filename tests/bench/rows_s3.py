@@ -15,7 +15,11 @@ SIGNED = {"LARDER_ACCESS_KEY": "bench", "LARDER_SECRET_KEY": "a-secret-of-the-be
 
 
 def new_store(b, name, sync):
-    store = means.Store(b.folder(name), sync=sync)
+    return enable_s3(means.Store(b.folder(name), sync=sync))
+
+
+def enable_s3(store):
+    """Adds an S3 endpoint to a store that has not been started yet."""
     credentials, port = os.path.join(store.dir, "credentials"), means.free_port()
     with open(credentials, "w") as f:
         f.write(" ".join(SIGNED.values()) + " admin\nanonymous - admin\n")

@@ -16,6 +16,7 @@ import means
 import report
 import rows
 import rows_base
+import rows_cpu
 import rows_masters
 import rows_s3
 import rows_shards
@@ -79,6 +80,7 @@ def main(wanted):
     try:
         if bench.base:
             rows_base.all_rows(bench)
+            rows_cpu.all_rows(bench)
         else:
             if means.nginx_path():
                 bench.nginx = means.Nginx(os.path.join(root, "nginx")).start()
