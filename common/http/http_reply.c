@@ -18,6 +18,7 @@
 
 #include "common/base/log.h"
 #include "common/base/version.h"
+#include "common/http/conditions.h"
 #include "common/http/http_conn.h"
 
 enum {
@@ -71,21 +72,14 @@ static bool has_field(const struct http_request *req, const char *line_start)
  * time() costs a fifth of what a clock with milliseconds does. */
 static const char *usual_lines(struct http_server *server)
 {
-    /* RFC 9110, section 5.6.7 (IMF-fixdate). By hand: strftime would speak the locale's language.
-     */
-    static const char days[7][4] = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
-    static const char months[12][4] = {"Jan", "Feb", "Mar", "Apr", "May", "Jun",
-                                       "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
     time_t now = time(NULL);
-    struct tm at = {0};
     if (now == server->usual_when)
         return server->usual;
-    (void)gmtime_r(&now, &at);
+    char date[DATE_SIZE];
+    date_format(now, date);
     (void)snprintf(server->usual, sizeof server->usual,
-                   "Server: %.40s/%s\r\nDate: %s, %02d %s %04d %02d:%02d:%02d GMT\r\n"
-                   "Larder-Request-Id: ",
-                   server->options.name, LARDER_VERSION, days[at.tm_wday], at.tm_mday,
-                   months[at.tm_mon], at.tm_year + 1900, at.tm_hour, at.tm_min, at.tm_sec);
+                   "Server: %.40s/%s\r\nDate: %s\r\nLarder-Request-Id: ", server->options.name,
+                   LARDER_VERSION, date);
     server->usual_when = now;
     return server->usual;
 }
