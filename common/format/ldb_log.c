@@ -19,23 +19,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/crc.h"
+
 /* The format: blocks of 32 KiB; in them records of checksum (4), length (2), type (1) and data, all
  * little-endian; the rest of a block that is too short for a header is zeros. Types: 1 full, 2
  * first, 3 middle, 4 last; no record crosses the end of a block. */
 enum { BLOCK = 32768, HEADER = 7, TYPE_MAX = 4 };
-
-/* CRC-32C (Castagnoli; 0x82f63b78 is its polynomial with the bits reversed) of type and data, a bit
- * at a time: only what looks like a record is ever summed. */
-static uint32_t crc32c(const unsigned char *data, size_t len)
-{
-    uint32_t crc = 0xffffffff;
-    for (size_t i = 0; i < len; i++) {
-        crc ^= data[i];
-        for (int bit = 0; bit < 8; bit++)
-            crc = crc & 1 ? (crc >> 1) ^ 0x82f63b78 : crc >> 1;
-    }
-    return ~crc;
-}
 
 static size_t record_length(const unsigned char *at)
 {
@@ -49,7 +38,7 @@ static bool is_record(const unsigned char *at, size_t room)
         return false;
     uint32_t stored =
         (uint32_t)at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16 | (uint32_t)at[3] << 24;
-    uint32_t crc = crc32c(at + 6, record_length(at) + 1);
+    uint32_t crc = crc32c_update(0, at + 6, record_length(at) + 1); /* covers type and data */
     return stored == ((crc >> 15 | crc << 17) + 0xa282ead8); /* stored masked: util/crc32c.h */
 }
 

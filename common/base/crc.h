@@ -1,0 +1,14 @@
+/*
+ * The two CRCs that zlib does not provide. Pass 0 as `crc` for the first piece of the data, and the
+ * previous result for each further piece. Both functions are thread-safe.
+ */
+#ifndef LARDER_COMMON_CRC_H
+#define LARDER_COMMON_CRC_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+uint32_t crc32c_update(uint32_t crc, const void *data, size_t len);
+uint64_t crc64nvme_update(uint64_t crc, const void *data, size_t len);
+
+#endif
