@@ -110,15 +110,18 @@ enum naming name_naming(const struct key *key, uint64_t generation)
 
 /* Decodes base64 text into a key that `aa` and `bb` belong to. Two bytes of the MD5 let one in
  * 65,536 wrong guesses through, and a guess must be the base64 of a key besides. */
-static bool decode_key(const char *text, size_t len, const unsigned char aabb[2], struct key *key)
+static enum status decode_key(const char *text, size_t len, const unsigned char aabb[2],
+                              struct key *key)
 {
     char bytes[KEY_ROOM];
     unsigned char digest[MD5_SIZE];
     long n = base64_decode(bytes, sizeof bytes, text, len);
     if (n < 0 || key_from_bytes(key, bytes, (size_t)n))
-        return false;
-    return md5_pair(key->bytes, key->len, NULL, 0, digest) == ST_OK && digest[0] == aabb[0] &&
-           digest[1] == aabb[1];
+        return ST_NOT_FOUND;
+    enum status st = md5_pair(key->bytes, key->len, NULL, 0, digest);
+    if (st)
+        return st;
+    return digest[0] == aabb[0] && digest[1] == aabb[1] ? ST_OK : ST_NOT_FOUND;
 }
 
 /*
@@ -126,8 +129,8 @@ static bool decode_key(const char *text, size_t len, const unsigned char aabb[2]
  * The length tells how many are missing (mod 4), aa/bb whether a guess is right: each of the
  * `missing` is put behind one of the slashes that are there, from `from` on.
  */
-static bool guess_slashes(char *text, size_t len, size_t from, unsigned missing,
-                          const unsigned char aabb[2], struct key *key)
+static enum status guess_slashes(char *text, size_t len, size_t from, unsigned missing,
+                                 const unsigned char aabb[2], struct key *key)
 {
     if (missing == 0)
         return decode_key(text, len, aabb, key);
@@ -135,16 +138,18 @@ static bool guess_slashes(char *text, size_t len, size_t from, unsigned missing,
         if (text[i] != '/')
             continue;
         memmove(text + i + 1, text + i, len - i);
-        if (guess_slashes(text, len + 1, i, missing - 1, aabb, key))
-            return true;
+        enum status st = guess_slashes(text, len + 1, i, missing - 1, aabb, key);
+        if (st != ST_NOT_FOUND)
+            return st;
         memmove(text + i, text + i + 1, len - i);
     }
-    return false;
+    return ST_NOT_FOUND;
 }
 
 /* Names with a slash only: without one both namings agree, and the name has been tried as larder's.
  * The length tells one to three missing slashes; four of them look like none. */
-static bool parse_mkv(const char *name, size_t len, const unsigned char aabb[2], struct key *key)
+static enum status parse_mkv(const char *name, size_t len, const unsigned char aabb[2],
+                             struct key *key)
 {
     char text[BASE64_MAX + 4];
     size_t slashes = 0;
@@ -153,7 +158,7 @@ static bool parse_mkv(const char *name, size_t len, const unsigned char aabb[2],
     /* Beyond a few dozen slashes it is a stray file, and guessing would take long. */
     unsigned missing = (unsigned)(4 - len % 4) % 4;
     if (len > BASE64_MAX || slashes == 0 || (missing && slashes > GUESS_MAX))
-        return false;
+        return ST_NOT_FOUND;
     memcpy(text, name, len);
     return guess_slashes(text, len, 0, missing, aabb, key);
 }
@@ -241,8 +246,12 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
 
     char text[2 * BASE64_MAX] = "";
     size_t n = join_cut(text, name, name_len);
-    if (n && take_generation(text, &n, generation) && decode_key(text, n, aabb, key) &&
-        spelled_right(path, len, aabb, key, *generation)) {
+    enum status st = ST_NOT_FOUND;
+    if (n && take_generation(text, &n, generation))
+        st = decode_key(text, n, aabb, key);
+    if (st && st != ST_NOT_FOUND)
+        return st;
+    if (!st && spelled_right(path, len, aabb, key, *generation)) {
         *naming = NAMING_LARDER;
         return ST_OK;
     }
@@ -250,7 +259,5 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     *naming = NAMING_MKV;
     /* Old names without a '/' are the same as ours, but longer than a component they are only
      * theirs. */
-    if (parse_mkv(name, name_len, aabb, key))
-        return ST_OK;
-    return ST_NOT_FOUND;
+    return parse_mkv(name, name_len, aabb, key);
 }

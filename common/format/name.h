@@ -44,7 +44,8 @@ bool name_same(const struct key *key);
  * The inverse. `path` is what stands below a subvolume, "aa/bb/NAME" with or without a leading '/',
  * NAME with its directories. ST_NOT_FOUND where it is no name of a key (wrong alphabet, wrong
  * length, or MD5(key) does not begin with aa bb): a stray file. '//' that a web server merged into
- * '/' is found again by trying (the MD5 tells).
+ * '/' is found again by trying (the MD5 tells). Returns ST_INTERNAL if the MD5 could not be
+ * computed, in which case the file may well belong to a key.
  */
 enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *generation,
                        enum naming *naming) MUST_CHECK;

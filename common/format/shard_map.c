@@ -92,7 +92,10 @@ static void score_of(const char *key, size_t len, unsigned name, unsigned char s
     size_t at = sizeof digits;
     for (; name; name /= 10)
         digits[--at] = (char)('0' + name % 10);
-    (void)!md5_pair(key, len, digits + at, sizeof digits - at, score);
+    /* Routing has no error path, and a wrong score would put the key in the wrong shard. md5_pair()
+     * has logged the reason. */
+    if (md5_pair(key, len, digits + at, sizeof digits - at, score))
+        abort();
 }
 
 struct shard_way shard_map_way(const struct shard_map *map, const char *key, size_t len)

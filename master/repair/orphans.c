@@ -71,14 +71,17 @@ static bool find_key(struct orphans *orphans, const char *file)
 {
     struct buf path = BUF_INIT;
     buf_addf(&path, "%s%s", buf_text(&orphans->path), file);
-    orphans->counts.whole = orphans->counts.whole && buf_ok(&path);
     const char *below = buf_text(&path);
     size_t sub = strncmp(below, "/sv", 3) == 0 ? 1 + strcspn(below + 1, "/") : 0;
-    bool found = buf_ok(&path) && name_parse(below + sub, path.len - sub, &orphans->key,
-                                             &orphans->generation, &orphans->naming) == ST_OK;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&path))
+        st = name_parse(below + sub, path.len - sub, &orphans->key, &orphans->generation,
+                        &orphans->naming);
+    if (st && st != ST_NOT_FOUND)
+        orphans->counts.whole = false;
     (void)snprintf(orphans->place, sizeof orphans->place, "%s%.*s", orphans->name, (int)sub, below);
     buf_free(&path);
-    return found;
+    return st == ST_OK;
 }
 
 /* True where a master of this store has written the file, and it is old enough to have been

@@ -34,13 +34,14 @@ struct reader {
     /* Of the value that is being read: */
     struct http_call *call;
     const char *place;
-    uint64_t tried;     /* its places */
-    uint64_t received;  /* of spec.length */
-    struct md5_run md5; /* of those, with spec.next */
-    uint64_t left;      /* of all values */
-    struct buf rest;    /* what came in while the sink was full */
+    uint64_t tried;    /* its places */
+    uint64_t received; /* of spec.length */
+    struct md5 *md5;   /* of those, with spec.next */
+    uint64_t left;     /* of all values */
+    struct buf rest;   /* what came in while the sink was full */
     size_t rest_used;
-    bool in_sink, freed; /* from within the sink: it is to go when that has returned */
+    enum status md5_error; /* set if the MD5 could not be computed; the copy is not to blame */
+    bool in_sink, freed;   /* from within the sink: it is to go when that has returned */
 };
 
 void reader_free(struct http_source *source)
@@ -54,6 +55,7 @@ void reader_free(struct http_source *source)
     if (reader->call)
         http_call_cancel(reader->call);
     loop_timer_free(reader->timer);
+    md5_free(reader->md5);
     buf_free(&reader->rest);
     free(reader);
 }
@@ -79,18 +81,27 @@ static bool is_wanted(const struct reader *reader, const struct http_call *call)
            stored_is_answered(reader->spec.value, call);
 }
 
-/* What is made of several values gets an MD5 of its own, which would vouch for a damaged one ever
- * after; and plain servers send what they have. False: with these bytes it ends, and is damaged. */
+/* An object made of several others gets its own MD5, which would hide a corrupt source from every
+ * later check, and nginx volumes do not verify what they send. Returns false if these bytes
+ * complete a corrupt object, or if the MD5 cannot be computed. */
 static bool is_sound(struct reader *reader, const char *data, size_t len)
 {
     unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
-    if (!reader->received)
-        md5_run_begin(&reader->md5);
-    md5_run_add(&(struct md5_more){&reader->md5, data, len});
+    if (!reader->received) {
+        md5_free(reader->md5);
+        reader->md5 = md5_new();
+    }
+    if (!reader->md5) {
+        reader->md5_error = ST_NO_MEMORY;
+        return false;
+    }
+    md5_update(reader->md5, data, len);
     if (reader->received + len < reader->spec.length)
         return true;
-    md5_run_end(&reader->md5, digest);
+    reader->md5_error = md5_finish(reader->md5, digest);
+    if (reader->md5_error)
+        return false;
     md5_hex(digest, hex);
     return !strcmp(hex, reader->spec.value->rec.md5);
 }
@@ -140,7 +151,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
         reader_free(&reader->source);
         return;
     }
-    if (reader->received < reader->spec.length)
+    if (reader->received < reader->spec.length && !reader->md5_error)
         report_failure(reader, http_call_status(call), st);
     turned(reader);
 }
@@ -207,7 +218,7 @@ static void turned(void *arg)
         http_call_cancel(reader->call);
         reader->call = NULL;
     }
-    enum status st = buf_ok(&reader->rest) ? ST_OK : ST_NO_MEMORY;
+    enum status st = buf_ok(&reader->rest) ? reader->md5_error : ST_NO_MEMORY;
     if (reader->call)
         http_call_resume(reader->call);
     else if (!st && reader->left)

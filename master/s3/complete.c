@@ -344,31 +344,38 @@ static void upload_found(void *arg, enum status st)
 }
 
 /* The MD5 of the parts' MD5s, and their number. */
-static void name_value(struct complete *complete)
+static enum status name_value(struct complete *complete)
 {
     const struct key *upload = &complete->upload.key;
     unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
-    struct md5_run run;
-    md5_run_begin(&run);
+    struct md5 *etag = md5_new();
+    if (!etag)
+        return ST_NO_MEMORY;
     for (size_t i = 0; i < part_count(complete); i++) {
         const char *md5 = part_at(complete, i)->md5;
         for (size_t k = 0; k < MD5_SIZE; k++)
             digest[k] = (unsigned char)(hex_value(md5[2 * k]) * 16 + hex_value(md5[2 * k + 1]));
-        md5_run_add(&(struct md5_more){&run, digest, MD5_SIZE});
+        md5_update(etag, digest, MD5_SIZE);
     }
-    md5_run_end(&run, digest);
+    enum status st = md5_finish(etag, digest);
+    md5_free(etag);
+    if (st)
+        return st;
     md5_hex(digest, hex);
     (void)snprintf(complete->joined, sizeof complete->joined, "%s-%u %.*s", hex,
                    (uint16_t)part_count(complete), UPLOAD_ID,
                    upload->bytes + upload->len - UPLOAD_ID);
+    return ST_OK;
 }
 
 static void document_read(void *state)
 {
     struct complete *complete = state;
-    name_value(complete);
-    if (!part_count(complete) || complete->disordered)
+    enum status st = name_value(complete);
+    if (st)
+        s3_fail(complete->s3, st, NULL);
+    else if (!part_count(complete) || complete->disordered)
         s3_refuse(complete->s3, complete->disordered ? S3_InvalidPartOrder : S3_MalformedXML, NULL);
     else if (!was_completed(complete))
         stored_find(complete->s3->worker, &complete->upload, upload_found, complete);

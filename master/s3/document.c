@@ -19,7 +19,7 @@ struct document {
     struct s3 *s3;
     const struct s3_document *kind;
     XML_Parser parser;
-    struct md5_run md5;
+    struct md5 *md5;
     struct buf text; /* of the element that is open */
     size_t bytes, unended;
     unsigned depth;
@@ -73,14 +73,29 @@ static void has_doctype(void *arg, const char *name UNUSED, const char *system U
     reject(arg);
 }
 
-static bool has_its_md5(struct document *doc)
+/* Returns ST_DIGEST if the request has a Content-MD5 header that does not match the body. */
+static enum status check_md5(struct document *doc)
 {
-    const char *told = s3_field(doc->s3, "Content-MD5");
+    const char *header = s3_field(doc->s3, "Content-MD5");
     unsigned char digest[MD5_SIZE];
-    char ours[MD5_HEX + 1], theirs[MD5_HEX + 1];
-    md5_run_end(&doc->md5, digest);
-    md5_hex(digest, ours);
-    return !told || (!md5_parse(told, theirs) && !strcmp(ours, theirs));
+    char actual[MD5_HEX + 1], expected[MD5_HEX + 1];
+    if (!header)
+        return ST_OK;
+    enum status st = md5_finish(doc->md5, digest);
+    if (st)
+        return st;
+    md5_hex(digest, actual);
+    return md5_parse(header, expected) || strcmp(actual, expected) != 0 ? ST_DIGEST : ST_OK;
+}
+
+static void document_free(struct document *doc)
+{
+    if (!doc)
+        return;
+    XML_ParserFree(doc->parser);
+    md5_free(doc->md5);
+    buf_free(&doc->text);
+    free(doc);
 }
 
 static void ended(void *arg, enum status st)
@@ -88,19 +103,17 @@ static void ended(void *arg, enum status st)
     struct document *doc = arg;
     if (!st && (doc->bad || XML_Parse(doc->parser, "", 0, XML_TRUE) != XML_STATUS_OK))
         s3_refuse(doc->s3, S3_MalformedXML, doc->kind->expected);
-    else if (st || !has_its_md5(doc))
-        s3_fail(doc->s3, st ? st : ST_DIGEST, NULL);
+    else if (st || (st = check_md5(doc)))
+        s3_fail(doc->s3, st, NULL);
     else
         doc->kind->read(doc->s3->state);
-    XML_ParserFree(doc->parser);
-    buf_free(&doc->text);
-    free(doc);
+    document_free(doc);
 }
 
 static size_t came(void *arg, const char *data, size_t len)
 {
     struct document *doc = arg;
-    md5_run_add(&(struct md5_more){&doc->md5, data, len});
+    md5_update(doc->md5, data, len);
     if (doc->kind->kept)
         buf_add(&doc->s3->document, data, len);
     doc->bytes += len;
@@ -119,14 +132,13 @@ void s3_read_document(struct s3 *s3, const struct s3_document *kind)
     static const struct http_body_sink sink = {came, ended};
     enum status st = payload_new(&s3->payload, s3->req, s3->head, &s3->signer, kind->checksums);
     struct document *doc = st ? NULL : calloc(1, sizeof *doc);
-    if (!doc || !(doc->parser = XML_ParserCreate(NULL))) {
-        free(doc);
+    if (!doc || !(doc->parser = XML_ParserCreate(NULL)) || !(doc->md5 = md5_new())) {
+        document_free(doc);
         s3_fail(s3, st ? st : ST_NO_MEMORY, NULL);
         return;
     }
     doc->s3 = s3;
     doc->kind = kind;
-    md5_run_begin(&doc->md5);
     XML_SetUserData(doc->parser, doc);
     XML_SetElementHandler(doc->parser, opened, closed);
     XML_SetCharacterDataHandler(doc->parser, said);

@@ -39,7 +39,10 @@ void roll_write(struct volumes *volumes, struct buf *out)
 static void add_digest(uint64_t *digest, const char *name, const char *facts)
 {
     unsigned char md5[MD5_SIZE];
-    (void)!md5_pair(name, strlen(name), facts, strlen(facts), md5);
+    /* With a wrong digest, shards could appear to agree on their volumes when they do not.
+     * md5_pair() has logged the reason. */
+    if (md5_pair(name, strlen(name), facts, strlen(facts), md5))
+        abort();
     for (unsigned i = 0; i < 6; i++)
         *digest ^= (uint64_t)md5[i] << 8 * i;
 }

@@ -1,6 +1,9 @@
-/* MD5: RFC 1321's own test vectors, pieces, texts, two at a time. */
+/* MD5: RFC 1321's own test vectors, incremental digests, parsing, threads and OpenSSL failures. */
 #include "common/base/md5.h"
 
+#include <openssl/crypto.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -134,123 +137,91 @@ START_TEST(refuses_what_is_no_digest)
 }
 END_TEST
 
-/* --- two at a time: the digests are those of one alone --- */
+/* --- Threads and failures --- */
 
-enum { LONGEST = 300, BYTES = 70000, ROUNDS = 500 };
+static atomic_long live_allocations; /* made by OpenSSL and not freed yet */
+static long allocations_left = -1;   /* until OpenSSL runs out of memory; -1 means no limit */
 
-static unsigned char bytes[2][BYTES];
-
-static void setup(void)
+static void *test_malloc(size_t size, const char *file UNUSED, int line UNUSED)
 {
-    srandom(7);
-    for (size_t i = 0; i < sizeof bytes; i++)
-        bytes[i / BYTES][i % BYTES] = (unsigned char)random();
+    if (allocations_left == 0)
+        return NULL;
+    if (allocations_left > 0)
+        allocations_left--;
+    live_allocations++;
+    return malloc(size);
 }
 
-static size_t below(size_t most)
+static void *test_realloc(void *old, size_t size, const char *file, int line)
 {
-    return (size_t)random() % (most + 1);
+    return old ? realloc(old, size) : test_malloc(size, file, line);
 }
 
-static void check(struct md5_run *run, const unsigned char *data, size_t len)
+static void test_free(void *memory, const char *file UNUSED, int line UNUSED)
 {
-    unsigned char digest[MD5_SIZE];
-    unsigned char expected[MD5_SIZE];
-    md5_run_end(run, digest);
-    ck_assert_int_eq(md5_pair(data, len, NULL, 0, expected), ST_OK);
-    ck_assert_mem_eq(digest, expected, MD5_SIZE);
+    if (memory)
+        live_allocations--;
+    free(memory);
 }
 
-START_TEST(every_length_cut_at_every_place)
+static void *hash_abc(void *digest)
 {
-    for (size_t len = 0; len <= LONGEST; len++)
-        for (size_t cut = 0; cut <= len; cut++) {
-            struct md5_run run;
-            md5_run_begin(&run);
-            md5_run_add(&(struct md5_more){&run, bytes[0], cut});
-            md5_run_add(&(struct md5_more){&run, bytes[0] + cut, len - cut});
-            check(&run, bytes[0], len);
-        }
-}
-END_TEST
-
-/* Both as far as the shorter one goes, then what is left. */
-static void add_both(struct md5_more *a, struct md5_more *b)
-{
-    size_t longer = a->len < b->len ? b->len - a->len : a->len - b->len;
-    md5_run_add_both(a, b);
-    ck_assert_uint_eq(a->len + b->len, longer);
-    md5_run_add(a);
-    md5_run_add(b);
-    ck_assert_uint_eq(a->len + b->len, 0);
+    return md5_pair("a", 1, "bc", 2, digest) == ST_OK ? digest : NULL;
 }
 
-START_TEST(two_of_every_two_lengths)
+static void hash_in_threads(void)
 {
-    for (size_t a = 0; a <= LONGEST; a += 3)
-        for (size_t b = 0; b <= LONGEST; b++) {
-            struct md5_run runs[2];
-            md5_run_begin(&runs[0]);
-            md5_run_begin(&runs[1]);
-            add_both(&(struct md5_more){&runs[0], bytes[0], a},
-                     &(struct md5_more){&runs[1], bytes[1], b});
-            check(&runs[0], bytes[0], a);
-            check(&runs[1], bytes[1], b);
-        }
-}
-END_TEST
-
-/* What is added next to each, of what is left; most pieces are long. */
-static size_t piece(size_t left)
-{
-    size_t n = random() % 2 ? below(BYTES / 4) : below(200);
-    return n < left ? n : left;
-}
-
-/* Values of all lengths, in pieces of all lengths, two or one at a time. */
-START_TEST(in_pieces)
-{
-    for (int round = 0; round < ROUNDS; round++) {
-        struct md5_run runs[2];
-        const size_t len[2] = {below(BYTES), below(BYTES)};
-        size_t done[2] = {0, 0};
-        md5_run_begin(&runs[0]);
-        md5_run_begin(&runs[1]);
-        while (done[0] < len[0] || done[1] < len[1]) {
-            size_t n[2];
-            struct md5_more more[2];
-            for (int i = 0; i < 2; i++) {
-                n[i] = piece(len[i] - done[i]);
-                more[i] = (struct md5_more){&runs[i], bytes[i] + done[i], n[i]};
-            }
-            int alone = (int)(random() % 3); /* 2: both */
-            if (alone == 2)
-                add_both(&more[0], &more[1]);
-            else
-                md5_run_add(&more[alone]);
-            for (int i = 0; i < 2; i++)
-                if (alone == 2 || alone == i)
-                    done[i] += n[i];
-        }
-        check(&runs[0], bytes[0], len[0]);
-        check(&runs[1], bytes[1], len[1]);
+    enum { THREADS = 8 };
+    pthread_t threads[THREADS];
+    unsigned char digests[THREADS][MD5_SIZE];
+    for (size_t i = 0; i < THREADS; i++)
+        ck_assert_int_eq(pthread_create(&threads[i], NULL, hash_abc, digests[i]), 0);
+    for (size_t i = 0; i < THREADS; i++) {
+        void *result;
+        ck_assert_int_eq(pthread_join(threads[i], &result), 0);
+        ck_assert_ptr_nonnull(result);
+        check_digest(digests[i], "900150983cd24fb0d6963f7d28e17f72");
     }
 }
+
+START_TEST(threads_free_their_contexts)
+{
+    hash_in_threads(); /* The first use allocates what the process keeps. */
+    long before = live_allocations;
+    hash_in_threads();
+    ck_assert_int_eq(live_allocations, before);
+}
 END_TEST
 
-/* Beyond 2^32 bits the length has an upper half. */
-START_TEST(a_long_value)
+static enum status hash_abc_incrementally(unsigned char digest[MD5_SIZE])
 {
-    enum { PIECE = 70000, TIMES = 7700 }; /* 539 MB of zeros */
-    unsigned char digest[MD5_SIZE];
     struct md5 *md5 = md5_new();
-    ck_assert_ptr_nonnull(md5);
-    memset(bytes, 0, sizeof bytes);
-    for (int i = 0; i < TIMES; i++)
-        md5_update(md5, bytes, PIECE);
-    ck_assert_int_eq(md5_finish(md5, digest), ST_OK);
-    check_digest(digest, "9786e8848d25bc71d269e02d6e185dbf");
+    if (!md5)
+        return ST_NO_MEMORY;
+    md5_update(md5, "abc", 3);
+    enum status st = md5_finish(md5, digest);
     md5_free(md5);
+    return st;
+}
+
+/* OpenSSL gets one more allocation in each round, until the digest succeeds. */
+START_TEST(reports_failures_and_recovers)
+{
+    unsigned char digest[MD5_SIZE];
+    hash_in_threads(); /* This loads the algorithm but gives this thread no context. */
+    for (int incremental = 0; incremental <= 1; incremental++) {
+        enum status st;
+        long limit = 0;
+        do {
+            ck_assert_int_lt(limit, 100);
+            memset(digest, 0, sizeof digest);
+            allocations_left = limit++;
+            st = incremental ? hash_abc_incrementally(digest) : md5_pair("a", 1, "bc", 2, digest);
+            allocations_left = -1;
+        } while (st);
+        ck_assert_int_gt(limit, 1);
+        check_digest(digest, "900150983cd24fb0d6963f7d28e17f72");
+    }
 }
 END_TEST
 
@@ -262,12 +233,12 @@ int main(void)
                                   running_digests_do_not_disturb_each_other,
                                   parses_hex_and_base64,
                                   refuses_what_is_no_digest,
-                                  every_length_cut_at_every_place,
-                                  two_of_every_two_lengths,
-                                  in_pieces,
-                                  a_long_value,
+                                  threads_free_their_contexts,
+                                  reports_failures_and_recovers,
                                   NULL};
+    if (!CRYPTO_set_mem_functions(test_malloc, test_realloc, test_free))
+        return EXIT_FAILURE;
     Suite *suite = suite_create("md5");
-    tcase_add_checked_fixture(suite_case(suite, "md5", tests), setup, NULL);
+    (void)suite_case(suite, "md5", tests);
     return suite_run(suite);
 }

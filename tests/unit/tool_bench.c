@@ -229,7 +229,7 @@ START_TEST(values_stay_what_they_are)
     struct benchvalue value;
     char md5[MD5_HEX + 1];
     benchvalue_of(&plan, "/bench/0000000000", 17, &value);
-    benchvalue_md5(&plan, &value, 2000000, md5);
+    ck_assert(benchvalue_md5(&plan, &value, 2000000, md5));
     ck_assert_str_eq(md5, "c25156fcdb8e1f5adc2ba7e8ba2f4d67");
     free(plan.sequence);
 }
@@ -268,7 +268,7 @@ START_TEST(the_md5_is_that_of_the_bytes)
         char own[MD5_HEX + 1];
         unsigned char digest[MD5_SIZE];
         char *bytes = whole_value(&plan, &value, sizes[i]);
-        benchvalue_md5(&plan, &value, sizes[i], told);
+        ck_assert(benchvalue_md5(&plan, &value, sizes[i], told));
         ck_assert_int_eq(md5_pair(bytes, sizes[i], NULL, 0, digest), ST_OK);
         md5_hex(digest, own);
         ck_assert_str_eq(told, own);

@@ -12,31 +12,42 @@
 #include "volume/disk/subvolumes.h"
 #include "volume/values/writing.h"
 
-/* The joined value gets an MD5 of its own, which would vouch for a damaged part ever after: so each
- * is compared with what it had. */
-static enum status add_bytes(struct join *join, const struct store_at *at,
-                             const struct store_value *part, const char *md5)
+/* Appends the part to the joined object and adds its bytes to `md5`. */
+static enum status copy_part(struct join *join, const struct store_at *at,
+                             const struct store_value *part, struct md5 *md5)
 {
     struct subvolume *sub = subvolumes_find(at->all, at->subvolume);
-    unsigned char digest[MD5_SIZE];
-    char hex[MD5_HEX + 1];
-    struct md5_run run;
-    md5_run_begin(&run);
     for (uint64_t offset = 0; offset < part->size;) {
         ssize_t got = subvolume_disk(sub)->read(part->fd, join->chunk, join->chunk_bytes, offset);
         if (got < 0 && errno == EINTR)
             continue;
         if (got <= 0)
             return got ? subvolume_error(sub, at->request, "read", at->file, errno) : ST_DIGEST;
-        struct md5_more bytes = {&run, join->chunk, (size_t)got};
-        enum status st = writing_copy(join->value, part->fd, offset, &bytes);
+        md5_update(md5, join->chunk, (size_t)got);
+        enum status st = writing_copy(join->value, part->fd, offset, join->chunk, (size_t)got);
         offset += (uint64_t)got;
         if (st || (st = join->goes_on(join->arg, (size_t)got)))
             return st;
     }
-    md5_run_end(&run, digest);
+    return ST_OK;
+}
+
+/* The joined object gets its own MD5, which would hide a corrupt part from every later check. Each
+ * part is therefore compared with its expected MD5 while it is copied. */
+static enum status add_bytes(struct join *join, const struct store_at *at,
+                             const struct store_value *part, const char *expected)
+{
+    unsigned char digest[MD5_SIZE];
+    char hex[MD5_HEX + 1];
+    struct md5 *md5 = md5_new();
+    enum status st = md5 ? copy_part(join, at, part, md5) : ST_NO_MEMORY;
+    if (!st)
+        st = md5_finish(md5, digest);
+    md5_free(md5);
+    if (st)
+        return st;
     md5_hex(digest, hex);
-    return strncmp(hex, md5, MD5_HEX) ? ST_DIGEST : ST_OK;
+    return strncmp(hex, expected, MD5_HEX) ? ST_DIGEST : ST_OK;
 }
 
 static enum status add_part(struct join *join, const char *line, size_t len)

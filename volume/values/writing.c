@@ -27,7 +27,6 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/planted.h"
-#include "volume/disk/digests.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/owner.h"
@@ -39,7 +38,6 @@
 enum {
     SPREAD_BYTES = 2 * 1024 * 1024,
     LARGE = 256 * 1024, /* what is larger keeps others from waiting for it: see disk_queue.h */
-    SINGLE = 64 * 1024, /* so many bytes are hashed at once: no look whether others have some */
     RENAME_TRIES = 3
 };
 
@@ -52,7 +50,7 @@ struct writing {
     char temp[SUBVOLUME_TEMP_NAME];
     bool has_temp; /* it is there, to be removed */
     bool direct;   /* past the page cache */
-    struct md5_run md5;
+    struct md5 *md5;
     uint64_t written;
     uint64_t spread;        /* bytes that are on their way to the disk */
     struct stat is;         /* of the temp file, when it was complete; st_ino 0: not known */
@@ -75,7 +73,9 @@ enum status writing_begin(struct writing **writing, const struct store_at *at)
     if (!w)
         return ST_NO_MEMORY;
     w->at = at;
-    md5_run_begin(&w->md5);
+    w->md5 = md5_new();
+    if (!w->md5)
+        goto no_root;
     w->root = store_enter(at, SUBVOLUME_WRITE, &w->sub, &st);
     if (w->root < 0)
         goto no_root;
@@ -89,6 +89,7 @@ enum status writing_begin(struct writing **writing, const struct store_at *at)
     st = failed(w, "make a temp file", errno);
     (void)w->disk->close(w->root);
 no_root:
+    md5_free(w->md5);
     free(w);
     return st;
 }
@@ -134,20 +135,6 @@ static enum status write_all(struct writing *w, const char *data, size_t len)
     return ST_OK;
 }
 
-/* Writes and hashes; many bytes together with those of others, if there are any. */
-static enum status write_and_hash(struct writing *w, const void *data, size_t len)
-{
-    struct digests_part part = {.more = {&w->md5, data, len}};
-    if (len <= SINGLE) {
-        md5_run_add(&part.more);
-        return write_all(w, data, len);
-    }
-    digests_offer(&part);
-    enum status st = write_all(w, data, len);
-    digests_collect(&part);
-    return st;
-}
-
 static enum status spread(struct writing *w)
 {
     if (w->direct || w->written - w->spread < SPREAD_BYTES)
@@ -163,21 +150,21 @@ enum status writing_add(struct writing *w, const void *data, size_t len)
 {
     if (w->written + len > LARGE)
         disk_queue_large(subvolume_queue(w->sub));
-    enum status st = write_and_hash(w, data, len);
+    md5_update(w->md5, data, len);
+    enum status st = write_all(w, data, len);
     return st ? st : spread(w);
 }
 
 /* What the kernel does not copy, for whatever reason, is written: that tells of a bad disk. */
-enum status writing_copy(struct writing *w, int fd, uint64_t offset, struct md5_more *bytes)
+enum status writing_copy(struct writing *w, int fd, uint64_t offset, const void *data, size_t len)
 {
-    struct md5_more ours = {&w->md5, bytes->data, bytes->len};
     off_t from = (off_t)offset;
     disk_queue_large(subvolume_queue(w->sub));
-    ssize_t n = copy_file_range(fd, &from, w->fd, NULL, bytes->len, 0);
+    md5_update(w->md5, data, len);
+    ssize_t n = copy_file_range(fd, &from, w->fd, NULL, len, 0);
     size_t copied = n > 0 ? (size_t)n : 0;
     w->written += copied;
-    enum status st = write_all(w, (const char *)bytes->data + copied, bytes->len - copied);
-    md5_run_add_both(&ours, bytes);
+    enum status st = write_all(w, (const char *)data + copied, len - copied);
     return st ? st : spread(w);
 }
 
@@ -242,7 +229,9 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
 static enum status check_digest(struct writing *w, struct writing_end *end)
 {
     unsigned char digest[MD5_SIZE];
-    md5_run_end(&w->md5, digest);
+    enum status st = md5_finish(w->md5, digest);
+    if (st)
+        return st;
     md5_hex(digest, end->md5);
     return end->expected && strcmp(end->expected, end->md5) != 0 ? ST_DIGEST : ST_OK;
 }
@@ -375,6 +364,7 @@ static void free_writing(struct writing *w)
     if (w->has_temp && w->disk->unlink(w->root, w->temp))
         (void)failed(w, "remove the temp file", errno);
     (void)w->disk->close(w->root);
+    md5_free(w->md5);
     free(w);
 }
 

@@ -32,10 +32,10 @@ void writing_bypass_cache(struct writing *writing);
 /* Adds bytes. After a failure: writing_abort(). */
 enum status writing_add(struct writing *writing, const void *data, size_t len) MUST_CHECK;
 
-/* The same with bytes that were read at `offset` of a file on this disk: the kernel copies them, or
- * shares their blocks. They are added to the digest of `bytes` on the way, which costs little. */
-enum status writing_copy(struct writing *writing, int fd, uint64_t offset,
-                         struct md5_more *bytes) MUST_CHECK;
+/* Like writing_add(), for data that was read at `offset` of the file `fd` on the same disk. The
+ * kernel copies the bytes from that file or shares their blocks. */
+enum status writing_copy(struct writing *writing, int fd, uint64_t offset, const void *data,
+                         size_t len) MUST_CHECK;
 
 struct writing_end {
     const char *type;      /* Content-Type, or NULL */

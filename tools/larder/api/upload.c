@@ -69,22 +69,34 @@ static size_t read_piece(void *arg, char *to, size_t max)
     return (size_t)n;
 }
 
-bool upload_digest(struct upload *upload, struct progress_share *share)
+/* Returns false if the file could not be read or a signal arrived. */
+static bool hash_file(struct upload *upload, struct md5 *md5)
 {
     char piece[PIECE];
-    unsigned char digest[MD5_SIZE];
-    struct md5_run run;
-    if (upload->md5[0] || upload->length < 0)
-        return true;
-    md5_run_begin(&run);
-    upload->share = share;
     for (upload->sent = 0; upload->sent < upload->length;) {
         size_t n = read_piece(upload, piece, sizeof piece);
         if (n == HTTP_READ_ABORT || interrupt_seen())
             return false;
-        md5_run_add(&(struct md5_more){&run, piece, n});
+        md5_update(md5, piece, n);
     }
-    md5_run_end(&run, digest);
+    return true;
+}
+
+bool upload_digest(struct upload *upload, struct progress_share *share)
+{
+    unsigned char digest[MD5_SIZE];
+    if (upload->md5[0] || upload->length < 0)
+        return true;
+    upload->share = share;
+    struct md5 *md5 = md5_new();
+    if (md5 && !hash_file(upload, md5)) {
+        md5_free(md5);
+        return false;
+    }
+    enum status st = md5 ? md5_finish(md5, digest) : ST_NO_MEMORY;
+    md5_free(md5);
+    if (st)
+        return complain(upload, "could not compute the MD5 of", status_text(st));
     md5_hex(digest, upload->md5);
     return true;
 }

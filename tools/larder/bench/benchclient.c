@@ -561,8 +561,9 @@ static void connection_lost(struct benchclient *client)
 }
 
 /* What the Content-MD5 says of the value, whatever the answer brought of it: the master tells it
- * with a redirect, and then not its size. */
-static bool md5_fits(const struct benchclient *client, const char *md5)
+ * with a redirect, and then not its size. Returns ST_DIGEST if it does not match, and ST_INTERNAL
+ * if the expected MD5 could not be computed. */
+static enum status check_md5(const struct benchclient *client, const char *md5)
 {
     const struct benchplan *plan = client->thread->plan;
     const struct http_answer *answer = &client->answer;
@@ -572,9 +573,10 @@ static bool md5_fits(const struct benchclient *client, const char *md5)
     if (plan->any_size)
         size = answer->status != 200 ? 0 : answer->to_head ? answer->length : answer->got;
     if (!md5 || !client->deep || !size || (size > SAMPLE_MD5_MAX && plan->check != BENCH_CHECK_ALL))
-        return true;
-    benchvalue_md5(plan, &client->value, size, own);
-    return md5_parse(md5, sent) == 0 && strcmp(sent, own) == 0;
+        return ST_OK;
+    if (!benchvalue_md5(plan, &client->value, size, own))
+        return ST_INTERNAL;
+    return md5_parse(md5, sent) == 0 && strcmp(sent, own) == 0 ? ST_OK : ST_DIGEST;
 }
 
 /* Its keys are sorted, each begins with the prefix, and there are no more than were asked for. NULL
@@ -608,6 +610,7 @@ static void answered(struct benchclient *client)
     const char *md5 = client->deep ? http_answer_field(answer, "Content-MD5") : NULL;
     uint64_t length = answer->to_head ? answer->length : answer->got;
     bool any_length = client->thread->plan->any_size || (answer->to_head && !length);
+    enum status st;
     client->wire->used = true;
     /* What has not left of a request that was answered early would be taken for the next one. */
     if (!answer->reusable || client->sent < client->whole)
@@ -633,7 +636,9 @@ static void answered(struct benchclient *client)
              "wrong bytes at offset %" PRIu64 " or soon after it (was it written with the same "
              "--seed and --prefix?)",
              client->wrong_at);
-    else if (!md5_fits(client, md5))
+    else if ((st = check_md5(client, md5)) == ST_INTERNAL)
+        fail(client, BENCH_LOCAL, "could not compute the MD5 of the value");
+    else if (st)
         fail(client, BENCH_MD5,
              "Content-MD5: %.40s is not that of the value (was it written with the same --size, "
              "--seed and --prefix?)",

@@ -192,18 +192,22 @@ bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *v
     return true;
 }
 
-void benchvalue_md5(const struct benchplan *plan, const struct benchvalue *value, uint64_t size,
+bool benchvalue_md5(const struct benchplan *plan, const struct benchvalue *value, uint64_t size,
                     char hex[MD5_HEX + 1])
 {
     unsigned char digest[MD5_SIZE];
-    struct md5_run run;
-    md5_run_begin(&run);
+    struct md5 *md5 = md5_new();
+    if (!md5)
+        return false;
     for (uint64_t offset = 0; offset < size;) {
         struct iovec piece = benchvalue_piece(plan, value, offset, size);
-        struct md5_more more = {&run, piece.iov_base, piece.iov_len};
         offset += piece.iov_len;
-        md5_run_add(&more);
+        md5_update(md5, piece.iov_base, piece.iov_len);
     }
-    md5_run_end(&run, digest);
+    enum status st = md5_finish(md5, digest);
+    md5_free(md5);
+    if (st)
+        return false;
     md5_hex(digest, hex);
+    return true;
 }

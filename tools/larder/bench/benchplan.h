@@ -130,8 +130,8 @@ struct iovec benchvalue_piece(const struct benchplan *plan, const struct benchva
 bool benchvalue_matches(const struct benchplan *plan, const struct benchvalue *value,
                         uint64_t offset, const void *data, size_t len) MUST_CHECK;
 
-/* The MD5 of its first `size` bytes, in lower-case hex. */
-void benchvalue_md5(const struct benchplan *plan, const struct benchvalue *value, uint64_t size,
-                    char hex[MD5_HEX + 1]);
+/* Computes the MD5 of the first `size` bytes, in lower-case hex. Returns false on failure. */
+bool benchvalue_md5(const struct benchplan *plan, const struct benchvalue *value, uint64_t size,
+                    char hex[MD5_HEX + 1]) MUST_CHECK;
 
 #endif

@@ -60,8 +60,11 @@ static void take_item(struct arriving *list)
     uint64_t of_name;
     enum naming naming;
     list->bad = !item;
-    if (path && generation >= 0 && !name_parse(path, strlen(path), &key, &of_name, &naming))
-        list->st = list->take(list->arg, &key, (uint64_t)generation);
+    enum status st = ST_NOT_FOUND;
+    if (path && generation >= 0)
+        st = name_parse(path, strlen(path), &key, &of_name, &naming);
+    if (st != ST_NOT_FOUND)
+        list->st = st ? st : list->take(list->arg, &key, (uint64_t)generation);
     json_free(item);
     buf_clear(&list->item);
 }

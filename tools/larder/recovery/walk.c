@@ -144,9 +144,15 @@ static bool take_file(struct walker *walker, const char *directory, const struct
                              .has_expected = item->has_expected,
                              .created = item->created,
                              .unlinked = item->unlinked};
-    if (len < 0 || (size_t)len >= sizeof path ||
-        name_parse(path, (size_t)len, &key, &file.generation, &file.naming))
+    if (len < 0 || (size_t)len >= sizeof path)
         return false;
+    enum status parsed = name_parse(path, (size_t)len, &key, &file.generation, &file.naming);
+    if (parsed == ST_NOT_FOUND)
+        return false;
+    if (parsed) {
+        *st = parsed;
+        return true;
+    }
     if (item->unreadable)
         unreadable(walker, directory, item->name);
     memcpy(file.md5, item->md5, sizeof file.md5);
@@ -256,7 +262,12 @@ static enum status take_quarantine(const struct walker *walker, const struct jso
         const char *path = json_text(json_member(json_item(list, i), "path"));
         struct key key;
         struct scan_file file = {0};
-        if (path && !name_parse(path, strlen(path), &key, &file.generation, &file.naming))
+        if (!path)
+            continue;
+        st = name_parse(path, strlen(path), &key, &file.generation, &file.naming);
+        if (st == ST_NOT_FOUND)
+            st = ST_OK;
+        else if (!st)
             st = scan_add(walker->walk->scan, SCAN_QUARANTINED, &key, walker->place, &file);
     }
     return st;
