@@ -30,8 +30,9 @@ struct trusted;
  * thread, by atomics. */
 struct service_counters {
     atomic_uint_least64_t puts, gets, deletes, unlinks, lists; /* that began */
-    atomic_uint_least64_t bytes_written;  /* of values that were acknowledged */
-    atomic_uint_least64_t holes;          /* readers sent back to a master */
+    atomic_uint_least64_t batches, batched_requests; /* batches accepted, and requests in them */
+    atomic_uint_least64_t bytes_written;             /* of values that were acknowledged */
+    atomic_uint_least64_t holes;                     /* readers sent back to a master */
     atomic_uint_least64_t reads_verified; /* values compared with their MD5 for a reader */
     atomic_uint_least64_t reads_damaged;  /* that were not what they should be, or unreadable */
 };

@@ -37,6 +37,12 @@ static bool reserve(struct buf *b, size_t more)
     return true;
 }
 
+void buf_reserve(struct buf *b, size_t more)
+{
+    if (reserve(b, more))
+        b->data[b->len] = 0;
+}
+
 char *buf_extend(struct buf *b, size_t len)
 {
     if (!reserve(b, len))
@@ -62,6 +68,16 @@ void buf_adds(struct buf *b, const char *text)
 void buf_addc(struct buf *b, char c)
 {
     buf_add(b, &c, 1);
+}
+
+void buf_add_number(struct buf *b, uint64_t number)
+{
+    char digits[24];
+    char *at = digits + sizeof digits;
+    do
+        *--at = (char)('0' + number % 10);
+    while (number /= 10);
+    buf_add(b, at, (size_t)(digits + sizeof digits - at));
 }
 
 /* Into what room there is, mostly enough. Where it is not, that tells the length, and it is

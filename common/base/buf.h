@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 
@@ -31,6 +32,11 @@ void buf_add(struct buf *b, const void *data, size_t len);
 void buf_adds(struct buf *b, const char *text);
 void buf_addc(struct buf *b, char c);
 void buf_addf(struct buf *b, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Appends a decimal number, much faster than buf_addf() does. */
+void buf_add_number(struct buf *b, uint64_t number);
+
+/* Allocates space for `more` bytes at once, which saves growing the buffer in small steps. */
+void buf_reserve(struct buf *b, size_t more);
 
 /* Appends `len` bytes that the caller writes, at once: where they are, or NULL where there is no
  * memory. The NUL behind them is there already. */

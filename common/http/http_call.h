@@ -2,6 +2,7 @@
  * The internals of the HTTP client, which is made of these files:
  *
  *   http_client.c    writes and signs a request, and reports the result to the caller
+ *   http_batch.c     combines small requests to one server into a single request
  *   http_transfer.c  sends one request with libcurl
  *   http_sockets.c   watches libcurl's sockets on the event loop
  *   http_response.c  stores the response
@@ -30,6 +31,7 @@ struct http_call {
     struct buf request;            /* the request line and the signed headers */
     bool repeatable;               /* it may be sent again if a reused connection was closed */
     uint64_t deadline_ms;          /* on the clock of loop_now_ms(); 0 if it has none yet */
+    struct http_batch *batch;      /* At most one of these two is set. */
     struct http_transfer *transfer;
     struct http_response response;
     char why[200]; /* see http_call_why() */
@@ -39,6 +41,7 @@ struct http_client {
     struct loop *loop;
     struct http_transfers *transfers;
     LIST_HEAD(, http_call) calls;
+    LIST_HEAD(, http_batch) filling, closed; /* batches that accept more calls, and all others */
 };
 
 /* --- http_client.c --- */
@@ -49,8 +52,19 @@ bool http_call_is_turned_away(struct http_call *call) MUST_CHECK;
 /* Passes part of the response body to the caller's `write` function, or stores it if there is none.
  * An error means that the call must end with that status. */
 enum status http_call_deliver(struct http_call *call, const char *data, size_t len) MUST_CHECK;
-/* Calls the caller's `done` function and frees the call, which must not have a transfer. */
+/* Calls the caller's `done` function and frees the call, which must not have a batch or a transfer.
+ */
 void http_call_finish(struct http_call *call, enum status st);
+
+/* --- http_batch.c --- */
+
+/* Adds the call to a batch for that URL, which later ends it or starts its transfer, but never
+ * before returning. Returns false if the call cannot travel in a batch. */
+bool http_batch_add(struct http_call *call, const char *url) MUST_CHECK;
+/* Takes the call out of its batch. The request may still reach the server. */
+void http_batch_remove(struct http_call *call);
+/* Aborts all batches and detaches their calls. */
+void http_batches_free(struct http_client *client);
 
 /* --- http_transfer.c --- */
 
@@ -63,6 +77,8 @@ void http_transfers_free(struct http_transfers *transfers);
  * Returns false if memory runs out. */
 bool http_transfer_start(struct http_call *call) MUST_CHECK;
 void http_transfer_resume(struct http_transfer *transfer);
+/* Returns true if the server's machine has acknowledged the whole request. */
+bool http_transfer_has_reached_server(const struct http_transfer *transfer) MUST_CHECK;
 /* Aborts the transfer and detaches it from its call. */
 void http_transfer_cancel(struct http_transfer *transfer);
 

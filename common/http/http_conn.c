@@ -64,6 +64,18 @@ static void end_tls(struct http_conn *conn, bool whole)
     conn->tls = NULL;
 }
 
+/* Hands over the response of an embedded request, or reports that there is none. */
+static void end_embedding(struct http_conn *conn, bool complete)
+{
+    struct http_embedding *embedding = &conn->embedding;
+    http_embedded_done *done = embedding->done;
+    if (!done)
+        return;
+    embedding->done = NULL;
+    conn->len = 0; /* The input may be freed by `done`. */
+    done(embedding->arg, embedding->response.data, complete ? embedding->response.len : 0);
+}
+
 /* The socket and all that hangs on it: of no use to a handler, which may take long. Where an answer
  * breaks off it ends with a reset (SO_LINGER with time 0): a client of HTTP/1.0 would take the end
  * of the connection for the end of the value. */
@@ -84,13 +96,16 @@ static void shut(struct http_conn *conn)
         (void)close(conn->socket);
     conn->socket = -1;
     http_output_drop(&conn->out);
+    end_embedding(conn, false);
 }
 
 void http_conn_close(struct http_conn *conn)
 {
     shut(conn);
     http_conn_enter(conn, HTTP_PHASE_CLOSED);
-    conn->server->stats.connections--; /* now, and not when it is freed: its descriptor is free */
+    if (!http_conn_is_embedded(conn))
+        conn->server->stats
+            .connections--; /* now, and not when it is freed: its descriptor is free */
     loop_later(conn->server->options.loop, &conn->turn);
 }
 
@@ -109,8 +124,10 @@ void http_conn_lose(struct http_conn *conn)
 void http_conn_free(struct http_conn *conn)
 {
     loop_later_clear(conn->server->options.loop, &conn->turn);
+    conn->embedding.done = NULL;
     shut(conn);
     TAILQ_REMOVE(&conn->server->conns, conn, entry);
+    buf_free(&conn->embedding.response);
     buf_free(&conn->kept);
     buf_free(&conn->request.bytes);
     buf_free(&conn->request.fields);
@@ -300,7 +317,7 @@ static void begin(struct http_conn *conn, size_t len, enum status refusal)
         log_event(LOG_DEBUG, "http", "request=%s peer=%s refused=\"%s\"", req->id, conn->peer,
                   status_text(st));
         req->body = HTTP_BODY_BROKEN;
-        bool plain = !conn->tls && url_scheme_is_tls();
+        bool plain = !conn->tls && url_scheme_is_tls() && !http_conn_is_embedded(conn);
         if (plain)
             http_reply_field(req, HTTP_TLS_FIELD, "required");
         http_reply_status(req, st, plain ? "this port speaks TLS only: use https://" : NULL);
@@ -359,7 +376,7 @@ static bool next_head(struct http_conn *conn)
 static bool serve(struct http_conn *conn)
 {
     struct http_request *req = &conn->request;
-    bool alive = conn->socket >= 0;
+    bool alive = http_conn_is_open(conn);
     if (alive && http_output_flush(conn))
         return true;
     if (req->drained && (!alive || http_output_empty(&conn->out))) {
@@ -385,10 +402,11 @@ static bool finish(struct http_conn *conn)
         conn->len = 0;
     if (!http_output_empty(&conn->out) || req->body == HTTP_BODY_WANTED)
         return false;
-    if (!req->closes && !conn->server->draining) {
+    if (!req->closes && !conn->server->draining && !http_conn_is_embedded(conn)) {
         http_conn_enter(conn, HTTP_PHASE_HEAD);
         return true;
     }
+    end_embedding(conn, true);
     end_tls(conn, true);
     if (conn->ended || (req->body == HTTP_BODY_OVER && !conn->len) ||
         shutdown(conn->socket, SHUT_WR))
@@ -451,7 +469,19 @@ static void take_turn(void *arg)
         run(conn);
 }
 
-/* --- */
+/* --- New connections --- */
+
+static void add_to_server(struct http_conn *conn, struct http_server *server, int socket)
+{
+    conn->phase = conn->tls ? HTTP_PHASE_HANDSHAKE : HTTP_PHASE_HEAD;
+    conn->server = server;
+    conn->turn = (struct loop_later){.fn = take_turn, .arg = conn};
+    conn->since = loop_coarse_ms();
+    conn->socket = socket;
+    conn->out.file = -1;
+    conn->request.conn = conn;
+    TAILQ_INSERT_TAIL(&server->conns, conn, entry);
+}
 
 bool http_conn_new(struct http_server *server, int socket, const char *peer, bool reserve)
 {
@@ -462,19 +492,32 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
         free(conn);
         return false;
     }
-    conn->phase = conn->tls ? HTTP_PHASE_HANDSHAKE : HTTP_PHASE_HEAD;
-    conn->server = server;
-    conn->turn = (struct loop_later){.fn = take_turn, .arg = conn};
-    conn->since = loop_coarse_ms();
-    conn->socket = socket;
+    add_to_server(conn, server, socket);
     conn->reserve = reserve;
-    conn->out.file = -1;
-    conn->request.conn = conn;
     (void)snprintf(conn->peer, sizeof conn->peer, "%s", peer);
-    TAILQ_INSERT_TAIL(&server->conns, conn, entry);
     server->stats.connections++;
     run(conn);
     return true;
+}
+
+/* An embedded request gets a connection without a socket, whose input has already arrived. It
+ * inherits `reserve`, so that a batch cannot get around the limit on connections. */
+void http_request_embed(const struct http_request *outer, const char *bytes, size_t len,
+                        size_t response_max, http_embedded_done *done, void *arg)
+{
+    struct http_conn *conn = calloc(1, sizeof *conn);
+    if (!conn) {
+        done(arg, NULL, 0);
+        return;
+    }
+    add_to_server(conn, outer->conn->server, -1);
+    conn->embedding = (struct http_embedding){done, arg, response_max, BUF_INIT};
+    conn->reserve = outer->conn->reserve;
+    memcpy(conn->peer, outer->conn->peer, sizeof conn->peer);
+    conn->at = bytes;
+    conn->len = len;
+    conn->ended = true;
+    run(conn);
 }
 
 /* What has arrived was sent before the client could know. */

@@ -91,6 +91,14 @@ struct http_request {
     void *drained_arg;
 };
 
+/* What stands in for the socket of an embedded request; see http_request_embed(). */
+struct http_embedding {
+    http_embedded_done *done; /* NULL after it was called */
+    void *arg;
+    size_t response_max; /* 0 for an ordinary connection */
+    struct buf response;
+};
+
 /* Owned by the server's list, from http_conn_new() to the turn after http_conn_close(). */
 struct http_conn {
     struct http_server *server;
@@ -112,6 +120,7 @@ struct http_conn {
     size_t scanned;  /* of that, for the end of a head */
     struct buf kept; /* a body that is taken as it comes needs no memory here */
 
+    struct http_embedding embedding;
     struct http_output out;
     struct http_request request;
     char peer[64]; /* "address:port" */
@@ -134,6 +143,17 @@ struct http_server {
     char usual[160];
     char bytes[HTTP_READ_MAX]; /* what is being read */
 };
+
+static inline bool http_conn_is_embedded(const struct http_conn *conn)
+{
+    return conn->embedding.response_max != 0;
+}
+
+/* Returns true while a response can still reach the client. */
+static inline bool http_conn_is_open(const struct http_conn *conn)
+{
+    return conn->socket >= 0 || conn->embedding.done;
+}
 
 /* --- http_conn.c --- */
 

@@ -84,16 +84,6 @@ static const char *usual_lines(struct http_server *server)
     return server->usual;
 }
 
-static void add_number(struct buf *out, uint64_t number)
-{
-    char digits[24];
-    char *at = digits + sizeof digits;
-    do
-        *--at = (char)('0' + number % 10);
-    while (number /= 10);
-    buf_add(out, at, (size_t)(digits + sizeof digits - at));
-}
-
 /* Answers that end with their head, whatever it says (RFC 9112, 6.3). */
 static bool is_bodiless(int status)
 {
@@ -110,7 +100,7 @@ static bool start(struct http_request *req, int status, int64_t length, bool who
     struct buf *out = &req->conn->out.text;
     assert(req->conn->phase == HTTP_PHASE_REQUEST && !req->started);
     req->started = true;
-    if (req->conn->socket < 0)
+    if (!http_conn_is_open(req->conn))
         return false;
     req->in_chunks = length < 0 && req->head.minor > 0;
     req->closes |= server->draining || (length < 0 && !req->in_chunks);
@@ -119,18 +109,20 @@ static bool start(struct http_request *req, int status, int64_t length, bool who
     if (server->options.answering)
         server->options.answering(req, server->options.arg);
     buf_adds(out, "HTTP/1.1 ");
-    add_number(out, (uint64_t)status);
+    buf_add_number(out, (uint64_t)status);
     buf_addc(out, ' ');
     buf_adds(out, status_reason(status));
     buf_adds(out, "\r\n");
-    buf_adds(out, usual_lines(server));
-    buf_adds(out, req->id);
-    buf_adds(out, "\r\n");
+    if (!http_conn_is_embedded(req->conn)) { /* The outer response has these headers. */
+        buf_adds(out, usual_lines(server));
+        buf_adds(out, req->id);
+        buf_adds(out, "\r\n");
+    }
     buf_add(out, req->fields.data, req->fields.len);
     out->failed |= !buf_ok(&req->fields);
     if (length >= 0 && !is_bodiless(status)) {
         buf_adds(out, "Content-Length: ");
-        add_number(out, (uint64_t)length);
+        buf_add_number(out, (uint64_t)length);
         buf_adds(out, "\r\n");
     }
     if (req->in_chunks)
@@ -149,7 +141,7 @@ static void finish(struct http_request *req, bool whole)
 {
     struct http_conn *conn = req->conn;
     req->drained = NULL;
-    if (whole && conn->socket >= 0) {
+    if (whole && http_conn_is_open(conn)) {
         http_conn_enter(conn, HTTP_PHASE_ANSWERED);
         http_conn_wake(conn);
         return;
@@ -253,7 +245,7 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
     req->drained_arg = arg;
     struct buf *out = &req->conn->out.text;
     /* A chunk of no bytes would be the last. */
-    if (len && req->conn->socket >= 0 && req->head.method != HTTP_HEAD) {
+    if (len && http_conn_is_open(req->conn) && req->head.method != HTTP_HEAD) {
         if (req->in_chunks)
             buf_addf(out, "%zx\r\n", len);
         buf_add(out, data, len);
@@ -270,9 +262,9 @@ bool http_reply_piece_now(struct http_request *req, const void *data, size_t len
     assert(len && !req->in_chunks && req->head.method != HTTP_HEAD);
     conn->out.block = data;
     conn->out.left = len;
-    if (conn->socket >= 0)
+    if (http_conn_is_open(conn))
         (void)http_output_flush(conn);
-    if (conn->socket >= 0 && http_output_empty(&conn->out))
+    if (http_conn_is_open(conn) && http_output_empty(&conn->out))
         return true;
     size_t left = (size_t)conn->out.left;
     end_body(&conn->out, 0);
@@ -366,6 +358,31 @@ static void failed(struct http_conn *conn, int err)
     http_conn_lose(conn);
 }
 
+/* The output of an embedded request goes into its response buffer. Reading a file can wait for the
+ * disk in the same cases as sendfile() does. */
+static void flush_embedded(struct http_conn *conn)
+{
+    struct http_output *out = &conn->out;
+    struct buf *response = &conn->embedding.response;
+    buf_add(response, out->text.data, out->text.len);
+    buf_clear(&out->text);
+    size_t len = (size_t)out->left;
+    bool fits =
+        !conn->request.in_chunks && response->len + out->left <= conn->embedding.response_max;
+    char *to = fits ? buf_extend(response, len) : NULL;
+    if (!to) {
+        http_conn_lose(conn);
+        return;
+    }
+    ssize_t got = out->file >= 0 ? pread(out->file, to, len, (off_t)out->offset) : (ssize_t)len;
+    if (out->block)
+        memcpy(to, out->block, len);
+    if (got == (ssize_t)len)
+        end_body(out, 0);
+    else
+        failed(conn, got < 0 ? errno : 0);
+}
+
 bool http_output_flush(struct http_conn *conn)
 {
     struct http_output *out = &conn->out;
@@ -377,6 +394,10 @@ bool http_output_flush(struct http_conn *conn)
     }
     if (conn->blocked || http_output_empty(out))
         return false;
+    if (http_conn_is_embedded(conn)) {
+        flush_embedded(conn);
+        return true;
+    }
     conn->since = loop_coarse_ms();
     for (size_t all = 0; !http_output_empty(out) && all < FLUSH_BUDGET;) {
         ssize_t sent = conn->tls && !http_tls_in_kernel(conn->tls) ? send_encrypted(out, conn->tls)

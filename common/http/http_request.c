@@ -98,6 +98,11 @@ uint64_t http_request_started_ms(const struct http_request *req)
     return req->started_ms;
 }
 
+bool http_request_is_embedded(const struct http_request *req)
+{
+    return http_conn_is_embedded(req->conn);
+}
+
 /* --- The body --- */
 
 void http_body_begin(struct http_request *req)

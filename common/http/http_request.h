@@ -56,6 +56,19 @@ int64_t http_request_body_length(const struct http_request *req);
 /* Milliseconds of loop_now_ms() at which the head was complete. */
 uint64_t http_request_started_ms(const struct http_request *req);
 
+/* --- Requests inside a request --- */
+
+/* Receives the complete response to an embedded request as it would have been sent. `len` is 0 if
+ * there is none, because it was too long, had no Content-Length, or broke off. */
+typedef void http_embedded_done(void *arg, const char *response, size_t len);
+
+/* Passes the request in `bytes` to the server's handler, as if the client of `outer` had sent it on
+ * a connection of its own. `done` is called exactly once, possibly before this returns, and `bytes`
+ * must stay valid until then. `response_max` must be above 0. */
+void http_request_embed(const struct http_request *outer, const char *bytes, size_t len,
+                        size_t response_max, http_embedded_done *done, void *arg);
+bool http_request_is_embedded(const struct http_request *req);
+
 /* --- The body --- */
 
 /* Who takes a body; the handler's. Called on the loop's thread, and not after the answer. */

@@ -20,6 +20,7 @@
 #include <assert.h>
 #include <curl/curl.h>
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netdb.h>
 #include <poll.h>
 #include <pthread.h>
@@ -27,6 +28,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/ioctl.h>
 
 #include "common/http/http_call.h"
 #include "common/http/http_sockets.h"
@@ -161,6 +163,16 @@ static void reset_on_close(const struct http_transfer *transfer)
     const struct linger reset = {.l_onoff = 1, .l_linger = 0};
     if (has_socket(transfer))
         (void)setsockopt(transfer->now.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+}
+
+bool http_transfer_has_reached_server(const struct http_transfer *transfer)
+{
+    curl_off_t sent = 0;
+    int unacknowledged;
+    (void)curl_easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
+    return transfer->now.stage == EXCHANGING && sent >= transfer->call->spec.body_length &&
+           has_socket(transfer) && !ioctl(transfer->now.fd, SIOCOUTQ, &unacknowledged) &&
+           !unacknowledged;
 }
 
 static void drop_received(struct http_transfer *transfer)

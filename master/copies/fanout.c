@@ -127,6 +127,7 @@ static enum status launch(struct question *question, const char *method, const s
     const char *const fields[] = {item->field, NULL};
     const struct http_call_spec spec = {.method = method,
                                         .fields = fields,
+                                        .small = strcmp(method, "DELETE") == 0,
                                         .done = question_answered,
                                         .arg = question,
                                         .timeout_ms = timeout_ms};

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/table.h"
 #include "common/format/kept_fields.h"
 #include "common/http/conditions.h"
 #include "common/http/http_client.h"
@@ -76,10 +77,29 @@ bool stored_may_be_outdated(const struct master *master, const struct stored *va
     return outdated || !shards_is_here(master->shards, &value->key);
 }
 
-const char *stored_next_place(struct worker *worker, const struct stored *value, uint64_t *tried)
+/* Returns the replica whose server ranks highest in a random order that changes every millisecond.
+ * Small reads that start together then go to few servers and share batches, while the load still
+ * spreads evenly over time. */
+static size_t favourite_of_the_moment(const struct record *rec)
+{
+    uint64_t now = loop_now_ms(), best_rank = 0;
+    size_t best = 0;
+    for (size_t i = 0; i < rec->place_count; i++) {
+        uint64_t rank = hash_bytes(now, rec->places[i], strcspn(rec->places[i], "/"));
+        if (rank > best_rank) {
+            best_rank = rank;
+            best = i;
+        }
+    }
+    return best;
+}
+
+const char *stored_next_place(struct worker *worker, const struct stored *value, bool small,
+                              uint64_t *tried)
 {
     size_t count = value->rec.place_count;
-    size_t first = count ? worker_random(worker, count) : 0;
+    size_t first =
+        small || !count ? favourite_of_the_moment(&value->rec) : worker_random(worker, count);
     for (size_t n = 0; n < 2 * count; n++) { /* the slow ones in the second round */
         size_t i = (first + n) % count;
         enum volume_state state = volumes_state(worker->master->volumes, value->rec.places[i]);
@@ -226,7 +246,7 @@ static void ask_next(struct search *search)
 {
     const struct http_call_spec spec = {
         .method = "HEAD", .done = answered, .arg = search, .timeout_ms = ANSWER_MS};
-    const char *place = stored_next_place(search->worker, search->value, &search->tried);
+    const char *place = stored_next_place(search->worker, search->value, false, &search->tried);
     if (place && stored_call(search->worker, search->value, place, &spec))
         return;
     enum status st = stored_read(search->worker->master, search->value); /* it may be gone */

@@ -51,8 +51,10 @@ static inline bool stored_is_in(const struct stored *value, const struct record 
 /* True where the key has another value by now, or none, or only another shard could tell. */
 bool stored_may_be_outdated(const struct master *master, const struct stored *value);
 
-/* Where a copy can be read, at random; NULL where all were tried. *tried is 0 at first. */
-const char *stored_next_place(struct worker *worker, const struct stored *value, uint64_t *tried);
+/* Chooses a readable replica at random, or returns NULL if all were tried. `*tried` starts as 0.
+ * `small` means that the read can travel in a batch. */
+const char *stored_next_place(struct worker *worker, const struct stored *value, bool small,
+                              uint64_t *tried);
 /* reach_call() for the copy there. */
 struct http_call *stored_call(struct worker *worker, const struct stored *value, const char *place,
                               const struct http_call_spec *spec) MUST_CHECK;

@@ -15,6 +15,7 @@
 
 #include "common/base/log.h"
 #include "common/base/md5.h"
+#include "common/http/http_batch_format.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/copies/foreign.h"
@@ -163,6 +164,7 @@ static enum status ask_next(struct reader *reader)
     const char *const fields[] = {is_whole(reader) ? NULL : range, NULL};
     const struct http_call_spec spec = {.method = "GET",
                                         .fields = fields,
+                                        .small = of->length <= HTTP_BATCH_OBJECT_MAX,
                                         .write = arrived,
                                         .pause_after_write = true,
                                         .done = answered,
@@ -170,7 +172,7 @@ static enum status ask_next(struct reader *reader)
                                         .stall_ms = STALL_MS};
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, of->offset,
                    of->offset + of->length - 1);
-    reader->place = stored_next_place(of->worker, of->value, &reader->tried);
+    reader->place = stored_next_place(of->worker, of->value, spec.small, &reader->tried);
     if (!reader->place)
         return ST_UNAVAILABLE;
     reader->call = stored_call(of->worker, of->value, reader->place, &spec);

@@ -119,6 +119,9 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
         report->scrub_values = (uint64_t)json_int(json_member(scrub, "values"), 0);
         report->scrub_bytes = (uint64_t)json_int(json_member(scrub, "bytes"), 0);
         json_each(json_member(json, "subvolumes"), add_subvolume, report);
+        const char *batch_base = json_text(json_member(json, "batch_base"));
+        report->takes_batches = batch_base && report->address &&
+                                strcmp(batch_base, strchrnul(report->address, '/')) == 0;
         report->lacks_shards = !json_member(json, "shard");
         if (report->sharing)
             read_sharing(report->sharing, json);

@@ -4,6 +4,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/scheme.h"
+#include "common/http/http_batch_format.h"
 #include "common/http/http_client.h"
 #include "master/index/index.h"
 #include "master/shards/map/shards.h"
@@ -53,10 +54,11 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
     struct reach reach = {.count = 0};
     struct buf url = BUF_INIT;
     const char *fields[1 + REACH_OWN + REACH_FIELDS + 1] = {"Larder-Internal: 1"};
-    size_t count = 1;
+    char batch_url[sizeof "https://" + VOLUME_NAME_MAX + sizeof HTTP_BATCH_PATH];
+    size_t count = 1, batch_base;
     bool reads = strcmp(spec->method, "GET") == 0 || strcmp(spec->method, "HEAD") == 0;
     buf_adds(&url, url_scheme());
-    add(&reach, volumes_reach(master->volumes, place, &url, reach.identity));
+    add(&reach, volumes_reach(master->volumes, place, &url, reach.identity, &batch_base));
     add_writer(master, &reach);
     buf_adds(&url, path);
     for (size_t i = 0; spec->fields && spec->fields[i] && i < REACH_OWN; i++)
@@ -65,6 +67,10 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
         fields[count++] = reach.fields[i];
     own.url = buf_text(&url);
     own.fields = fields;
+    if (batch_base && buf_ok(&url)) {
+        (void)stpcpy(mempcpy(batch_url, url.data, batch_base), HTTP_BATCH_PATH);
+        own.batch_url = batch_url;
+    }
     if (buf_ok(&url) && (reads || (master_may_write(master) && shards_self(master->shards))))
         call = http_call_start(worker->client, &own);
     buf_free(&url);

@@ -25,8 +25,8 @@ struct reach {
 };
 
 /* Starts a request to a place, as it is reached now, for `path` ("/aa/bb/NAME") below it: `spec`
- * has all but the URL, and up to REACH_OWN fields of its own. NULL: no memory; or it would change
- * something there, and another master may write by now. */
+ * has all but the URL and the batch URL, and up to REACH_OWN fields of its own. NULL: no memory; or
+ * it would change something there, and another master may write by now. */
 enum { REACH_OWN = 2 + KEPT_FIELDS };
 struct http_call *reach_call(struct worker *worker, const char *place, const char *path,
                              const struct http_call_spec *spec) MUST_CHECK;

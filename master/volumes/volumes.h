@@ -84,6 +84,7 @@ struct volume_report {
     size_t subvolume_count;
     struct disk_owner *owners; /* one a subvolume; the caller's (free()); NULL: it tells none */
     struct sharing *sharing;   /* the caller's, to be filled; NULL: not wanted */
+    bool takes_batches;        /* see larder-protocol(7), 'Batches' */
     bool lacks_shards;         /* it is too old for them, or refuses their files */
     bool unknown_shards;       /* by its word the store has shards, and this index knows of none */
     /* Of the volume's own directory, and with it of disks that are still to be made: */
@@ -138,10 +139,11 @@ void volumes_add_address(struct volumes *volumes, const char *place, struct buf 
 /* The same for a request that is to reach this very volume, whoever may have come to its address
  * since the last health check: the request should bear `field`, "Larder-Identity: ID", and another
  * volume refuses it then. Returns `field`; NULL, so that it can end a list of fields, where its
- * identity is not known. Both are of one moment. */
+ * identity is not known. Both are of one moment. If the volume accepts batches, `*batch_base` is
+ * set to the length that `out` has up to the end of the volume's address, otherwise to 0. */
 enum { VOLUMES_FIELD = 64 };
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
-                          char field[VOLUMES_FIELD]);
+                          char field[VOLUMES_FIELD], size_t *batch_base);
 
 size_t volumes_count(struct volumes *volumes);
 /* The same without those that were removed. */

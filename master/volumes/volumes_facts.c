@@ -196,11 +196,12 @@ void volumes_add_address(struct volumes *volumes, const char *place, struct buf 
 }
 
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
-                          char field[VOLUMES_FIELD])
+                          char field[VOLUMES_FIELD], size_t *batch_base)
 {
     const char *rest;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_place(volumes, place, &rest);
+    *batch_base = volume && volume->takes_batches ? out->len + strlen(volume->facts.address) : 0;
     volumes_write_address(volume, place, out);
     bool known = volume && volume->facts.id[0];
     if (known)

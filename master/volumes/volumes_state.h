@@ -30,7 +30,8 @@ struct volume {
     struct subvolume_report *subvolumes;
     size_t subvolume_count;
     bool lacks_shards; /* as its last report has them */
-    bool checked;      /* at least once since the start */
+    bool takes_batches;
+    bool checked; /* at least once since the start */
 };
 
 struct volumes {

@@ -491,6 +491,7 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
         volume->claims_since_ms = loop_now_ms();
     volume->claims = report->claims;
     volume->lacks_shards = report->lacks_shards;
+    volume->takes_batches = report->takes_batches;
     volume->recent = report->recent;
     volume->refused = report->foreign;
     memcpy(volume->why, report->why, sizeof volume->why);

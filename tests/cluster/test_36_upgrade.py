@@ -1,23 +1,27 @@
-"""What an earlier release has stored opens whole, with its command lines. That release is built from git."""
+"""Checks that the data and command lines of earlier releases still work. They are built from git."""
 import os
 import subprocess
 import unittest
 
-from harness import BIN, ROOT, start_together
+from batches import Objects
+from harness import BIN, ROOT, SLOW, free_port, poll, start_together
 from masters import have_etcd
+from s3 import door_of, joined_etag, text
 from shards import Groups, Shards, ShardsTest
 
-EARLIER = "78e279e"  # index records 1, checkpoint 1, volume layout 1, log entries 1
 VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
           "/ü /%41?": b"odd", "/" + "long" * 200: b"long", "/large": bytes(range(256)) * 8000}
 
 
 class UpgradeTest(ShardsTest):
+    EARLIER = "78e279e"  # index records 1, checkpoint 1, volume layout 1, log entries 1
+
     @classmethod
     def setUpClass(cls):
-        built = subprocess.run([ROOT + "/tools/build-commit.sh", EARLIER], stdout=subprocess.PIPE, text=True)
+        built = subprocess.run([ROOT + "/tools/build-commit.sh", cls.EARLIER], stdout=subprocess.PIPE,
+                               text=True)
         if built.returncode == 2:
-            raise unittest.SkipTest("this clone does not have commit " + EARLIER)
+            raise unittest.SkipTest("this clone does not have commit " + cls.EARLIER)
         built.check_returncode()
         cls.earlier = built.stdout.strip()
 
@@ -84,4 +88,77 @@ class UpgradeTest(ShardsTest):
         store.master.stop()
         self.assertIs(store.writer(), new)
         store.url = new.url
+        self.assert_whole(store)
+
+    def test_new_master_with_old_volume_servers(self):
+        """Old volume servers know no batches, so they must get one request at a time."""
+        store = self.old_store()
+        store.master.stop()
+        store.master.argv[0] = BIN + "/larder-master"
+        store.start_master()
+        for volume in store.volumes:
+            self.assertNotIn("batch_base", store.admin("/admin/health", volume))
+        done = store.larder("bench", "--op", "cycle", "--count", "300", "--clients", "32")
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertNotIn(" replicate ", store.master.log_text())
+        self.assert_whole(store)
+
+
+class ShardedUpgradeTest(UpgradeTest):
+    EARLIER = "d0d497b"  # It added disk owners, epochs, stored headers, S3 and shards.
+
+    def test_concurrent_requests_with_metadata_to_old_volume_servers(self):
+        store = self.old_store()
+        store.master.stop()
+        store.master.argv[0] = BIN + "/larder-master"
+        store.start_master()
+        Objects(self, store).cycle()
+
+    def test_s3_objects_and_uploads(self):
+        store = self.new_store(volumes=2, subvolumes=2, start=False,
+                               master_options=["--s3", str(free_port())])
+        self.start(store, self.earlier)
+        store.wait_master_ready()
+        s3, parts = door_of(store.master), [b"a" * (5 << 20), b"end"]
+        headers = {"x-amz-meta-owner": "ann", "cache-control": "max-age=7"}
+        self.expect(s3.put("/bucket"), 200)
+        uploads = {key: text(self.expect(s3.post(key, None, headers, uploads=""), 200), "UploadId")
+                   for key in ("/bucket/completed", "/bucket/open")}
+        for key, upload in uploads.items():
+            for number, part in enumerate(parts, 1):
+                self.expect(s3.put(key, part, uploadId=upload, partNumber=number), 200)
+        self.expect(s3.complete("/bucket/completed", uploads["/bucket/completed"], parts), 200)
+
+        self.start(store, BIN)
+        store.wait_master_ready()
+        self.expect(s3.complete("/bucket/open", uploads["/bucket/open"], parts), 200)
+        for key in uploads:
+            response = self.expect(s3.get(key), 200)
+            self.assertTrue(response.body == b"".join(parts), key)
+            self.assertLessEqual({**headers, "etag": joined_etag(parts)}.items(), response.headers.items())
+            self.assertEqual(self.expect(s3.get(key, partNumber=2), 206).body, b"end")
+
+    def test_shards_and_their_backup(self):
+        store = self.old_store()
+        shard = store.new_shard()
+        shard.argv[0] = self.earlier + "/larder-master"
+        shard.start()
+        store.wait_settled()
+        own_keys = store.own_keys(shard)
+        self.assertTrue(own_keys)
+        subprocess.run([self.earlier + "/larder", "backup", "-m", store.url, store.path("backup")],
+                       check=True)
+        shard.stop()
+        shard.argv[0] = BIN + "/larder-master"
+        self.start(store, BIN)
+        shard.start()
+        poll("both shards are up", 30 * SLOW, lambda: store.larder("status").returncode == 0)
+        self.assertEqual(store.own_keys(shard), own_keys)
+        self.assert_whole(store)
+
+        store.lose_index(shard)
+        self.tool(store, "restore", store.path("backup"), "--shard", "2", "--db", shard.dir)
+        shard.start()
+        self.tool(store, "verify", "--repair")
+        self.assertEqual(store.own_keys(shard), own_keys)
         self.assert_whole(store)

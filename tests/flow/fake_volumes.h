@@ -87,8 +87,9 @@ void volumes_add_address(struct volumes *volumes UNUSED, const char *place, stru
 }
 
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
-                          char field[VOLUMES_FIELD])
+                          char field[VOLUMES_FIELD], size_t *batch_base)
 {
+    *batch_base = 0;
     volumes_add_address(volumes, place, out);
     (void)snprintf(field, VOLUMES_FIELD, "Larder-Identity: id-of-%.4s", place);
     return field;

@@ -98,15 +98,16 @@ END_TEST
 START_TEST(requests_name_who_is_meant)
 {
     char field[VOLUMES_FIELD];
+    size_t batch_base;
     struct buf text = BUF_INIT;
-    const char *said = volumes_reach(volumes, "a:1/sv01", &text, field);
+    const char *said = volumes_reach(volumes, "a:1/sv01", &text, field, &batch_base);
     ck_assert_ptr_eq(said, field);
     ck_assert_str_eq(said, "Larder-Identity: " ID_A);
     ck_assert_str_eq(buf_text(&text), "x:1/deep/sv01");
     add("plain:1", "", "");
     buf_clear(&text);
-    ck_assert_ptr_null(volumes_reach(volumes, "plain:1/sv01", &text, field));
-    ck_assert_ptr_null(volumes_reach(volumes, "nobody:1", &text, field));
+    ck_assert_ptr_null(volumes_reach(volumes, "plain:1/sv01", &text, field, &batch_base));
+    ck_assert_ptr_null(volumes_reach(volumes, "nobody:1", &text, field, &batch_base));
     ck_assert_str_eq(buf_text(&text), "plain:1/sv01nobody:1");
     buf_free(&text);
 }

@@ -228,6 +228,16 @@ static void add_health(void *arg, struct subvolume *sub)
 }
 
 /* What is known is read under the subvolumes' locks, none of which is held over a disk. */
+/* Announces batches, with the path before /admin/ as it arrived. The requests in a batch bypass a
+ * proxy that rewrites paths, so the master must be able to tell that there is one. */
+static void add_base_path(struct buf *text, const struct http_request *req)
+{
+    size_t len;
+    const char *path = http_request_path(req, &len);
+    buf_adds(text, ",\"batch_base\":");
+    json_add_string(text, path, len - strlen("/admin/health"));
+}
+
 void admin_health_start(struct service *service, struct http_request *req)
 {
     struct health health = {.text = BUF_INIT,
@@ -249,6 +259,7 @@ void admin_health_start(struct service *service, struct http_request *req)
     json_add_string(text, master, strlen(master));
     if (secret_is_set())
         buf_adds(text, ",\"secret\":true");
+    add_base_path(text, req);
     buf_addf(text, ",\"version\":\"%s\",\"subvolumes\":{", LARDER_VERSION);
     subvolumes_each(service->all, add_health, &health);
     buf_addf(text, "},\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"scrub\":",

@@ -72,6 +72,10 @@ static void add_requests(struct buf *text, const struct service_counters *counte
     const struct metric metrics[] = {
         {"value_bytes_written_total", "counter", "Bytes of values acknowledged.",
          counters->bytes_written},
+        {"batches_total", "counter", "Batches of small requests that were accepted.",
+         counters->batches},
+        {"batched_requests_total", "counter", "Requests that arrived inside a batch.",
+         counters->batched_requests},
         {"holes_total", "counter", "Readers sent to a master for another copy.", counters->holes},
         {"reads_verified_total", "counter",
          "Values compared with their MD5 before or while they were sent.",

@@ -1,0 +1,319 @@
+/*
+ * Sends several small calls to one server as a single request, because libcurl spends more CPU time
+ * on a request than the servers spend on a small object. larder-protocol(7), 'Batches', describes
+ * the format.
+ *
+ *   http_batch_add    a call joins the batch that is filling for its server
+ *   depart            at the end of the event loop's pass, the batch is sent in a carrier request
+ *   carrier_received  each call is finished as soon as its own response arrives
+ *   carrier_done      the calls that got no response fail, or are sent again alone
+ *
+ * No call waits for others to join, and no batch waits for the previous one. The index commits in
+ * groups, so a busy master has several calls ready at once anyway.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/http/http_batch_format.h"
+#include "common/http/http_call.h"
+
+/* How long a carrier may take to reach the server after a write in it was cancelled, and how long
+ * it may take to end after its last response. */
+enum { GRACE_MS = 1000 };
+
+struct http_batch {
+    struct http_client *client;
+    LIST_ENTRY(http_batch) entry;                     /* in client->filling or client->closed */
+    struct http_call *calls[HTTP_BATCH_REQUESTS_MAX]; /* NULL once a call has left the batch */
+    unsigned count;                                   /* of used slots in `calls` */
+    unsigned remaining;                               /* of calls that have not left */
+    size_t bytes;                                     /* an upper bound for the carrier's body */
+    struct loop_later departure;
+    /* These are set on departure. */
+    struct http_call *carrier;
+    struct loop_timer *timer;
+    uint64_t departed_ms;
+    uint64_t review_ms; /* when to decide whether to abort the carrier; 0 if there is no reason */
+    struct buf body;    /* of the carrier */
+    struct buf input;   /* the start of a response frame that is still incomplete */
+    char url[];
+};
+
+static size_t body_length(const struct http_call *call)
+{
+    return call->spec.has_body ? (size_t)call->spec.body_length : 0;
+}
+
+static void batch_free(struct http_batch *batch)
+{
+    if (batch->carrier)
+        http_call_cancel(batch->carrier);
+    LIST_REMOVE(batch, entry);
+    loop_later_clear(batch->client->loop, &batch->departure);
+    loop_timer_free(batch->timer);
+    buf_free(&batch->body);
+    buf_free(&batch->input);
+    free(batch);
+}
+
+/* Removes call number `i` from the batch and returns it, or NULL if it has already left. */
+static struct http_call *take(struct http_batch *batch, unsigned i)
+{
+    struct http_call *call = batch->calls[i];
+    if (call) {
+        batch->calls[i] = NULL;
+        batch->remaining--;
+        call->batch = NULL;
+    }
+    return call;
+}
+
+static void send_alone(struct http_call *call)
+{
+    if (!http_transfer_start(call))
+        http_call_finish(call, ST_NO_MEMORY);
+}
+
+static void send_all_alone(struct http_batch *batch)
+{
+    for (unsigned i = 0; i < batch->count; i++)
+        if (batch->calls[i])
+            send_alone(take(batch, i));
+    batch_free(batch);
+}
+
+static void fail_all(struct http_batch *batch, enum status st, const char *why)
+{
+    for (unsigned i = 0; i < batch->count; i++) {
+        struct http_call *call = take(batch, i);
+        if (!call)
+            continue;
+        memcpy(call->why, why, strlen(why) + 1);
+        http_call_finish(call, st);
+    }
+    batch_free(batch);
+}
+
+/* --- Timeouts and cancellation --- */
+
+static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms && (!b_ms || a_ms < b_ms) ? a_ms : b_ms;
+}
+
+/* A response arrives in one piece, so the stall timeout acts as a second deadline. */
+static uint64_t deadline_of(const struct http_batch *batch, const struct http_call *call)
+{
+    return earlier(call->deadline_ms,
+                   call->spec.stall_ms ? batch->departed_ms + call->spec.stall_ms : 0);
+}
+
+static void set_timer(struct http_batch *batch)
+{
+    uint64_t due = batch->review_ms, now = loop_now_ms();
+    for (unsigned i = 0; i < batch->count; i++)
+        if (batch->calls[i])
+            due = earlier(due, deadline_of(batch, batch->calls[i]));
+    if (due)
+        loop_timer_set(batch->timer, due > now ? due - now : 0);
+}
+
+static void review_in(struct http_batch *batch, unsigned ms)
+{
+    batch->review_ms = earlier(batch->review_ms, loop_now_ms() + ms);
+    set_timer(batch);
+}
+
+/* A write that was given up must not reach the server much later, when the master has undone it.
+ * Resetting the connection ensures that, but would fail the other calls too. So the carrier is
+ * aborted only if it is still stuck in this machine's kernel after a grace period. */
+void http_batch_remove(struct http_call *call)
+{
+    struct http_batch *batch = call->batch;
+    for (unsigned i = 0; i < batch->count; i++)
+        if (batch->calls[i] == call)
+            (void)take(batch, i);
+    if (batch->carrier && !batch->remaining)
+        review_in(batch, 0);
+    else if (batch->carrier && strncmp(call->request.data, "GET ", 4) != 0)
+        review_in(batch, GRACE_MS);
+}
+
+static void timer_fired(void *arg)
+{
+    struct http_batch *batch = arg;
+    uint64_t now = loop_now_ms();
+    for (unsigned i = 0; i < batch->count; i++) {
+        struct http_call *call = batch->calls[i];
+        uint64_t deadline = call ? deadline_of(batch, call) : 0;
+        if (deadline && now >= deadline) {
+            http_batch_remove(call);
+            http_call_finish(call, ST_PEER_TIMEOUT);
+        }
+    }
+    if (batch->review_ms && now >= batch->review_ms) {
+        batch->review_ms = 0;
+        if (!batch->remaining || !http_transfer_has_reached_server(batch->carrier->transfer)) {
+            fail_all(batch, ST_PEER, "");
+            return;
+        }
+    }
+    set_timer(batch);
+}
+
+/* --- Responses --- */
+
+/* An empty frame means that the server could not fit the response into the batch. */
+static void respond(struct http_call *call, struct http_batch_frame *frame)
+{
+    if (!frame->len)
+        send_alone(call);
+    else if (!http_batch_read_response(frame, &call->response))
+        http_call_finish(call, ST_PEER);
+    else
+        http_call_finish(call, http_call_deliver(call, frame->data, frame->len));
+}
+
+static bool carrier_received(void *arg, const char *data, size_t len)
+{
+    struct http_batch *batch = arg;
+    struct buf *input = &batch->input;
+    struct http_batch_frame frame;
+    enum http_batch_result result;
+    size_t used = 0;
+    if (http_call_status(batch->carrier) != 200)
+        return true;
+    buf_add(input, data, len);
+    if (!buf_ok(input))
+        return false;
+    while ((result = http_batch_read_frame(input->data, input->len, &used, &frame)) ==
+           HTTP_BATCH_FRAME) {
+        struct http_call *call = take(batch, frame.number);
+        if (call)
+            respond(call, &frame);
+    }
+    memmove(input->data, input->data + used, input->len - used);
+    buf_truncate(input, input->len - used);
+    if (!batch->remaining)
+        review_in(batch, GRACE_MS);
+    return result == HTTP_BATCH_INCOMPLETE;
+}
+
+/* If the batch as a whole was refused, none of its requests was carried out. That happens when the
+ * server is short of memory, or when it was replaced by an older one. Other errors, such as a
+ * proxy's 504, leave the outcome unknown, just like a broken connection. */
+static void carrier_done(void *arg, struct http_call *carrier, enum status st)
+{
+    struct http_batch *batch = arg;
+    int status = http_call_status(carrier);
+    batch->carrier = NULL;
+    if (!st && ((status >= 300 && status < 500) || status == 501 || status == 503))
+        send_all_alone(batch);
+    else
+        fail_all(batch, st && st != ST_CLOSED ? st : ST_PEER, http_call_why(carrier));
+}
+
+/* --- Sending --- */
+
+/* The bodies are copied, because a caller may cancel and free its own while libcurl is sending. */
+static bool start_carrier(struct http_batch *batch)
+{
+    unsigned count = 0;
+    batch->departed_ms = loop_now_ms();
+    buf_reserve(&batch->body, batch->bytes);
+    for (unsigned i = 0; i < batch->count; i++) {
+        struct http_call *call = batch->calls[i];
+        if (!call)
+            continue;
+        batch->calls[i] = NULL;
+        batch->calls[count] = call;
+        if (call->spec.timeout_ms)
+            call->deadline_ms = batch->departed_ms + call->spec.timeout_ms;
+        http_batch_begin_frame(&batch->body, count++, call->request.len + body_length(call));
+        buf_add(&batch->body, call->request.data, call->request.len);
+        buf_add(&batch->body, call->spec.body, body_length(call));
+    }
+    const struct http_call_spec spec = {.method = "POST",
+                                        .url = batch->url,
+                                        .has_body = true,
+                                        .body = batch->body.data,
+                                        .body_length = (int64_t)batch->body.len,
+                                        .write = carrier_received,
+                                        .done = carrier_done,
+                                        .arg = batch};
+    batch->timer = loop_timer_new(batch->client->loop, timer_fired, batch);
+    if (!batch->timer || !buf_ok(&batch->body) ||
+        !(batch->carrier = http_call_start(batch->client, &spec)))
+        return false;
+    batch->carrier->repeatable = true; /* as is each request in it */
+    set_timer(batch);
+    return true;
+}
+
+static void close_batch(struct http_batch *batch)
+{
+    LIST_REMOVE(batch, entry);
+    LIST_INSERT_HEAD(&batch->client->closed, batch, entry);
+}
+
+static void depart(void *arg)
+{
+    struct http_batch *batch = arg;
+    close_batch(batch);
+    if (batch->remaining < 2 || !start_carrier(batch))
+        send_all_alone(batch);
+}
+
+/* Returns the batch for that URL that has space for another `bytes`, or NULL without memory. */
+static struct http_batch *batch_for(struct http_client *client, const char *url, size_t bytes)
+{
+    struct http_batch *batch = LIST_FIRST(&client->filling);
+    while (batch && strcmp(batch->url, url) != 0)
+        batch = LIST_NEXT(batch, entry);
+    if (batch && batch->count < HTTP_BATCH_REQUESTS_MAX &&
+        batch->bytes + bytes <= HTTP_BATCH_BYTES_MAX)
+        return batch;
+    if (batch)
+        close_batch(batch);
+    size_t url_size = strlen(url) + 1;
+    if (!(batch = calloc(1, sizeof *batch + url_size)))
+        return NULL;
+    batch->client = client;
+    batch->departure = (struct loop_later){.fn = depart, .arg = batch};
+    memcpy(batch->url, url, url_size);
+    LIST_INSERT_HEAD(&client->filling, batch, entry);
+    loop_later(client->loop, &batch->departure);
+    return batch;
+}
+
+bool http_batch_add(struct http_call *call, const char *url)
+{
+    if (!call->repeatable || call->request.len + body_length(call) > HTTP_BATCH_FRAME_MAX)
+        return false;
+    size_t bytes = HTTP_BATCH_LINE_MAX + call->request.len + body_length(call);
+    struct http_batch *batch = batch_for(call->client, url, bytes);
+    if (!batch)
+        return false;
+    batch->calls[batch->count++] = call;
+    batch->remaining++;
+    batch->bytes += bytes;
+    call->batch = batch;
+    return true;
+}
+
+static void free_list(struct http_batch *first)
+{
+    struct http_batch *next;
+    for (struct http_batch *batch = first; batch; batch = next) {
+        next = LIST_NEXT(batch, entry);
+        for (unsigned i = 0; i < batch->count; i++)
+            (void)take(batch, i);
+        batch_free(batch);
+    }
+}
+
+void http_batches_free(struct http_client *client)
+{
+    free_list(LIST_FIRST(&client->filling));
+    free_list(LIST_FIRST(&client->closed));
+}

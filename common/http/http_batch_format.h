@@ -1,0 +1,52 @@
+/*
+ * The body of a batch request and of its response; see larder-protocol(7), 'Batches'. Both are a
+ * sequence of frames. A frame is a line "NUMBER LENGTH\n" followed by LENGTH bytes, which are one
+ * ordinary HTTP request or the response to it. These functions do no I/O.
+ */
+#ifndef LARDER_COMMON_HTTP_BATCH_FORMAT_H
+#define LARDER_COMMON_HTTP_BATCH_FORMAT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct http_response;
+
+#define HTTP_BATCH_PATH "/admin/batch"
+
+enum {
+    HTTP_BATCH_REQUESTS_MAX = 64,
+    HTTP_BATCH_BYTES_MAX = 256 * 1024, /* of the body of a batch request */
+    HTTP_BATCH_OBJECT_MAX = 16 * 1024, /* larger objects are not worth batching */
+    HTTP_BATCH_FRAME_MAX = 32 * 1024,  /* of one request or response, including its headers */
+    HTTP_BATCH_LINE_MAX = sizeof "63 32768\n" - 1
+};
+
+struct http_batch_frame {
+    unsigned number;  /* of the request, below HTTP_BATCH_REQUESTS_MAX */
+    const char *data; /* points into the input */
+    size_t len;
+};
+
+enum http_batch_result { HTTP_BATCH_FRAME, HTTP_BATCH_INCOMPLETE, HTTP_BATCH_MALFORMED };
+
+/* Appends the line that opens a frame. The caller appends its `len` bytes. */
+void http_batch_begin_frame(struct buf *out, unsigned number, size_t len);
+
+/* Reads the frame at `*offset`. If it is complete, `*offset` is moved past it. */
+enum http_batch_result http_batch_read_frame(const char *input, size_t len, size_t *offset,
+                                             struct http_batch_frame *frame) MUST_CHECK;
+
+/* Splits the whole body of a batch request and returns the number of frames. Returns 0 unless the
+ * body consists of complete frames that are numbered consecutively from 0. */
+unsigned http_batch_split(const char *body, size_t len,
+                          struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX]) MUST_CHECK;
+
+/* Reads the status and headers in a frame into an empty `response`, and narrows the frame to the
+ * body. Returns false if the frame is not exactly one response, or if memory runs out. */
+bool http_batch_read_response(struct http_batch_frame *frame,
+                              struct http_response *response) MUST_CHECK;
+
+#endif
