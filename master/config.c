@@ -11,8 +11,9 @@
 #include <unistd.h>
 
 #include "common/access/secret.h"
+#include "common/base/text.h"
+#include "common/format/address.h"
 #include "common/format/placement.h"
-#include "common/format/scheme.h"
 
 enum { ABANDON_AFTER_MS = 7 * 86400000 };
 
@@ -144,35 +145,96 @@ static bool complain(const char *text)
     return false;
 }
 
-/* PORT, :PORT, HOST:PORT or [IPV6]:PORT. */
-static bool read_s3_address(struct config *config)
+/* Reports the cause `why` and returns false, unless `why` is NULL. */
+static bool check_address(const char *option, const char *text, const char *why, const char *form)
 {
-    const char *host = config->s3 + (config->s3[0] == '[');
-    const char *colon = strrchr(host, ':');
-    const char *port = colon ? colon + 1 : host;
-    int len = colon ? (int)(colon - host) - (host != config->s3) : 0;
-    if (len > 0)
-        (void)snprintf(config->s3_listen, sizeof config->s3_listen, "%.*s", len, host);
-    else
-        (void)snprintf(config->s3_listen, sizeof config->s3_listen, "%s", config->listen);
-    config->s3_port = (unsigned)strtoul(port, NULL, 10);
-    return *port && strlen(port) <= 5 && !port[strspn(port, "0123456789")] &&
-           config->s3_port <= 65535 && !strchr(host, '/');
+    if (why)
+        (void)fprintf(stderr, "larder-master: --%s: '%s' is not a valid address: %s. Use %s.\n",
+                      option, text, why, form);
+    return !why;
 }
 
-/* A port that is left out is the usual one. */
+static bool read_s3_address(struct config *config)
+{
+    struct address address;
+    if (!check_address("s3", config->s3, address_parse_listener(&address, config->s3),
+                       "PORT or ADDRESS:PORT, such as 9000 or 0.0.0.0:9000"))
+        return false;
+    (void)snprintf(config->s3_listen, sizeof config->s3_listen, "%s",
+                   *address.host ? address.host : config->listen);
+    config->s3_port = address.port;
+    return true;
+}
+
+/* The port defaults to 3000, and a path is ignored. */
 static bool read_join(struct config *config)
 {
-    char text[sizeof config->join_address];
-    const char *scheme = strstr(config->join, "://");
-    const char *host = scheme ? scheme + 3 : config->join;
-    int len = (int)strcspn(host, "/");
-    if (scheme && strncasecmp(config->join, url_scheme(), strlen(url_scheme())) != 0)
-        return complain("--join takes http:// without --tls-cert, and https:// with it");
-    bool has_port = len && memchr(host, ':', (size_t)len) && host[len - 1] != ']';
-    (void)snprintf(text, sizeof text, "%.*s%s", len, host, has_port ? "" : ":3000");
-    return !placement_volume_name(text, strlen(text), config->join_address) ||
-           complain("--join takes the URL of one master, as http://HOST:3000");
+    struct address address;
+    char text[2 * ADDRESS_HOST_SIZE];
+    const char *why =
+        address_parse(&address, config->join, strlen(config->join), ADDRESS_PATH | ADDRESS_EXTRAS);
+    if (!why) {
+        (void)snprintf(text, sizeof text, "%.*s%s", address.authority_len, address.text,
+                       address.port ? "" : ":3000");
+        why = address_volume_name(text, strlen(text), config->join_address);
+    }
+    return check_address("join", config->join, why,
+                         "http://HOST:PORT of one master, or https://HOST:PORT with --tls-cert");
+}
+
+/* Removes the scheme and trailing slashes. An empty option counts as not given. */
+static bool read_advertise(struct config *config)
+{
+    struct address address;
+    char *text = config->advertise;
+    if (!*text) {
+        free(text);
+        config->advertise = NULL;
+        return true;
+    }
+    if (!check_address("advertise", text, address_parse(&address, text, strlen(text), ADDRESS_PATH),
+                       "HOST:PORT"))
+        return false;
+    memmove(text, address.text, (size_t)address.len);
+    text[address.len] = 0;
+    return true;
+}
+
+/* etcd has its own scheme, whether or not the store uses TLS. This rewrites the option in place,
+ * with the scheme in lower case and without trailing slashes. */
+static bool read_etcd_address(char *text)
+{
+    struct address address;
+    const char *why =
+        address_parse(&address, text, strlen(text), ADDRESS_PATH | ADDRESS_ANY_SCHEME);
+    if (!why && strcmp(address.scheme, "http") != 0 && strcmp(address.scheme, "https") != 0)
+        why = "it must begin with http:// or https://";
+    if (!check_address("cluster", text, why, "http://HOST:2379,..."))
+        return false;
+    char url[ADDRESS_URL_SIZE];
+    int len = snprintf(url, sizeof url, "%s://%.*s", address.scheme, address.len, address.text);
+    memcpy(text, url, (size_t)len + 1);
+    return true;
+}
+
+/* Shards compare --fallback as it was typed, so the URL for redirects is stored separately. The key
+ * is appended to it, and may become part of a query. */
+static bool read_fallback(struct config *config)
+{
+    struct address address;
+    const char *text = config->fallback ? text_trim(config->fallback) : "";
+    config->fallback_url[0] = 0;
+    if (!*text)
+        return true;
+    text = memmove(config->fallback, text, strlen(text) + 1);
+    const char *why = address_parse(&address, text, strlen(text),
+                                    ADDRESS_PATH | ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS);
+    if (!check_address("fallback", text, why, "[https://]HOST[:PORT][/PATH]"))
+        return false;
+    int len = strchr(text, '?') ? (int)strlen(address.text) : address.len;
+    (void)snprintf(config->fallback_url, sizeof config->fallback_url, "%s://%.*s",
+                   *address.scheme ? address.scheme : "http", len, address.text);
+    return true;
 }
 
 static bool complete_settings(struct config *config)
@@ -181,8 +243,9 @@ static bool complete_settings(struct config *config)
     config->s3_overwrite = overwrite != OPTION_OFF;
     if (config->min_replicas == 0)
         config->min_replicas = config->replicas / 2 + 1;
-    return config->min_replicas <= config->replicas ||
-           complain("--min-replicas may not be more than --replicas");
+    if (config->min_replicas > config->replicas)
+        return complain("--min-replicas may not be more than --replicas");
+    return read_fallback(config);
 }
 
 /* What no single option can tell. */
@@ -197,7 +260,10 @@ static bool complete(struct config *config)
     if (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder")))
         return complain("out of memory");
     if (config->s3 && !read_s3_address(config))
-        return complain("--s3 takes PORT or ADDRESS:PORT, as 9000 or 0.0.0.0:9000");
+        return false;
+    for (size_t i = 0; i < config->cluster.count; i++)
+        if (!read_etcd_address(config->cluster.items[i]))
+            return false;
     for (size_t i = 0; i < config->cors.count; i++)
         if (strcmp(config->cors.items[i], "*") != 0 && !strstr(config->cors.items[i], "://"))
             return complain(
@@ -208,7 +274,7 @@ static bool complete(struct config *config)
     char why[HTTP_TLS_WHY];
     if (!http_tls_setup(&config->tls, why))
         return complain(why);
-    return !config->join || read_join(config);
+    return (!config->advertise || read_advertise(config)) && (!config->join || read_join(config));
 }
 
 enum options_result config_read(struct config *config, int argc, char **argv, int *rest)
@@ -272,7 +338,7 @@ void config_address(const struct config *config, unsigned port, char *address, s
     if (config->advertise)
         (void)snprintf(address, size, "%s", config->advertise);
     else
-        (void)snprintf(address, size, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
+        (void)address_format(address, size, host, port);
 }
 
 void config_free(struct config *config)

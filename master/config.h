@@ -6,6 +6,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/options.h"
+#include "common/format/address.h"
 #include "common/http/http_tls.h"
 
 struct config {
@@ -13,20 +14,21 @@ struct config {
     char *listen;  /* an address; never NULL after config_read() */
     char *db;      /* the directory of the index */
     struct option_list volumes;
-    unsigned replicas;        /* copies of each value */
-    unsigned min_replicas;    /* 0 on the command line: a majority of the replicas */
-    unsigned subvolumes;      /* disks a volume; 1: paths without svXX */
-    char *fallback;           /* host[:port] where missing keys are redirected, or NULL */
-    bool protect;             /* DELETE needs an UNLINK before */
-    bool overwrite;           /* PUT may replace a value */
-    bool s3_overwrite;        /* … and one of S3 */
-    bool md5sum;              /* MD5s are computed and kept */
-    unsigned voltimeout_ms;   /* silence of a volume in a health check */
-    unsigned orphan_after_ms; /* a file in no record is removed when it is older */
-    unsigned down_after_ms;   /* a volume that is down so long counts as lost */
-    unsigned sync;            /* 0: full, 1: none */
-    unsigned threads;         /* loops */
-    unsigned pool_threads;    /* for scans */
+    unsigned replicas;                   /* copies of each value */
+    unsigned min_replicas;               /* 0 on the command line: a majority of the replicas */
+    unsigned subvolumes;                 /* disks a volume; 1: paths without svXX */
+    char *fallback;                      /* as it was typed, or NULL */
+    char fallback_url[ADDRESS_URL_SIZE]; /* missing keys are redirected here, unless it is empty */
+    bool protect;                        /* DELETE needs an UNLINK before */
+    bool overwrite;                      /* PUT may replace a value */
+    bool s3_overwrite;                   /* … and one of S3 */
+    bool md5sum;                         /* MD5s are computed and kept */
+    unsigned voltimeout_ms;              /* silence of a volume in a health check */
+    unsigned orphan_after_ms;            /* a file in no record is removed when it is older */
+    unsigned down_after_ms;              /* a volume that is down so long counts as lost */
+    unsigned sync;                       /* 0: full, 1: none */
+    unsigned threads;                    /* loops */
+    unsigned pool_threads;               /* for scans */
     unsigned grace_ms; /* old versions' files stay so long, for readers that were sent to them */
     unsigned long long max_value; /* bytes; 0: no limit */
     struct http_tls_files tls;

@@ -19,6 +19,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
+#include "common/format/address.h"
 #include "common/format/scheme.h"
 #include "master/config.h"
 #include "master/server.h"
@@ -75,10 +76,13 @@ static void join_volumes(const struct config *config, struct buf *volumes)
 {
     for (size_t i = 0; i < config->volumes.count; i++) {
         const char *volume = config->volumes.items[i];
-        if (strncmp(volume, "http://", 7) == 0)
-            volume += 7;
-        buf_addf(volumes, "%s%s%s", i ? "," : "", strstr(volume, "://") ? "" : url_scheme(),
-                 volume);
+        struct address address;
+        buf_adds(volumes, i ? "," : "");
+        if (address_parse(&address, volume, strlen(volume), ADDRESS_PATH | ADDRESS_ANY_SCHEME) ||
+            (*address.scheme && strcmp(address.scheme, "http") != 0))
+            buf_adds(volumes, volume);
+        else
+            buf_addf(volumes, "%s%.*s", url_scheme(), address.len, address.text);
     }
 }
 
@@ -109,10 +113,11 @@ static pid_t fork_rebalance(const struct config *config, const char *self, unsig
     struct buf volumes = BUF_INIT;
     tool_path(self, &path);
     join_volumes(config, &volumes);
-    if (url_scheme_is_tls() && config->advertise) /* the name in its certificate */
-        buf_addf(&url, "%s%s", url_scheme(), config->advertise);
-    else
-        buf_addf(&url, "%s%s:%u", url_scheme(), config->listen, port);
+    char local[ADDRESS_HOST_SIZE + 8];
+    (void)address_format(local, sizeof local, config->listen, port);
+    /* With TLS, the advertised name is the one in the certificate. */
+    buf_addf(&url, "%s%s", url_scheme(),
+             url_scheme_is_tls() && config->advertise ? config->advertise : local);
     pid_t child = buf_ok(&path) && buf_ok(&url) && buf_ok(&volumes) ? fork() : -1;
     if (child == 0) {
         sigset_t none;

@@ -13,8 +13,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/log.h"
-#include "common/format/placement.h"
-#include "common/format/scheme.h"
+#include "common/format/address.h"
 
 /* MAX_THREADS is for machines with very many cores, as for a slip of the finger. */
 enum { OPTIONS = 19, MAX_THREADS = 64 };
@@ -109,11 +108,10 @@ static bool set_defaults(struct config *c)
 static bool normalize(const char *option, char **text)
 {
     char host[VOLUME_NAME_MAX + 1];
-    if (placement_volume_name(*text, strlen(*text), host)) {
-        (void)fprintf(
-            stderr,
-            "%s: --%s: '%s' is not HOST:PORT or http://HOST:PORT, with an optional path%s\n", name,
-            option, *text, url_scheme_is_tls() ? "" : "; https:// needs --tls-cert");
+    const char *why = address_volume_name(*text, strlen(*text), host);
+    if (why) {
+        (void)fprintf(stderr, "%s: --%s: '%s' is not a valid address: %s. Use HOST:PORT[/PATH].\n",
+                      name, option, *text, why);
         return false;
     }
     char *copy = strdup(host);
@@ -202,12 +200,7 @@ void config_free(struct config *config)
 
 char *config_base(const struct config *config, uint16_t port)
 {
-    char *base = NULL;
-    if (config->base)
-        return strdup(config->base);
-    /* An IPv6 address stands in brackets in a URL (RFC 3986, 3.2.2). */
-    bool v6 = strchr(config->listen, ':') != NULL;
-    if (asprintf(&base, v6 ? "[%s]:%u" : "%s:%u", config->listen, port) < 0)
-        return NULL;
-    return base;
+    char base[ADDRESS_HOST_SIZE + 8];
+    (void)address_format(base, sizeof base, config->listen, port);
+    return strdup(config->base ? config->base : base);
 }

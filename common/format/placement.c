@@ -5,13 +5,12 @@
  */
 #include "common/format/placement.h"
 
-#include <ctype.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/md5.h"
-#include "common/format/scheme.h"
+#include "common/format/address.h"
 
 /* A volume, by its position in the caller's list, and its MD5(key + name). */
 struct scored {
@@ -121,74 +120,8 @@ bool placement_is(const struct placement_best *best, size_t i, unsigned subvolum
            strcmp(place + best->list[i].len, subvolume) == 0;
 }
 
-/* "host:port" with a port of 1 to 65535; the host may be a bracketed IPv6 address. The host is not
- * looked up: a volume may be down, and its name unknown, when it is added. */
-static bool good_address(const char *text, size_t len)
-{
-    const char *colon = memrchr(text, ':', len);
-    if (!colon || colon == text)
-        return false;
-    size_t digits = (size_t)(text + len - colon - 1);
-    if (digits < 1 || digits > 5)
-        return false;
-    unsigned port = 0;
-    for (size_t i = 0; i < digits; i++) {
-        if (!isdigit((unsigned char)colon[1 + i]))
-            return false;
-        port = port * 10 + (unsigned)(colon[1 + i] - '0');
-    }
-    size_t host = (size_t)(colon - text);
-    bool bracketed = text[0] == '[' && text[host - 1] == ']';
-    return port >= 1 && port <= 65535 && (bracketed || !memchr(text, ':', host));
-}
-
-/* Components of a path: none empty, none '.' or '..'. */
-static bool good_path(const char *text, size_t len)
-{
-    while (len) {
-        const char *slash = memchr(text, '/', len);
-        size_t part = slash ? (size_t)(slash - text) : len;
-        if (part == 0 || (part == 1 && text[0] == '.') ||
-            (part == 2 && text[0] == '.' && text[1] == '.'))
-            return false;
-        text += part;
-        len -= part;
-        if (len) {
-            text++;
-            len--;
-            if (!len)
-                return false;
-        }
-    }
-    return true;
-}
-
-/* The name is part of what is hashed: two spellings of one volume would be two volumes, and two
- * copies of a value could land on one disk. So there is one spelling, and what could be read in
- * another way in a list, a URL or a header is refused. */
 enum status placement_volume_name(const char *text, size_t len, char name[VOLUME_NAME_MAX + 1])
 {
-    size_t scheme = 0;
-    if (len >= 7 && memcmp(text, "http://", 7) == 0)
-        scheme = 7;
-    else if (len >= 8 && memcmp(text, "https://", 8) == 0 && url_scheme_is_tls())
-        scheme = 8;
-    text += scheme;
-    len -= scheme;
-    while (len && text[len - 1] == '/')
-        len--;
-    if (len == 0 || len > VOLUME_NAME_MAX)
-        return ST_BAD_REQUEST;
-    for (size_t i = 0; i < len; i++) {
-        unsigned char c = (unsigned char)text[i];
-        if (c <= ' ' || c >= 0x7f || strchr(",?#@\"<>\\%", c))
-            return ST_BAD_REQUEST;
-    }
-    const char *slash = memchr(text, '/', len);
-    size_t address = slash ? (size_t)(slash - text) : len;
-    if (!good_address(text, address) || (slash && !good_path(slash + 1, len - address - 1)))
-        return ST_BAD_REQUEST;
-    memcpy(name, text, len);
-    name[len] = 0;
-    return ST_OK;
+    const char *why = address_volume_name(text, len, name);
+    return !why ? ST_OK : why == address_no_memory ? ST_NO_MEMORY : ST_BAD_REQUEST;
 }

@@ -58,12 +58,8 @@ enum status placement_offer(struct placement_best *best, const struct key *key, 
 bool placement_is(const struct placement_best *best, size_t i, unsigned subvolumes,
                   const char *place) MUST_CHECK;
 
-/*
- * Normalizes a volume's name as an operator may write it: "http://" (with TLS also "https://") and
- * trailing '/' removed. Refuses (ST_BAD_REQUEST) what has another scheme, a comma, '?', '#', '@',
- * white space or control bytes, an empty path component, '.' or '..', no port, or is longer than
- * VOLUME_NAME_MAX.
- */
+/* address_volume_name() for callers that need a status instead of the cause: ST_BAD_REQUEST or
+ * ST_NO_MEMORY. */
 enum status placement_volume_name(const char *text, size_t len,
                                   char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;
 

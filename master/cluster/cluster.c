@@ -10,6 +10,7 @@
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/format/address.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 #include "master/volumes/volumes.h"
@@ -85,24 +86,9 @@ const struct index_log *cluster_log(struct cluster *cluster)
 
 /* --- start, stop --- */
 
-/* etcd has a scheme of its own, whatever the store speaks. */
-static bool is_endpoint(const char *url)
-{
-    return (strncmp(url, "http://", 7) == 0 && url[7]) ||
-           (strncmp(url, "https://", 8) == 0 && url[8]);
-}
-
 enum status cluster_new(struct cluster **to, const struct config *config, struct master *master)
 {
     const struct option_list *endpoints = &config->cluster;
-    for (size_t i = 0; i < endpoints->count; i++)
-        if (!is_endpoint(endpoints->items[i])) {
-            log_event(
-                LOG_ERROR, "cluster",
-                "event=bad-endpoint endpoint=\"%s\" advice=\"--cluster http://HOST:2379,...\"",
-                endpoints->items[i]);
-            return ST_BAD_REQUEST;
-        }
     struct cluster *cluster = calloc(1, sizeof *cluster);
     if (!cluster)
         return ST_NO_MEMORY;
@@ -149,9 +135,8 @@ enum status cluster_start(struct cluster *cluster, uint16_t port)
      * is needed; it is not checked here, since nobody but the network knows. */
     const struct config *config = cluster->config;
     size_t size = sizeof cluster->address;
-    int len = config->advertise
-                  ? snprintf(cluster->address, size, "%s", config->advertise)
-                  : snprintf(cluster->address, size, "%s:%u", config->listen, (unsigned)port);
+    int len = config->advertise ? snprintf(cluster->address, size, "%s", config->advertise)
+                                : address_format(cluster->address, size, config->listen, port);
     if (len <= 0 || (size_t)len >= size)
         return ST_BAD_REQUEST;
     /* An index that does not belong here is refused at the start where etcd answers; else its

@@ -188,10 +188,7 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     const char *endpoint = etcd->endpoints[etcd->current];
     struct etcd_answer *answer = &etcd->answer;
     struct buf url = BUF_INIT;
-    size_t len = strlen(endpoint);
-    while (len && endpoint[len - 1] == '/')
-        len--;
-    buf_addf(&url, "%.*s/v3/%s", (int)len, endpoint, path);
+    buf_addf(&url, "%s/v3/%s", endpoint, path);
     const struct http_call_spec spec = {
         .method = "POST",
         .url = buf_text(&url),

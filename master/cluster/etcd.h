@@ -15,7 +15,7 @@
 
 struct etcd;
 
-/* "http://host:port" each, with a '/' behind it or without; the strings must outlive the client.
+/* Each endpoint is a URL without a trailing slash. The strings must outlive the client.
  * NULL: no memory. */
 struct etcd *etcd_new(char *const *endpoints, size_t count) MUST_CHECK;
 void etcd_free(struct etcd *etcd);

@@ -70,15 +70,15 @@ static bool avoids_copy(const struct found *found)
 
 static void reply_missing(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    const char *fallback = worker->master->config->fallback;
+    const char *fallback = worker->master->config->fallback_url;
     if (route_if_gone(worker, req, key))
         return;
-    if (!fallback) {
+    if (!*fallback) {
         http_reply_status(req, ST_NOT_FOUND, NULL);
         return;
     }
     struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s", strstr(fallback, "://") ? "" : "http://", fallback);
+    buf_adds(&url, fallback);
     key_encode(&url, key->bytes, key->len);
     if (buf_ok(&url)) {
         http_reply_field(req, "Location", buf_text(&url));

@@ -192,7 +192,7 @@ static void plain_describe(void *arg, const struct stored *value, char *lines, i
 static void plain_over(void *arg, enum status st)
 {
     struct plain *plain = arg;
-    if (st == ST_NOT_FOUND && plain->worker->master->config->fallback)
+    if (st == ST_NOT_FOUND && plain->worker->master->config->fallback_url[0])
         route_by_key(plain->worker, plain->req, &plain->key, get_start);
     else if (st)
         http_reply_status(plain->req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);

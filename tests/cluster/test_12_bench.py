@@ -257,7 +257,7 @@ class FaultsTest(BenchTest):
                      ["--clients", "0"], ["--op", "put", "--order", "random"], ["--rate", "-1"]):
             self.assertTrue(self.bench(*args, url="http://127.0.0.1:1", status=2), args)
         for url in ("ftp://127.0.0.1:1", "http://127.0.0.1:1/?x"):
-            self.assertIn("is no URL", self.bench(url=url, status=2))
+            self.assertIn("is not a valid URL", self.bench(url=url, status=2))
 
 
 @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")

@@ -190,7 +190,7 @@ START_TEST(what_is_not_visible_is_not_found)
     index_holds(values[_i], works[_i]);
     get();
     ck_trace("reply:404 ");
-    fake_config.fallback = (char[]){"other:3000"};
+    strcpy(fake_config.fallback_url, "http://other:3000");
     get();
     ck_trace("reply:302 ");
     ck_assert(answer_has("Location: http://other:3000/k"));
@@ -227,7 +227,7 @@ static void play_fallback_without_memory(unsigned k)
 {
     setup();
     index_holds("", "");
-    fake_config.fallback = (char[]){"other:3000"};
+    strcpy(fake_config.fallback_url, "http://other:3000");
     memory_arm(k);
     get();
     memory.left = 0;

@@ -107,6 +107,43 @@ START_TEST(as_many_subvolumes_as_have_names)
 }
 END_TEST
 
+START_TEST(addresses_are_cleaned)
+{
+    ck_assert_int_eq(read_line("--db /x --advertise HTTP://Index1:3000/ --join HTTP://[::1]/x "
+                               "--cluster HTTPS://E1:2379/,http://e2/etcd --s3 [::1]:9000"),
+                     OPTIONS_OK);
+    ck_assert_str_eq(config.advertise, "Index1:3000");
+    ck_assert_str_eq(config.join_address, "[::1]:3000");
+    ck_assert_str_eq(config.cluster.items[0], "https://E1:2379");
+    ck_assert_str_eq(config.cluster.items[1], "http://e2/etcd");
+    ck_assert_str_eq(config.s3_listen, "::1");
+    ck_assert_uint_eq(config.s3_port, 9000);
+}
+END_TEST
+
+/* Shards compare their settings as text, also with masters of an earlier release. */
+START_TEST(the_fallback_stays_as_typed_in_the_settings)
+{
+    static const char *const rows[][2] = {
+        {"old", "http://old"},
+        {"HTTPS://Old:443/", "https://Old:443"},
+        {"user:password@old/a/", "http://user:password@old/a"},
+        {"http://old/get?key=/", "http://old/get?key=/"},
+        {"", ""},
+    };
+    char line[128], settings[256];
+    (void)snprintf(line, sizeof line, "--db /x --fallback=%s", rows[_i][0]);
+    ck_assert_int_eq(read_line(line), OPTIONS_OK);
+    ck_assert_str_eq(config.fallback_url, rows[_i][1]);
+    config_settings(&config, settings, sizeof settings);
+    ck_assert_str_eq(strstr(settings, "--fallback"), strstr(line, "--fallback"));
+    config_free(&config);
+    ck_assert_int_eq(read_line("--db /x"), OPTIONS_OK);
+    ck_assert(config_adopt(&config, settings));
+    ck_assert_str_eq(config.fallback_url, rows[_i][1]);
+}
+END_TEST
+
 START_TEST(bad_command_lines)
 {
     static const char *const lines[] = {
@@ -122,6 +159,12 @@ START_TEST(bad_command_lines)
         "--db /x --sync=some",
         "--db /x --grace 3days",
         "--db /x --no-such-option",
+        "--db /x --cluster etcd:2379",
+        "--db /x --advertise ::1:3000",
+        "--db /x --join https://a:1",
+        "--db /x --join user@a:1",
+        "--db /x --fallback a:x",
+        "--db /x --s3 a",
     };
     ck_assert_ptr_nonnull(freopen("/dev/null", "w", stderr)); /* it complains there */
     ck_assert_int_eq(read_line(lines[_i]), OPTIONS_BAD);
@@ -155,6 +198,7 @@ int main(void)
     const TTest *const tests[] = {defaults,
                                   minikeyvalues_options,
                                   our_own_options,
+                                  addresses_are_cleaned,
                                   as_many_subvolumes_as_have_names,
                                   the_command_line_wins_over_the_file,
                                   NULL};
@@ -162,6 +206,7 @@ int main(void)
     TCase *tcase = suite_case(suite, "config", tests);
     tcase_add_checked_fixture(tcase, NULL, teardown);
     tcase_add_loop_test(tcase, a_majority_must_be_durable, 1, 7);
-    tcase_add_loop_test(tcase, bad_command_lines, 0, 12);
+    tcase_add_loop_test(tcase, bad_command_lines, 0, 18);
+    tcase_add_loop_test(tcase, the_fallback_stays_as_typed_in_the_settings, 0, 5);
     return suite_run(suite);
 }

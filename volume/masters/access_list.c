@@ -19,6 +19,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
+#include "common/format/address.h"
 
 enum {
     KNOWN = 64,           /* addresses of masters; each of them may have several */
@@ -170,35 +171,18 @@ void access_list_master(struct access_list *masters, size_t i, char address[ACCE
     (void)pthread_mutex_unlock(&masters->lock);
 }
 
-/* "host", "host:port", "[v6]:port", each with a path or without. False: too long. */
-static bool cut_host(const char *master, char *host, size_t size)
-{
-    size_t len = strcspn(master, "/");
-    bool bracketed = master[0] == '[';
-    if (bracketed) {
-        master++;
-        len = strcspn(master, "]/");
-    } else if (memchr(master, ':', len)) {
-        len = strcspn(master, ":");
-    }
-    if (len >= size)
-        return false;
-    memcpy(host, master, len);
-    host[len] = 0;
-    return true;
-}
-
 /* All addresses that the host has. A name that cannot be resolved now is no reason not to start: it
  * is tried again when somebody comes who is not known. */
 static void resolve(struct access_list *masters, size_t of)
 {
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *list;
-    char host[256];
+    struct address master;
     char address[ADDRESS_SIZE];
     char name[ACCESS_LIST_ADDRESS];
     access_list_master(masters, of, name);
-    if (!cut_host(name, host, sizeof host) || getaddrinfo(host, NULL, &hints, &list))
+    if (address_parse(&master, name, strlen(name), ADDRESS_PATH) ||
+        getaddrinfo(master.host, NULL, &hints, &list))
         return;
     for (const struct addrinfo *at = list; at; at = at->ai_next) {
         if (getnameinfo(at->ai_addr, at->ai_addrlen, address, sizeof address, NULL, 0,

@@ -24,6 +24,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/format/address.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
@@ -70,37 +71,19 @@ struct client {
 
 /* --- who to ask --- */
 
-/* What is left of a URL without its scheme: an address, no path. Nothing that could change the
- * meaning of the paths that are put behind it. */
-static bool good_url(const char *text, size_t len)
-{
-    if (len == 0)
-        return false;
-    for (size_t i = 0; i < len; i++)
-        if ((unsigned char)text[i] <= ' ' || (unsigned char)text[i] >= 0x7f ||
-            strchr("/?#@\"<>\\%", text[i]))
-            return false;
-    return true;
-}
-
-/* The scheme may be left off; all have the same. Said where it fails, but
- * for lack of memory. */
+/* All masters use the same scheme. Reports every failure except a lack of memory. */
 static bool add_master(struct client *client, const char *text, size_t len)
 {
-    size_t scheme = url_scheme_in(text);
-    const char *whole = text;
-    size_t whole_len = len;
-    if (len > scheme) {
-        text += scheme;
-        len -= scheme;
-    }
-    while (len && text[len - 1] == '/')
-        len--;
-    if (!good_url(text, len) || client->count == MASTERS_MAX) {
-        say_error("'%.*s' is no master: write %sHOST:PORT", (int)whole_len, whole, url_scheme());
+    struct address address;
+    const char *why = client->count == MASTERS_MAX ? "at most 16 masters can be listed"
+                                                   : address_parse(&address, text, len, 0);
+    if (why) {
+        say_error("'%.*s' is not a valid master address: %s. Use %sHOST:PORT", (int)len, text, why,
+                  url_scheme());
         return false;
     }
-    if (asprintf(&client->masters[client->count], "%s%.*s", url_scheme(), (int)len, text) < 0)
+    if (asprintf(&client->masters[client->count], "%s%.*s", url_scheme(), address.len,
+                 address.text) < 0)
         return false;
     client->count++;
     return true;
@@ -112,10 +95,12 @@ static bool add_masters(struct client *client, const char *list)
     bool good = true;
     while (*list && good) {
         size_t len = strcspn(list, ",");
-        if (len)
+        if (len > strspn(list, " \t"))
             good = add_master(client, list, len);
         list += len + (list[len] == ',');
     }
+    if (good && !client->count)
+        say_error("the list of masters is empty. Use -m %sHOST:PORT", url_scheme());
     return good && client->count;
 }
 

@@ -394,7 +394,7 @@ static bool make_plan(struct benchplan *plan, const struct asked *asked, const c
         url = "127.0.0.1:3000";
     arguments_scheme(url);
     if (!benchplan_url(plan, url, &why)) {
-        say_error("bench: '%s' is no URL to load: %s", url, why);
+        say_error("bench: '%s' is not a valid URL: %s. Use http[s]://HOST:PORT[/PATH]", url, why);
         return false;
     }
     if (!benchsize_parse(&plan->size, asked->size ? asked->size : "1K", &why)) {

@@ -34,6 +34,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/format/address.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/format/shard_map.h"
@@ -118,28 +119,20 @@ uint64_t bench_now(void)
  * redirects are compared with. One server is one address in all that is measured. */
 const char *benchserver_resolve(struct benchserver *server, const char *name, size_t len)
 {
-    char text[BENCHPLAN_HOST];
-    if (len >= sizeof text)
-        return "its name is too long";
+    struct address address;
+    char port[16];
+    const char *why =
+        len < BENCHPLAN_HOST ? address_parse(&address, name, len, 0) : "its name is too long";
+    if (why)
+        return why;
     memset(server, 0, sizeof *server);
     memcpy(server->name, name, len);
-    memcpy(text, server->name, sizeof text);
-    const char *port = url_scheme_is_tls() ? "443" : "80";
-    char *host = text;
-    char *colon = strrchr(text, ':');
-    char *bracket = strrchr(text, ']');
-    if (colon && (!bracket || colon > bracket)) {
-        *colon = '\0';
-        port = colon + 1;
-    }
-    if (host[0] == '[' && bracket && bracket[1] == '\0') {
-        *bracket = '\0';
-        host++;
-    }
-    memcpy(server->host, host, strlen(host) + 1);
+    memcpy(server->host, address.host, strlen(address.host) + 1);
+    unsigned default_port = url_scheme_is_tls() ? 443 : 80;
+    (void)snprintf(port, sizeof port, "%u", address.port ? address.port : default_port);
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
-    int code = getaddrinfo(host, port, &hints, &found);
+    int code = getaddrinfo(server->host, port, &hints, &found);
     if (code)
         return gai_strerror(code);
     memcpy(&server->address, found->ai_addr, found->ai_addrlen);

@@ -10,12 +10,13 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/quantity.h"
-#include "common/format/scheme.h"
+#include "common/format/address.h"
 
 enum {
     PERIOD = 1048583, /* bytes; the first prime above 2^20: no block size divides it */
@@ -27,19 +28,15 @@ enum {
 /* A slash at the end of the path is the first of the keys'. */
 bool benchplan_url(struct benchplan *plan, const char *url, const char **why)
 {
-    url += url_scheme_in(url);
-    size_t host = strcspn(url, "/");
-    size_t end = strlen(url);
-    while (end > host && url[end - 1] == '/')
-        end--;
-    *why = "write http[s]://HOST:PORT or http[s]://HOST:PORT/PATH, without user and query";
-    if (host == 0 || host >= BENCHPLAN_HOST || strpbrk(url, "?#@ \t\r\n") || strstr(url, "://") ||
-        url[0] == ':')
+    struct address address;
+    *why = address_parse(&address, url, strlen(url), ADDRESS_PATH);
+    if (!*why && address.authority_len >= BENCHPLAN_HOST)
+        *why = "the host name is too long";
+    if (*why)
         return false;
-    memcpy(plan->host, url, host);
-    plan->host[host] = '\0';
-    plan->base = url + host;
-    plan->base_len = (int)(end - host);
+    (void)snprintf(plan->host, sizeof plan->host, "%.*s", address.authority_len, address.text);
+    plan->base = address.text + address.authority_len;
+    plan->base_len = address.len - address.authority_len;
     return true;
 }
 

@@ -23,6 +23,7 @@
 #include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/base/table.h"
+#include "common/format/address.h"
 #include "common/format/owner.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
@@ -137,12 +138,13 @@ static enum status take_volume(struct inventory *inventory, const char *text)
 /* Whether there is such a volume is asked later, when an old index was read. */
 static enum status take_left_out(struct inventory *inventory, const char *text)
 {
-    if (!placement_volume_name(text, strlen(text),
-                               inventory->left_out[inventory->left_out_count].text)) {
+    const char *why = address_volume_name(text, strlen(text),
+                                          inventory->left_out[inventory->left_out_count].text);
+    if (!why) {
         inventory->left_out_count++;
         return ST_OK;
     }
-    say_error("--without %s: write host:port, host:port/path or host:port/svXX", text);
+    say_error("--without %s: %s. Use host:port, host:port/path or host:port/svXX", text, why);
     return ST_BAD_REQUEST;
 }
 

@@ -12,6 +12,7 @@
 #include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/options.h"
+#include "common/format/address.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/http/http_tls.h"
@@ -144,10 +145,10 @@ bool arguments_names_differ(char *const *texts, size_t count, bool raw)
 
 bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1])
 {
-    if (!placement_volume_name(text, strlen(text), name))
-        return true;
-    say_error("'%s' is no volume: write host:port or host:port/path", text);
-    return false;
+    const char *why = address_volume_name(text, strlen(text), name);
+    if (why)
+        say_error("'%s' is not a valid volume address: %s. Use HOST:PORT[/PATH]", text, why);
+    return !why;
 }
 
 /* --- what all commands take --- */
@@ -156,7 +157,7 @@ static bool has_ca;
 
 void arguments_scheme(const char *servers)
 {
-    url_scheme_set(strstr(servers, "https://") || (has_ca && !strstr(servers, "http://")));
+    url_scheme_set(strcasestr(servers, "https://") || (has_ca && !strcasestr(servers, "http://")));
 }
 
 /* Whom the command asks first: its masters, or without that option one of its volumes. */

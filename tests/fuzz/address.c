@@ -1,0 +1,30 @@
+/* Addresses: the parts lie within the text, and a volume's name is never respelled. */
+#include "common/format/address.h"
+
+#include <string.h>
+
+#include "tests/fuzz/fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    const char *text = (const char *)bytes;
+    struct address address;
+    char name[VOLUME_NAME_MAX + 1], again[VOLUME_NAME_MAX + 1];
+    for (unsigned flags = 0; flags <= (ADDRESS_PATH | ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS); flags++)
+        if (!address_parse(&address, text, len, flags)) {
+            check(address.text >= text && address.text + address.len <= text + len &&
+                      address.authority_len <= address.len,
+                  "the parts lie within the text");
+            check(address.port <= 65535, "the port is in range");
+        }
+    if (!address_volume_name(text, len, name)) {
+        check(memmem(text, len, name, strlen(name)) != NULL, "the name is spelled as in the text");
+        check(!address_volume_name(name, strlen(name), again) && strcmp(name, again) == 0,
+              "parsing a name does not change it");
+    }
+    char *string = len ? strndup(text, len) : NULL;
+    if (string && !address_parse_listener(&address, string))
+        check(address.port <= 65535, "the port of a listener is in range");
+    free(string);
+    return 0;
+}
