@@ -289,7 +289,10 @@ static bool config_line(const struct option_program *program, char *line, const 
     char *name = text_trim(line);
     char *value = equals ? text_trim(equals + 1) : NULL;
     char where[300];
-    (void)snprintf(where, sizeof where, "%.150s:%u: %.100s", origin, number, name);
+    /* If the '=' was forgotten, the rest of the line may be a URL with a password. */
+    int shown = strchr(name, '@') ? (int)strcspn(name, " \t:") : 100;
+    (void)snprintf(where, sizeof where, "%.150s:%u: %.*s", origin, number,
+                   shown < 100 ? shown : 100, name);
 
     const struct option_spec *option = find_option(program, name);
     if (!option && !value && strlen(name) > 3 && strncasecmp(name, "no", 2) == 0 &&

@@ -11,7 +11,7 @@
 
 #include "common/format/scheme.h"
 
-enum { STORED_NAME = 8 }; /* a private flag for address_parse(): the text names a volume */
+enum { STORED_NAME = 16 }; /* a private flag for address_parse(): the text names a volume */
 
 const char address_no_memory[] = "out of memory";
 static const char bad_port[] = "the port must be a number from 1 to 65535";
@@ -105,7 +105,7 @@ static const char *parse_authority(struct address *address, const char *text, si
         return "the host contains a colon (an IPv6 address must be in brackets)";
     if (host[len] && !host[len + 1] && !(flags & ADDRESS_EXTRAS))
         return bad_port;
-    if (!ipv6 || (flags & STORED_NAME))
+    if ((flags & STORED_NAME) || !(ipv6 || (flags & ADDRESS_STRICT_HOST)))
         hide_punctuation(host, len);
     return ask_libcurl(address, url, scheme != 0);
 }

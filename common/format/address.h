@@ -22,11 +22,12 @@ enum {
     ADDRESS_URL_SIZE = 4096 /* fits every valid address, even if a scheme is added to it */
 };
 
-/* What an address may contain in addition to "[SCHEME://]HOST[:PORT][/]". */
+/* Without flags, an address has the form "[SCHEME://]HOST[:PORT][/]". */
 enum address_flags {
     ADDRESS_PATH = 1,
     ADDRESS_ANY_SCHEME = 2, /* without this flag, a scheme must be that of url_scheme() */
-    ADDRESS_EXTRAS = 4      /* a user name and password, a query and a fragment */
+    ADDRESS_EXTRAS = 4,     /* a user name and password, a query and a fragment */
+    ADDRESS_STRICT_HOST = 8 /* refuses a host that the resolver accepts but libcurl does not */
 };
 
 struct address {

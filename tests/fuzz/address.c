@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     const char *text = (const char *)bytes;
     struct address address;
     char name[VOLUME_NAME_MAX + 1], again[VOLUME_NAME_MAX + 1];
-    for (unsigned flags = 0; flags <= (ADDRESS_PATH | ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS); flags++)
+    for (unsigned flags = 0; flags < 2 * ADDRESS_STRICT_HOST; flags++)
         if (!address_parse(&address, text, len, flags)) {
             check(address.text >= text && address.text + address.len <= text + len &&
                       address.authority_len <= address.len,

@@ -71,6 +71,7 @@ static int help(void)
         "For https:// the system's authorities are trusted, or --tls-ca FILE (LARDER_TLS_CA).\n"
         "Requests are signed with LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or --credentials FILE;\n"
         "volumes that have a secret need --secret FILE (LARDER_SECRET_FILE).\n"
+        "To connect through a proxy, use --proxy URL (LARDER_PROXY); http_proxy is ignored.\n"
         "KEY is written as in a URL: %%XX is the byte XX, every other byte stands for itself; its\n"
         "leading '/' may be left off.\n"
         "Exit status: 0 all went well, 1 it failed, 2 wrong usage.\n");
@@ -119,6 +120,8 @@ static int take_option(int argc, char **argv)
         {"--secret", "LARDER_SECRET_FILE"},
         {"-credentials", "LARDER_CREDENTIALS"},
         {"--credentials", "LARDER_CREDENTIALS"},
+        {"-proxy", "LARDER_PROXY"},
+        {"--proxy", "LARDER_PROXY"},
     };
     for (size_t i = 0; i < sizeof options / sizeof options[0] && argc > 1; i++) {
         const char *name = options[i].name;

@@ -9,7 +9,7 @@ help=$($program --help 2>/dev/null) || return
 
 if [[ $service == larder ]]; then
     _arguments -C {-m,--master=}'[the master]:URL: ' --{tls-ca,credentials,secret}'=:FILE:_files' \
-        --help --version '(-): :->command' '(-)*:: :->arguments' && return
+        '--proxy=[HTTP or SOCKS proxy]:URL: ' --help --version '(-): :->command' '(-)*:: :->arguments' && return
     if [[ $state == command || $words[1] == help ]]; then
         for row in ${(f)help}; do
             [[ $row =~ '^  ([a-z][a-z0-9-]*) +(.*)' ]] && specs+=("$match[1]:$match[2]")

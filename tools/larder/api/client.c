@@ -30,6 +30,7 @@
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
 
 /* ANSWER_MS: counting or sweeping an index takes minutes. A master that hangs for longer is one
@@ -65,6 +66,7 @@ struct client {
     const char *post_fields[2];
     bool sharded;          /* the store is, by the last answer of `current` */
     char other[WHY];       /* "http://host:port" that got the last request; "": `current` did */
+    char other_why[WHY];   /* why its last health check failed */
     struct buf living;     /* such ones that have answered, each with a '/' behind, */
     uint64_t living_until; /* and are believed to live up to then */
 };
@@ -158,6 +160,24 @@ static enum found judge(struct client *client, char why[WHY])
     return found;
 }
 
+/* Records why a health check did not reach its master. Returns false if it did reach it. */
+static bool health_failed(const struct client *client, enum status st, char why[WHY])
+{
+    int http = client_status(client);
+    if (st)
+        (void)snprintf(why, WHY, "%s%s", http_fetch_why(client->fetcher),
+                       proxy_is_used() && (st == ST_PEER || st == ST_PEER_TIMEOUT)
+                           ? " (" HTTP_PROXY_FAULT "it sent no valid response)"
+                       : st == ST_PEER ? "; does something else listen there?"
+                                       : "");
+    else if (proxy_sent_error(client->fetcher))
+        (void)snprintf(why, WHY, "no connection (" HTTP_PROXY_FAULT "it responded with HTTP %d)",
+                       http);
+    else
+        return false;
+    return true;
+}
+
 /* A master answers this at once, whatever it is at; so its silence costs seconds, and not as
  * long as a request may take. */
 static enum found look(struct client *client, size_t i)
@@ -174,11 +194,8 @@ static enum found look(struct client *client, size_t i)
     enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
     buf_free(&url);
     client->lives_until = 0;
-    if (st) {
-        (void)snprintf(why, WHY, "%s%s", http_fetch_why(client->fetcher),
-                       st == ST_PEER ? "; does something else listen there?" : "");
+    if (health_failed(client, st, why))
         return FOUND_NOBODY;
-    }
     enum found found = judge(client, why);
     if (found == FOUND_MASTER) {
         client->current = i;
@@ -315,6 +332,7 @@ static bool turn_to_other(struct client *client, unsigned long home)
     const char *url = client_field(client, "Location");
     size_t scheme = url ? url_scheme_in(url) : 0;
     char entry[WHY + 1];
+    client->other_why[0] = 0;
     if (!scheme)
         return false;
     (void)snprintf(client->other, WHY, "%s%.*s", url_scheme(), (int)strcspn(url + scheme, "/?"),
@@ -326,7 +344,7 @@ static bool turn_to_other(struct client *client, unsigned long home)
     }
     if (strstr(buf_text(&client->living), entry))
         return true;
-    if (send_once(client, health, "/admin/health"))
+    if (health_failed(client, send_once(client, health, "/admin/health"), client->other_why))
         return false;
     if (shard_of_answer(client) == home)
         return go_to(client, entry);
@@ -542,6 +560,23 @@ bool client_reason(const struct client *client, struct buf *out)
     return true;
 }
 
+static void explain_no_master(const struct client *client, struct buf *out)
+{
+    const char *advice = "";
+    bool proxy_failed = false;
+    for (size_t i = 0; i < client->count; i++) {
+        proxy_failed |= proxy_is_at_fault(client->why[i]);
+        advice = *advice ? advice : proxy_advice(client->why[i]);
+    }
+    buf_adds(out,
+             proxy_failed ? ": the request failed at the proxy for" : ": no master answers at");
+    for (size_t i = 0; i < client->count; i++)
+        buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->why[i]);
+    if (!proxy_failed)
+        buf_adds(out, ". Start it, or give its address with -m URL, or in LARDER_MASTER");
+    buf_adds(out, advice);
+}
+
 /* One message for everything that may go wrong with a request, so that all of them say what was
  * being done, who answered what, and what can be done about it. */
 void client_why(const struct client *client, enum status st, struct buf *out)
@@ -549,19 +584,19 @@ void client_why(const struct client *client, enum status st, struct buf *out)
     struct buf reason = BUF_INIT;
     const char *master = client_answerer(client);
     if (st == ST_UNAVAILABLE) {
-        buf_addf(out, ": no master answers at");
-        for (size_t i = 0; i < client->count; i++)
-            buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->why[i]);
-        buf_adds(out, ". Start it, or give its address with -m URL, or in LARDER_MASTER");
+        explain_no_master(client, out);
     } else if (st == ST_PEER_TIMEOUT) {
         buf_addf(out, ": %s did not answer in time", master);
     } else if (st == ST_PEER) {
         buf_addf(out, ": the connection to %s broke off; try again", master);
+    } else if (st == ST_SHARD && proxy_is_at_fault(client->other_why)) {
+        buf_addf(out, ": the store points to its master at %s: %s%s", master, client->other_why,
+                 proxy_advice(client->other_why));
     } else if (st == ST_SHARD) {
         buf_addf(out,
                  ": the store points to its master at %s, which does not serve this machine; see "
-                 "'larder status', and that master's --advertise",
-                 master);
+                 "'larder status', and that master's --advertise%s",
+                 master, proxy_advice(client->other_why));
     } else if (st) {
         buf_addf(out, ": %s", status_text(st));
     } else {

@@ -38,6 +38,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
 
 /* --- where it is written to; what fails is said --- */
@@ -206,7 +207,7 @@ struct get {
     bool joined;              /* what is there is of several answers */
     char tag[TAG];            /* the entity tag of what is there; "": none */
     bool output_failed;       /* said; no other copy would do better */
-    char why[300];            /* the last copy did not do */
+    char why[600];            /* the last copy did not do */
 };
 
 static enum get_outcome get_locate(struct get *get);
@@ -385,13 +386,15 @@ static enum get_outcome get_fetch(struct get *get)
     if (!st && (http == 200 || http == 206 || (http == 416 && get->have && get->wanted[0])))
         return GET_DONE;
     keep_tag(get);
+    bool from_proxy = !st && proxy_sent_error(get->fetcher);
     if (st)
-        (void)snprintf(get->why, sizeof get->why, "%.200s: %.90s", buf_text(&get->location),
-                       http_fetch_why(get->fetcher));
+        (void)snprintf(get->why, sizeof get->why, "%.200s: %.160s%s", buf_text(&get->location),
+                       http_fetch_why(get->fetcher), proxy_advice(http_fetch_why(get->fetcher)));
     else
-        (void)snprintf(get->why, sizeof get->why, "%.200s answered %d (%s)",
-                       buf_text(&get->location), http, status_reason(http));
-    return st == ST_UNAVAILABLE ? get_relayed(get, spec) : GET_AGAIN;
+        (void)snprintf(get->why, sizeof get->why, "%.200s%s answered %d (%s)",
+                       buf_text(&get->location), from_proxy ? " or the proxy" : "", http,
+                       status_reason(http));
+    return st == ST_UNAVAILABLE || from_proxy ? get_relayed(get, spec) : GET_AGAIN;
 }
 
 /* A damaged copy is told to the operator only when no other does; the volume finds out itself when

@@ -24,6 +24,7 @@
 #include "common/http/http_fetch.h"
 #include "common/http/http_signing.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/proxy.h"
 
 enum {
     TRIES_QUICK = 3,    /* is anybody there at all? */
@@ -75,8 +76,8 @@ static enum status fetch(struct http_fetcher *fetcher, const struct http_call_sp
             break;
     }
     if (st)
-        (void)snprintf(why, VOLUME_WHY, "%s %s: %s", spec->method, spec->url,
-                       http_fetch_why(fetcher));
+        (void)snprintf(why, VOLUME_WHY, "%s %.200s: %s%s", spec->method, spec->url,
+                       http_fetch_why(fetcher), proxy_advice(http_fetch_why(fetcher)));
     return st;
 }
 
@@ -88,7 +89,8 @@ static enum status fetch_sure(struct http_fetcher *fetcher, const struct http_ca
     enum status st = fetch(fetcher, spec, anew, tries, http, why);
     if (st || *http == 200 || *http == 404)
         return st;
-    (void)snprintf(why, VOLUME_WHY, "%s %s: it answered %d (%s)", spec->method, spec->url, *http,
+    (void)snprintf(why, VOLUME_WHY, "%s %s: %s answered %d (%s)", spec->method, spec->url,
+                   proxy_sent_error(fetcher) ? "the proxy or the server" : "it", *http,
                    status_reason(*http));
     return *http == 503 ? ST_UNAVAILABLE : ST_PEER;
 }

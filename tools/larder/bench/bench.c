@@ -40,6 +40,7 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
 
 /* A client takes a port for each server that it meets, and one address has about 28,000 of them
@@ -388,6 +389,11 @@ static bool take_number(const char *name, const char *text, uint64_t *number)
 static bool make_plan(struct benchplan *plan, const struct asked *asked, const char *url)
 {
     const char *why;
+    if (proxy_is_used()) {
+        say_error("bench: the load generator cannot use a proxy, but --proxy or LARDER_PROXY sets "
+                  "one. To connect directly, use --proxy ''");
+        return false;
+    }
     if (!url)
         url = asked->master ? asked->master : getenv("LARDER_MASTER");
     if (!url || !*url)

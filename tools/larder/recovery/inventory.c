@@ -31,6 +31,7 @@
 #include "tools/larder/api/volume.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
 
 struct name {
@@ -553,7 +554,9 @@ static enum status call(struct inventory *inventory, size_t i, struct http_fetch
     enum status st = ask_health(inventory, volume, fetcher, &health, why);
     if (!st)
         st = volume_list(fetcher, volume->address, "", false, &root, why);
-    if (st && *why)
+    if (st && proxy_is_at_fault(why))
+        say_error("the volume %s cannot be read: %s", volume->name, why);
+    else if (st && *why)
         say_error("the volume %s cannot be read: %s. Start it, or leave it out with '--without "
                   "%s': what is on it is not looked at then",
                   volume->name, why, volume->name);

@@ -12,6 +12,7 @@
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
 
 enum {
@@ -54,6 +55,8 @@ static const char *ask(struct topology *topology, struct http_fetcher *fetcher, 
     if (http_fetch(fetcher, &spec))
         return http_fetch_why(fetcher);
     const char *body = http_fetch_body(fetcher, &len);
+    if (proxy_sent_error(fetcher))
+        return "no connection (" HTTP_PROXY_FAULT "it responded with an error)";
     if (http_fetch_status(fetcher) != 200)
         return body;
     struct json *json = json_parse(body, len, NULL);
@@ -144,11 +147,14 @@ enum status topology_ask_all(struct topology *topology, struct client *client, c
         return st;
     if (!topology->map->number)
         say_error("could not %s: this master has not joined the store yet; ask another", doing);
+    else if (proxy_is_at_fault(topology->why))
+        say_error("could not %s, which takes all shards: %s%s", doing, topology->why,
+                  proxy_advice(topology->why));
     else
         say_error(
             "could not %s, which takes all shards: %s. Start its master; if its index is lost, "
-            "'larder restore' or 'larder rebuild --join URL' makes one",
-            doing, topology->why);
+            "'larder restore' or 'larder rebuild --join URL' makes one%s",
+            doing, topology->why, proxy_advice(topology->why));
     return ST_SHARD;
 }
 

@@ -19,6 +19,7 @@
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
 
 /* The name of the command is put before the message without "larder ", which say_error() adds. */
@@ -213,7 +214,7 @@ static bool set_up_signing(const char *credentials, const char *secret)
 enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
                                     int *rest)
 {
-    char *ca = NULL, *credentials = NULL, *secret = NULL;
+    char *ca = NULL, *credentials = NULL, *secret = NULL, *proxy = NULL;
     const struct option_spec shared[] = {
         {"tls-ca", 0, OPTION_TEXT, &ca, 0, 0, NULL, "FILE",
          "the authorities to trust (default: LARDER_TLS_CA, else the system's)"},
@@ -221,6 +222,8 @@ enum options_result arguments_parse(const struct option_program *program, int ar
          "a line ACCESS-KEY SECRET (default: LARDER_ACCESS_KEY, LARDER_SECRET_KEY)"},
         {"secret", 0, OPTION_TEXT, &secret, 0, 0, NULL, "FILE",
          "the secret of masters and volumes (default: LARDER_SECRET_FILE)"},
+        {"proxy", 0, OPTION_TEXT, &proxy, 0, 0, NULL, "URL",
+         "HTTP or SOCKS proxy; not for bench (default: LARDER_PROXY, otherwise none)"},
     };
     struct option_program whole = *program;
     whole.count += sizeof shared / sizeof *shared;
@@ -233,12 +236,14 @@ enum options_result arguments_parse(const struct option_program *program, int ar
     memcpy(options + program->count, shared, sizeof shared);
     whole.options = options;
     enum options_result parsed = options_parse(&whole, argc, argv, rest);
-    if (parsed == OPTIONS_OK && !(set_up_tls(program, ca) && set_up_signing(credentials, secret)))
+    if (parsed == OPTIONS_OK &&
+        !(set_up_tls(program, ca) && set_up_signing(credentials, secret) && proxy_setup(proxy)))
         parsed = OPTIONS_BAD;
     free(options);
     free(ca);
     free(credentials);
     free(secret);
+    free(proxy);
     return parsed;
 }
 

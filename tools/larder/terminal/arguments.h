@@ -17,8 +17,8 @@
 struct buf;
 struct key;
 
-/* options_parse(), with the options that all commands have (TLS, signing). It sets the scheme by
- * the command's masters, or its volumes. */
+/* options_parse(), with the options that all commands have (TLS, signing, proxy). It sets the
+ * scheme by the command's masters, or its volumes. */
 enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
                                     int *rest) MUST_CHECK;
 /* Sets url_scheme() by servers as they were typed: as they say, else TLS where a CA was given. */

@@ -1,0 +1,31 @@
+/* The proxy that the CLI sends its requests through, and the advice to give when one fails. */
+#ifndef LARDER_TOOLS_PROXY_H
+#define LARDER_TOOLS_PROXY_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct http_fetcher;
+
+/* Call this before any thread starts. `option` is the value of --proxy, or NULL to use
+ * LARDER_PROXY. If the URL is not valid, it prints an error and returns false. */
+bool proxy_setup(const char *option) MUST_CHECK;
+
+bool proxy_is_used(void);
+
+/* Returns whether the last response is the proxy's own error page. That is how an HTTP proxy
+ * reports that it cannot reach a server, or is not allowed to. */
+bool proxy_sent_error(const struct http_fetcher *fetcher);
+
+/* In the functions below, `why` is any text that contains the result of http_fetch_why(). */
+
+/* Returns whether the request failed at the proxy, so that the server may well be running. */
+bool proxy_is_at_fault(const char *why);
+
+/* Returns ". " and a sentence to append to the error message if the request failed at the proxy,
+ * or if a direct connection failed while http_proxy or a similar variable is set. Otherwise it
+ * returns "". The text never contains a password. */
+const char *proxy_advice(const char *why);
+
+#endif
