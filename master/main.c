@@ -36,13 +36,14 @@ static void raise_descriptor_limit(void)
     (void)setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-/* The windows of values come and go in all orders. Left to itself, malloc raises its threshold with
- * the first that is freed, takes all that follow out of its arenas, and gives back nothing that
- * lies below something still in use: 8 clients with values of 4 MB made 43 MB of it, and make 14
- * where each window is a mapping of its own. */
+/* The 512 KiB upload windows are freed in any order. By default, malloc() soon takes them from its
+ * arenas and cannot return them: 8 clients with 4 MB objects then need 43 MB instead of 14 MB. A
+ * fixed threshold gives each window its own mapping. The buffers of a download are below the
+ * threshold and are not trimmed at once, because mapping them for each request would be slow. */
 static void keep_memory_small(void)
 {
-    (void)mallopt(M_MMAP_THRESHOLD, 128 << 10);
+    (void)mallopt(M_MMAP_THRESHOLD, 272 << 10);
+    (void)mallopt(M_TRIM_THRESHOLD, 2 << 20);
 }
 
 /* Before the first thread is made, which then inherits it. SIGPIPE: a client that is gone is an

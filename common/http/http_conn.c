@@ -379,7 +379,7 @@ static bool serve(struct http_conn *conn)
     bool alive = http_conn_is_open(conn);
     if (alive && http_output_flush(conn))
         return true;
-    if (req->drained && (!alive || http_output_empty(&conn->out))) {
+    if (req->drained && (!alive || (!conn->blocked && http_output_empty(&conn->out)))) {
         void (*drained)(void *arg, bool alive) = req->drained;
         req->drained = NULL;
         drained(req->drained_arg, alive);

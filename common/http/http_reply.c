@@ -255,8 +255,8 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
     http_conn_wake(req->conn);
 }
 
-bool http_reply_piece_now(struct http_request *req, const void *data, size_t len,
-                          void (*drained)(void *arg, bool alive), void *arg)
+size_t http_reply_piece_now(struct http_request *req, const void *data, size_t len,
+                            void (*drained)(void *arg, bool alive), void *arg)
 {
     struct http_conn *conn = req->conn;
     assert(len && !req->in_chunks && req->head.method != HTTP_HEAD);
@@ -264,12 +264,11 @@ bool http_reply_piece_now(struct http_request *req, const void *data, size_t len
     conn->out.left = len;
     if (http_conn_is_open(conn))
         (void)http_output_flush(conn);
-    if (http_conn_is_open(conn) && http_output_empty(&conn->out))
-        return true;
-    size_t left = (size_t)conn->out.left;
+    size_t sent = http_conn_is_open(conn) ? len - (size_t)conn->out.left : 0;
     end_body(&conn->out, 0);
-    http_reply_piece(req, (const char *)data + len - left, left, drained, arg);
-    return false;
+    if (sent < len)
+        http_reply_piece(req, NULL, 0, drained, arg);
+    return sent;
 }
 
 void http_reply_end(struct http_request *req, bool whole)

@@ -30,14 +30,19 @@
 #include <strings.h>
 #include <sys/ioctl.h>
 
+#include "common/format/address.h"
 #include "common/http/http_call.h"
 #include "common/http/http_sockets.h"
 #include "common/http/http_tls.h"
 
 enum {
-    /* libcurl allocates its buffers for every request. From 128 KiB on, the master's malloc() would
-     * map new pages each time, so streams get a little less. */
-    STREAM_BUFFER = 112 * 1024,
+    /* libcurl allocates its buffers for each request, so they stay below the size from which the
+     * master's malloc() maps new pages. A large download buffer saves CPU time, but it is used only
+     * while few transfers are running, so that many slow readers do not need much memory. */
+    LARGE_DOWNLOAD_BUFFER = 191 * 1024,
+    FEW_TRANSFERS = 32,
+    DOWNLOAD_BUFFER = 63 * 1024,
+    UPLOAD_BUFFER = 112 * 1024,
     SMALL_BUFFER = 16 * 1024,
     IDLE_SECONDS = 50, /* shorter than the idle timeout of larder's servers and of nginx */
     RESOLVE_POLL_MS = 10,
@@ -84,7 +89,7 @@ struct http_transfer {
     /* The server of the last call. A transfer is preferably reused for the same one. */
     char origin[HTTP_ORIGIN_SIZE];
     CURLU *url;
-    char host[HTTP_NAMES_HOST]; /* without brackets */
+    char host[ADDRESS_HOST_SIZE]; /* without brackets */
     /* Memory that libcurl refers to. */
     struct buf header_list; /* an array of struct curl_slist that points into the call's request */
     struct curl_slist *connect_to;
@@ -481,7 +486,7 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     now->active_ms = loop_coarse_ms();
     if (!len || now->failure)
         return 0;
-    if (now->held || (transfer->call->spec.pause_after_write && received->len > STREAM_BUFFER)) {
+    if (now->held || (transfer->call->spec.pause_after_write && received->len + len > LARGE_DOWNLOAD_BUFFER)) {
         now->paused = true;
         return CURL_WRITEFUNC_PAUSE; /* libcurl keeps the data and offers it again. */
     }
@@ -521,6 +526,8 @@ static void deliver(struct http_transfer *transfer)
     drop_received(transfer);
     if (st)
         fail_later(transfer, st);
+    else if (transfer->now.held && !curl_easy_pause(transfer->easy, CURLPAUSE_RECV))
+        transfer->now.paused = true; /* The data waits in the socket, where it needs no copy. */
 }
 
 /* Runs after libcurl has returned. The callers' functions may start and cancel other calls. */
@@ -668,29 +675,31 @@ static void resolve(struct http_transfer *transfer)
     }
 }
 
-/* libcurl's URL has no path, which libcurl would normalize. The path is set as the request target.
- */
+/* libcurl's URL has no path, which libcurl would normalize; the path is set as the request target.
+ * libcurl refuses some host names that the resolver accepts, such as "a+b". Those can be replaced
+ * in the URL, because the address and the Host header are set separately. */
 static enum status set_origin(struct http_transfer *transfer, const char *origin)
 {
-    char *host = NULL, *port = NULL;
-    if (!*origin)
-        return ST_BAD_REQUEST;
-    if (strcmp(transfer->origin, origin) == 0)
+    struct address address;
+    if (*origin && strcmp(transfer->origin, origin) == 0)
         return ST_OK;
-    CURLUcode code = curl_url_set(transfer->url, CURLUPART_URL, origin, CURLU_DISALLOW_USER);
-    if (!code)
-        code = curl_url_get(transfer->url, CURLUPART_HOST, &host, 0);
-    if (!code)
-        code = curl_url_get(transfer->url, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT);
-    bool valid = !code && strlen(host) < sizeof transfer->host && strcmp(port, "0") != 0;
-    if (valid) {
-        const char *name = host + (*host == '[');
-        *(char *)mempcpy(transfer->host, name, strcspn(name, "]")) = '\0';
-        (void)snprintf(transfer->origin, sizeof transfer->origin, "%s", origin);
+    const char *why = address_parse(&address, origin, strlen(origin), ADDRESS_ANY_SCHEME);
+    if (why || !*address.host)
+        return why == address_no_memory ? ST_NO_MEMORY : ST_BAD_REQUEST;
+    unsigned port = address.port ? address.port : strcmp(address.scheme, "https") == 0 ? 443 : 80;
+    CURLUcode code = CURLUE_BAD_HOSTNAME;
+    const char *const hosts[] = {address.host, "host.invalid"};
+    for (size_t i = 0; i < 2 && code == CURLUE_BAD_HOSTNAME; i++) {
+        char url[HTTP_ORIGIN_SIZE + 8];
+        char *rest = stpcpy(stpcpy(url, address.scheme), "://");
+        (void)address_format(rest, (size_t)(url + sizeof url - rest), hosts[i], port);
+        code = curl_url_set(transfer->url, CURLUPART_URL, url, 0);
     }
-    curl_free(host);
-    curl_free(port);
-    return valid ? ST_OK : code == CURLUE_OUT_OF_MEMORY ? ST_NO_MEMORY : ST_BAD_REQUEST;
+    if (code)
+        return code == CURLUE_OUT_OF_MEMORY ? ST_NO_MEMORY : ST_BAD_REQUEST;
+    (void)stpcpy(transfer->host, address.host);
+    (void)stpcpy(transfer->origin, origin);
+    return ST_OK;
 }
 
 /* Cuts the header lines apart in place and lists them. In libcurl's notation, "Name;" is a header
@@ -732,11 +741,20 @@ static bool set_target(struct http_transfer *transfer, const char *target)
 static bool set_body(struct http_transfer *transfer, const struct http_call_spec *spec)
 {
     curl_off_t length = spec->body_length;
-    if ((length < 0 || length > SMALL_BUFFER) && !SET(UPLOAD_BUFFERSIZE, (long)STREAM_BUFFER))
+    if ((length < 0 || length > SMALL_BUFFER) && !SET(UPLOAD_BUFFERSIZE, (long)UPLOAD_BUFFER))
         return false;
     if (spec->body || !length)
         return SET(POSTFIELDSIZE_LARGE, length) && SET(POSTFIELDS, spec->body ? spec->body : "");
     return SET(UPLOAD, 1L) && SET(INFILESIZE_LARGE, length);
+}
+
+static long download_buffer_size(const struct http_transfer *transfer)
+{
+    const struct http_call_spec *spec = &transfer->call->spec;
+    if (!spec->write || spec->small)
+        return SMALL_BUFFER;
+    return transfer->all->running < FEW_TRANSFERS && !spec->has_body ? LARGE_DOWNLOAD_BUFFER
+                                                                     : DOWNLOAD_BUFFER;
 }
 
 /* Handles are reused without curl_easy_reset(), so every option that varies is set for each call.
@@ -748,7 +766,7 @@ static bool set_request(struct http_transfer *transfer)
     const char *method = strsep(&rest, " "), *target = strsep(&rest, " ");
     return set_target(transfer, target) && set_headers(transfer, strchr(rest, '\n') + 1) &&
            SET(CUSTOMREQUEST, method) && SET(POSTFIELDS, NULL) && SET(HTTPGET, 1L) &&
-           SET(BUFFERSIZE, (long)(spec->write ? STREAM_BUFFER : SMALL_BUFFER)) &&
+           SET(BUFFERSIZE, download_buffer_size(transfer)) &&
            (strcmp(method, "HEAD") != 0 || SET(NOBODY, 1L)) &&
            (!spec->has_body || set_body(transfer, spec));
 }

@@ -90,11 +90,13 @@ static size_t relay_data(void *arg, const char *data, size_t len)
     struct relay *relay = arg;
     if (relay->full)
         return 0;
-    if (!relay->started && start_answer(relay))
+    if (!relay->started && start_answer(relay)) {
         relay_end(relay, ST_NO_MEMORY);
-    else
-        relay->full = !http_reply_piece_now(relay->req, data, len, relay_drained, relay);
-    return len;
+        return len;
+    }
+    size_t sent = http_reply_piece_now(relay->req, data, len, relay_drained, relay);
+    relay->full = sent < len;
+    return sent;
 }
 
 static void relay_ended(void *arg, enum status st)

@@ -2,6 +2,7 @@
 #include "common/http/http_names.h"
 
 #include <netdb.h>
+#include <sched.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 static atomic_bool silent;
 static atomic_int answer_with; /* EAI_…; 0: this machine */
 static atomic_int asked;
+static atomic_bool moved; /* to an address where nobody listens */
 static atomic_bool two; /* addresses; the first is deaf */
 
 int getaddrinfo(const char *name UNUSED, const char *service UNUSED,
@@ -34,8 +36,8 @@ int getaddrinfo(const char *name UNUSED, const char *service UNUSED,
     first = (struct addrinfo){.ai_family = AF_INET,
                               .ai_addr = (struct sockaddr *)&deaf,
                               .ai_addrlen = sizeof deaf,
-                              .ai_next = &info};
-    *pai = atomic_load(&two) ? &first : &info;
+                              .ai_next = atomic_load(&moved) ? NULL : &info};
+    *pai = atomic_load(&two) || atomic_load(&moved) ? &first : &info;
     return atomic_load(&answer_with);
 }
 
@@ -142,10 +144,37 @@ START_TEST(the_second_address_answers)
 }
 END_TEST
 
+/* libcurl refuses these hosts, but a volume may have been added under such a name. */
+START_TEST(unusual_host_names_work)
+{
+    static const char *const hosts[] = {"[127.0.0.1]", "[name.test]", "a+b", "under_score.test"};
+    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
+        ck_assert_msg(fetch(hosts[i], 30000) == ST_OK, "%s", hosts[i]);
+        ck_assert_ptr_nonnull(strstr(last_request, hosts[i]));
+    }
+}
+END_TEST
+
+/* The name loses its address while a connection to that address is kept. */
+START_TEST(a_connection_is_not_reused_after_the_name_has_moved)
+{
+    ck_assert_int_eq(fetch("moved.test", 30000), ST_OK);
+    atomic_store(&moved, true);
+    for (int i = 0; i < 1000; i++) { /* Other names push it out of the cache. */
+        char other[32], addresses[HTTP_NAMES_ADDRESSES];
+        int error;
+        (void)snprintf(other, sizeof other, "other%d.test", i);
+        while (http_names_find(other, addresses, &error) == HTTP_NAME_ASKED)
+            (void)sched_yield();
+    }
+    ck_assert_int_eq(fetch("moved.test", 30000), ST_UNAVAILABLE);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {a_late_answer_is_kept, a_call_that_waits_is_cancelled,
-                                  a_name_without_address, the_second_address_answers, NULL};
+                                  a_name_without_address, the_second_address_answers, unusual_host_names_work, a_connection_is_not_reused_after_the_name_has_moved, NULL};
     Suite *suite = suite_create("http names");
     tcase_add_checked_fixture(suite_case(suite, "names", tests), setup, teardown);
     return suite_run(suite);
