@@ -249,16 +249,44 @@ void loop_stop(struct loop *loop)
 
 /* Any thread. The message is in the list before the eventfd is written, so the loop finds it when
  * it wakes. */
-void loop_post(struct loop *loop, struct loop_message *message)
+static void post_list(struct loop *loop, struct loop_message *first, struct loop_message *last)
 {
-    message->next = NULL;
+    last->next = NULL;
     (void)pthread_mutex_lock(&loop->lock);
     bool was_empty = !loop->first;
-    *loop->last = message;
-    loop->last = &message->next;
+    *loop->last = first;
+    loop->last = &last->next;
     (void)pthread_mutex_unlock(&loop->lock);
     if (was_empty)
         wake(loop);
+}
+
+void loop_post(struct loop *loop, struct loop_message *message)
+{
+    post_list(loop, message, message);
+}
+
+void loop_group_add(struct loop_group *group, struct loop *loop, struct loop_message *message)
+{
+    message->loop = loop;
+    message->next = NULL;
+    *(group->first ? &group->last->next : &group->first) = message;
+    group->last = message;
+}
+
+/* Each round posts the messages of one loop, in their order, and keeps the others. */
+void loop_group_post(struct loop_group *group)
+{
+    while (group->first) {
+        struct loop *loop = group->first->loop;
+        struct loop_group own = {0}, others = {0};
+        for (struct loop_message *message = group->first, *next; message; message = next) {
+            next = message->next;
+            loop_group_add(message->loop == loop ? &own : &others, message->loop, message);
+        }
+        post_list(loop, own.first, own.last);
+        *group = others;
+    }
 }
 
 void loop_later(struct loop *loop, struct loop_later *later)

@@ -40,9 +40,19 @@ void loop_stop(struct loop *loop);
 struct loop_message {
     void (*fn)(void *arg);
     void *arg;
-    struct loop_message *next; /* the loop's */
+    struct loop_message *next; /* the loop's, as is: */
+    struct loop *loop;
 };
 void loop_post(struct loop *loop, struct loop_message *message);
+
+/* Collects messages, so that each loop receives all of its own in one pass. A loop that wakes for
+ * the first of several results would send it on alone instead of in a batch. A zeroed group is
+ * empty, and posting it empties it again. */
+struct loop_group {
+    struct loop_message *first, *last;
+};
+void loop_group_add(struct loop_group *group, struct loop *loop, struct loop_message *message);
+void loop_group_post(struct loop_group *group);
 
 /* Calls fn(arg) on the loop's thread when all that has happened in this turn has been told: once,
  * before the loop waits for more. Set from within an fn, it is for the next turn, which then does

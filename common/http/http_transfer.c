@@ -486,7 +486,8 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     now->active_ms = loop_coarse_ms();
     if (!len || now->failure)
         return 0;
-    if (now->held || (transfer->call->spec.pause_after_write && received->len + len > LARGE_DOWNLOAD_BUFFER)) {
+    if (now->held ||
+        (transfer->call->spec.pause_after_write && received->len + len > LARGE_DOWNLOAD_BUFFER)) {
         now->paused = true;
         return CURL_WRITEFUNC_PAUSE; /* libcurl keeps the data and offers it again. */
     }

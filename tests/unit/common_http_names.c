@@ -17,7 +17,7 @@ static atomic_bool silent;
 static atomic_int answer_with; /* EAI_…; 0: this machine */
 static atomic_int asked;
 static atomic_bool moved; /* to an address where nobody listens */
-static atomic_bool two; /* addresses; the first is deaf */
+static atomic_bool two;   /* addresses; the first is deaf */
 
 int getaddrinfo(const char *name UNUSED, const char *service UNUSED,
                 const struct addrinfo *req UNUSED, struct addrinfo **pai)
@@ -173,8 +173,13 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_late_answer_is_kept, a_call_that_waits_is_cancelled,
-                                  a_name_without_address, the_second_address_answers, unusual_host_names_work, a_connection_is_not_reused_after_the_name_has_moved, NULL};
+    const TTest *const tests[] = {a_late_answer_is_kept,
+                                  a_call_that_waits_is_cancelled,
+                                  a_name_without_address,
+                                  the_second_address_answers,
+                                  unusual_host_names_work,
+                                  a_connection_is_not_reused_after_the_name_has_moved,
+                                  NULL};
     Suite *suite = suite_create("http names");
     tcase_add_checked_fixture(suite_case(suite, "names", tests), setup, teardown);
     return suite_run(suite);

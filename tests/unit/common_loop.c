@@ -377,9 +377,36 @@ START_TEST(few_descriptors_do_not_end_the_process)
 }
 END_TEST
 
+static char delivered[8];
+
+static void note_letter(void *letter)
+{
+    delivered[strlen(delivered)] = *(const char *)letter;
+}
+
+START_TEST(a_group_keeps_the_order_for_each_loop)
+{
+    static char letters[] = "aXbcY";
+    struct loop *loops[] = {loop_new(), loop_new()};
+    struct loop_message messages[sizeof letters - 1];
+    struct loop_group group = {0};
+    for (size_t i = 0; letters[i]; i++) {
+        messages[i] = (struct loop_message){.fn = note_letter, .arg = &letters[i]};
+        loop_group_add(&group, loops[letters[i] < 'a'], &messages[i]);
+    }
+    loop_group_post(&group);
+    loop_group_post(&group); /* It is empty now. */
+    loop_free(loops[0]);
+    ck_assert_str_eq(delivered, "abc");
+    loop_free(loops[1]);
+    ck_assert_str_eq(delivered, "abcXY");
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {messages_come_in_order,
+    const TTest *const tests[] = {a_group_keeps_the_order_for_each_loop,
+                                  messages_come_in_order,
                                   messages_before_the_stop_are_delivered,
                                   freeing_delivers_what_is_left,
                                   messages_may_free_themselves_and_post_others,
