@@ -266,8 +266,17 @@ size_t http_reply_piece_now(struct http_request *req, const void *data, size_t l
         (void)http_output_flush(conn);
     size_t sent = http_conn_is_open(conn) ? len - (size_t)conn->out.left : 0;
     end_body(&conn->out, 0);
+    /* Unsent headers may be in one TLS record with the first bytes, and OpenSSL requires that the
+     * next write begins with all of that record. */
+    size_t headers = conn->out.text.len - conn->out.sent;
+    if (headers && headers < HTTP_TLS_RECORD) {
+        sent = len < HTTP_TLS_RECORD - headers ? len : HTTP_TLS_RECORD - headers;
+        buf_add(&conn->out.text, data, sent);
+    }
     if (sent < len)
         http_reply_piece(req, NULL, 0, drained, arg);
+    else if (conn->blocked)
+        http_conn_wake(conn);
     return sent;
 }
 

@@ -133,9 +133,9 @@ void http_reply_start(struct http_request *req, int status);
 void http_reply_start_length(struct http_request *req, int status, uint64_t length);
 void http_reply_piece(struct http_request *req, const void *data, size_t len,
                       void (*drained)(void *arg, bool alive), void *arg);
-/* Passes bytes on without copying them, after http_reply_start_length(). Returns how many the
- * socket accepted. If that is less than `len`, `drained` is called when it has space again, and the
- * next piece must begin with the remaining bytes. */
+/* Passes bytes on without copying them, after http_reply_start_length(). Returns how many were
+ * accepted. If that is less than `len`, `drained` is called when the socket has space again, and
+ * the next piece must begin with the remaining bytes. */
 size_t http_reply_piece_now(struct http_request *req, const void *data, size_t len,
                             void (*drained)(void *arg, bool alive), void *arg) MUST_CHECK;
 /* `whole` false: the answer broke off; the connection is cut so that the client notices. */

@@ -486,8 +486,10 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     now->active_ms = loop_coarse_ms();
     if (!len || now->failure)
         return 0;
+    /* The limit must let one whole buffer through. libcurl 8 may read another one each time it is
+     * unpaused, so its backlog would otherwise grow. */
     if (now->held ||
-        (transfer->call->spec.pause_after_write && received->len + len > LARGE_DOWNLOAD_BUFFER)) {
+        (transfer->call->spec.pause_after_write && received->len >= LARGE_DOWNLOAD_BUFFER)) {
         now->paused = true;
         return CURL_WRITEFUNC_PAUSE; /* libcurl keeps the data and offers it again. */
     }
@@ -527,8 +529,9 @@ static void deliver(struct http_transfer *transfer)
     drop_received(transfer);
     if (st)
         fail_later(transfer, st);
-    else if (transfer->now.held && !curl_easy_pause(transfer->easy, CURLPAUSE_RECV))
-        transfer->now.paused = true; /* The data waits in the socket, where it needs no copy. */
+    else if (transfer->now.held && !curl_easy_pause(transfer->easy, CURLPAUSE_ALL))
+        transfer->now.paused =
+            true; /* Otherwise libcurl would read ahead into a buffer of its own. */
 }
 
 /* Runs after libcurl has returned. The callers' functions may start and cancel other calls. */
