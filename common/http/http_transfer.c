@@ -75,7 +75,9 @@ struct progress {
     uint64_t unread;                    /* bytes that `read` has yet to provide */
     curl_off_t sent;                    /* bytes of the body that had left at the last timeout */
     bool held;                          /* the caller wants no data until http_call_resume() */
-    bool paused;                        /* libcurl was told to pause in at least one direction */
+    bool starved;                       /* `read` had no data the last time */
+    bool receive_ended; /* the response is complete, or the server has closed the connection */
+    bool paused;        /* libcurl was told to pause in at least one direction */
 };
 
 struct http_transfer {
@@ -135,8 +137,8 @@ static bool is_forwarded(const struct http_transfer *transfer)
 
 /* --- Ending a transfer --- */
 
-/* libcurl compares this limit with all connections, including those in use, when a transfer ends.
- */
+/* When a transfer ends, libcurl compares CURLMOPT_MAXCONNECTS with the number of all connections,
+ * including those in use. So the option has to follow the number of running transfers. */
 static void set_running(struct http_transfers *all, unsigned running)
 {
     all->running = running;
@@ -203,7 +205,8 @@ static void transfer_free(struct http_transfer *transfer)
 }
 
 /* Detaches the transfer from its call, and keeps it for another one if it is `clean`. libcurl never
- * resets the pause state or the retry counter of a handle, so those disqualify it as well. */
+ * resets the pause state or the retry counter, so a handle that is paused or was retried is freed.
+ */
 static void release(struct http_transfer *transfer, bool clean)
 {
     struct http_transfers *all = transfer->all;
@@ -371,10 +374,12 @@ static void timer_fired(void *arg)
         resolve(transfer);
         return;
     }
-    /* A pause is the caller's doing. A body in memory leaves without any callback. */
+    /* A pause by the caller is not a stall. Neither is the slow progress of a long body in memory,
+     * for which there is no callback. */
     (void)curl_easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
     const struct http_call_spec *spec = &transfer->call->spec;
-    if (now->paused || now->held || (spec->body && sent > now->sent && sent < spec->body_length))
+    if (now->paused || now->held ||
+        (spec->body && spec->body_length > UPLOAD_BUFFER && sent > now->sent))
         now->active_ms = loop_now_ms();
     now->sent = sent;
     uint64_t due = next_deadline(transfer);
@@ -452,11 +457,14 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
     struct progress *now = &transfer->now;
     const struct http_call_spec *spec = &transfer->call->spec;
     size_t max = now->unread < size * count ? (size_t)now->unread : size * count;
+    if (max && (now->receive_ended || transfer->call->response.status / 100 == 2))
+        fail_later(transfer, ST_PEER); /* The server cannot have accepted a body that it lacks. */
     if (now->failure || !max)
         return now->failure ? CURL_READFUNC_ABORT : 0;
     size_t len = spec->read(spec->arg, to, max);
     now->active_ms = loop_coarse_ms();
-    if (len == HTTP_READ_PAUSE) {
+    now->starved = len == HTTP_READ_PAUSE;
+    if (now->starved) {
         now->paused = true;
         return CURL_READFUNC_PAUSE;
     }
@@ -584,13 +592,18 @@ static int on_watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, vo
 {
     struct http_transfers *all = arg;
     int events = what == CURL_POLL_REMOVE ? 0 : what;
-    struct http_transfer *transfer = events ? transfer_of(easy) : NULL;
+    struct http_transfer *transfer = transfer_of(easy);
     bool watched = http_sockets_watch(&all->sockets, fd, events & CURL_POLL_IN,
                                       events & CURL_POLL_OUT, transfer);
-    if (transfer)
+    if (transfer && events) {
         transfer->now.fd = fd;
-    if (transfer && !watched)
-        fail_later(transfer, ST_NO_MEMORY);
+        if (!watched)
+            fail_later(transfer, ST_NO_MEMORY);
+    } else if (transfer && transfer->now.fd == fd && transfer->now.starved && !transfer->now.held) {
+        /* libcurl 7 has stopped receiving, but does not end the transfer until it is unpaused. */
+        transfer->now.receive_ended = true;
+        loop_later(all->loop, &transfer->later);
+    }
     return 0;
 }
 
@@ -602,7 +615,7 @@ static void run_later(void *arg)
         finish(transfer, transfer->now.failure);
         return;
     }
-    transfer->now.paused = false;
+    transfer->now.paused = transfer->now.starved = false;
     all->in_libcurl = true; /* Unpausing may call on_write() at once. */
     if (curl_easy_pause(transfer->easy, CURLPAUSE_CONT))
         fail_later(transfer, ST_PEER);

@@ -281,6 +281,30 @@ START_TEST(body_of_unknown_length_is_chunked)
 }
 END_TEST
 
+static size_t give_once_then_pause(void *arg, char *to, size_t max UNUSED)
+{
+    struct outcome *of = arg;
+    *to = 'u';
+    return of->taken++ ? HTTP_READ_PAUSE : 1;
+}
+
+/* The caller must hear of a response or a closed connection without having to resume the body. */
+START_TEST(server_gives_up_while_the_body_is_paused)
+{
+    static const char *const paths[] = {"/early?507", "/early?close", "/early?201"};
+    struct outcome of = {0};
+    run(&of, (struct http_call_spec){.method = "PUT",
+                                     .url = url(paths[_i]),
+                                     .has_body = true,
+                                     .body_length = BIG,
+                                     .read = give_once_then_pause});
+    if (_i == 0)
+        ck_assert(of.st == ST_OK && of.status == 507);
+    else
+        ck_assert_int_eq(of.st, ST_PEER);
+}
+END_TEST
+
 static size_t give_up(void *arg, char *to, size_t max)
 {
     struct outcome *of = arg;
@@ -659,6 +683,7 @@ int main(void)
     Suite *suite = suite_create("http_client");
     TCase *tcase = suite_case(suite, "http_client", tests);
     tcase_add_loop_test(tcase, a_stale_connection_is_no_failure, 0, 15);
+    tcase_add_loop_test(tcase, server_gives_up_while_the_body_is_paused, 0, 3);
     tcase_add_checked_fixture(tcase, start, end);
     return suite_run(suite);
 }

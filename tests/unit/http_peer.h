@@ -52,6 +52,8 @@ static inline bool request_is_whole(const char *text, size_t len)
         return false;
     if (strstr(text, " /early ")) /* answered before the body */
         return true;
+    if (strstr(text, " /early?")) /* It is answered after the first byte of the body. */
+        return end[4] != 0;
     const char *length = strcasestr(text, "\r\nContent-Length:");
     if (length && length < end)
         return len >= (size_t)(end + 4 - text) + strtoull(length + 17, NULL, 10);
@@ -141,11 +143,16 @@ static inline bool answer(int fd, const char *text)
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nmore than that");
     else if (strncmp(path, "/early ", 7) == 0)
         send_text(fd, "HTTP/1.1 507 Full\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+    else if (strncmp(path, "/early?507 ", 11) == 0)
+        send_text(fd, "HTTP/1.1 507 Full\r\nContent-Length: 4\r\n\r\nfull");
+    else if (strncmp(path, "/early?201 ", 11) == 0)
+        send_text(fd, "HTTP/1.1 201 Created\r\nContent-Length: 0\r\n\r\n");
     else if (strncmp(path, "/slow ", 6) == 0)
         return recv(fd, (char[1]){0}, 1, 0) > 0; /* never answered */
-    else
+    else if (strncmp(path, "/early?close ", 13) != 0)
         send_text(fd, "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n");
-    static const char *const ends[] = {"/cut ", "/until-end ", "/last ", "/early "};
+    static const char *const ends[] = {"/cut ", "/until-end ", "/last ", "/early ",
+                                       "/early?close "};
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
         if (strncmp(path, ends[i], strlen(ends[i])) == 0)
             return false;
