@@ -101,7 +101,8 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
     return a_ms && (!b_ms || a_ms < b_ms) ? a_ms : b_ms;
 }
 
-/* A response arrives in one piece, so the stall timeout acts as a second deadline. */
+/* A call in a batch makes no progress until its whole response arrives, so its stall timeout acts
+ * as a second deadline. */
 static uint64_t deadline_of(const struct http_batch *batch, const struct http_call *call)
 {
     return earlier(call->deadline_ms,
@@ -126,17 +127,19 @@ static void review_in(struct http_batch *batch, unsigned ms)
 
 /* A write that was given up must not reach the server much later, when the master has undone it.
  * Resetting the connection ensures that, but would fail the other calls too. So the carrier is
- * aborted only if it is still stuck in this machine's kernel after a grace period. */
+ * aborted only if it is still stuck in this machine's kernel after a grace period, and it is never
+ * sent again. */
 void http_batch_remove(struct http_call *call)
 {
     struct http_batch *batch = call->batch;
     for (unsigned i = 0; i < batch->count; i++)
         if (batch->calls[i] == call)
             (void)take(batch, i);
-    if (batch->carrier && !batch->remaining)
-        review_in(batch, 0);
-    else if (batch->carrier && strncmp(call->request.data, "GET ", 4) != 0)
-        review_in(batch, GRACE_MS);
+    bool is_write = strncmp(call->request.data, "GET ", 4) != 0;
+    if (!batch->carrier || (batch->remaining && !is_write))
+        return;
+    batch->carrier->repeatable = false;
+    review_in(batch, batch->remaining ? GRACE_MS : 0);
 }
 
 static void timer_fired(void *arg)
