@@ -149,8 +149,10 @@ class VolumeTest(ClusterTest):
         requests = [request("PUT", "/sv01/new", b"x"), request("DELETE", "/sv01/old"),
                     request("PUT", "/sv00/new", b"x"), request("DELETE", "/sv00/old"),
                     request("GET", "/sv00/read")]
-        with batches.Stream(volume, [request("PUT", "/sv01/left", b"x"), requests[-1]]) as abandoned:
-            self.assertEqual(abandoned.wait_for(1), {1: 200})
+        for number in range(20):  # If they kept their reservations, these would exhaust the budget.
+            stuck = request("PUT", f"/sv01/{number}", b"x")
+            with batches.Stream(volume, [stuck] + requests[-1:] * 63) as abandoned:
+                self.assertEqual(abandoned.wait_for(63), dict.fromkeys(range(1, 64), 200))
         with batches.Stream(volume, requests) as stream:
             self.assertEqual(stream.wait_for(3), {2: 201, 3: 204, 4: 200})
             disk.go_on()
