@@ -100,8 +100,8 @@ static int exec_rebuild(const struct config *config, const char *self)
     (void)snprintf(subvolumes, sizeof subvolumes, "%u", config->subvolumes);
     if (buf_ok(&path) && buf_ok(&volumes))
         (void)execlp(buf_text(&path), "larder", "rebuild", "--db", config->db, "--volumes",
-                     buf_text(&volumes), "--replicas", replicas, "--subvolumes", subvolumes,
-                     (char *)NULL);
+                     buf_text(&volumes), "--proxy", "", "--replicas", replicas, "--subvolumes",
+                     subvolumes, (char *)NULL);
     (void)fprintf(stderr, "larder-master: cannot run %s: %s\n", buf_text(&path), strerror(errno));
     return EXIT_FAILURE;
 }
@@ -125,7 +125,7 @@ static pid_t fork_rebalance(const struct config *config, const char *self, unsig
         (void)sigemptyset(&none);
         (void)pthread_sigmask(SIG_SETMASK, &none, NULL);
         (void)execlp(buf_text(&path), "larder", "-m", buf_text(&url), "rebalance", "--volumes",
-                     buf_text(&volumes), (char *)NULL);
+                     buf_text(&volumes), "--proxy", "", (char *)NULL);
         _exit(127);
     }
     buf_free(&path);
