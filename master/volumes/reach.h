@@ -24,9 +24,10 @@ struct reach {
     char shard[REACH_SHARD_FIELD];
 };
 
-/* Starts a request to a place, as it is reached now, for `path` ("/aa/bb/NAME") below it: `spec`
- * has all but the URL and the batch URL, and up to REACH_OWN fields of its own. NULL: no memory; or
- * it would change something there, and another master may write by now. */
+/* Starts a request for `path` ("/aa/bb/NAME") at the current address of a replica location. This
+ * function sets the URL and the batch URL; `spec` provides the rest, with up to REACH_OWN headers.
+ * Returns NULL if memory runs out, or if the request is a write and this master is not the leader.
+ */
 enum { REACH_OWN = 2 + KEPT_FIELDS };
 struct http_call *reach_call(struct worker *worker, const char *place, const char *path,
                              const struct http_call_spec *spec) MUST_CHECK;

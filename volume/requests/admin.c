@@ -227,7 +227,6 @@ static void add_health(void *arg, struct subvolume *sub)
     }
 }
 
-/* What is known is read under the subvolumes' locks, none of which is held over a disk. */
 /* Announces batches, with the path before /admin/ as it arrived. The requests in a batch bypass a
  * proxy that rewrites paths, so the master must be able to tell that there is one. */
 static void add_base_path(struct buf *text, const struct http_request *req)
@@ -238,6 +237,7 @@ static void add_base_path(struct buf *text, const struct http_request *req)
     json_add_string(text, path, len - strlen("/admin/health"));
 }
 
+/* What is known is read under the subvolumes' locks, none of which is held over a disk. */
 void admin_health_start(struct service *service, struct http_request *req)
 {
     struct health health = {.text = BUF_INIT,
