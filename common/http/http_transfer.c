@@ -775,14 +775,17 @@ static long download_buffer_size(const struct http_transfer *transfer)
 }
 
 /* Handles are reused without curl_easy_reset(), so every option that varies is set for each call.
- * HTTPGET undoes NOBODY, UPLOAD and POSTFIELDS. */
+ * HTTPGET undoes NOBODY, UPLOAD and POSTFIELDS. Some proxies close the connection after a response
+ * without saying so, so a request that cannot be repeated gets a new connection to the proxy. */
 static bool set_request(struct http_transfer *transfer)
 {
     const struct http_call_spec *spec = &transfer->call->spec;
     char *rest = transfer->call->request.data;
     const char *method = strsep(&rest, " "), *target = strsep(&rest, " ");
-    return set_target(transfer, target) && set_headers(transfer, strchr(rest, '\n') + 1) &&
-           SET(CUSTOMREQUEST, method) && SET(POSTFIELDS, NULL) && SET(HTTPGET, 1L) &&
+    bool fresh = is_forwarded(transfer) && !transfer->call->repeatable;
+    return SET(FRESH_CONNECT, (long)fresh) && set_target(transfer, target) &&
+           set_headers(transfer, strchr(rest, '\n') + 1) && SET(CUSTOMREQUEST, method) &&
+           SET(POSTFIELDS, NULL) && SET(HTTPGET, 1L) &&
            SET(BUFFERSIZE, download_buffer_size(transfer)) &&
            (strcmp(method, "HEAD") != 0 || SET(NOBODY, 1L)) &&
            (!spec->has_body || set_body(transfer, spec));

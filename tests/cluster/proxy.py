@@ -18,6 +18,8 @@ class Proxy(socketserver.ThreadingTCPServer):
     def __init__(self, login=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.login, self.seen, self.forbidden_ports = login, [], set()
+        # Like tinyproxy, it can answer a wrong password with 401 and close connections unannounced.
+        self.login_status, self.closes_silently = 407, False
         self.address = "127.0.0.1:%d" % self.server_address[1]
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
@@ -67,7 +69,11 @@ class Handler(socketserver.BaseRequestHandler):
             for ready in select.select(list(other), [], [])[0]:
                 data = ready.recv(1 << 16)
                 if not data:
+                    if ready is upstream and self.server.closes_silently:
+                        select.select([self.request], [], [], 10)  # It waits for the next request.
                     return
+                if ready is upstream and self.server.closes_silently:
+                    data = data.replace(b"Connection: close\r\n", b"", 1)
                 other[ready].sendall(data)
 
     def refuse(self, status):
@@ -81,7 +87,7 @@ class Handler(socketserver.BaseRequestHandler):
         login = self.server.login
         if login and "Proxy-Authorization: Basic " + base64.b64encode(login.encode()).decode() \
                 not in headers:
-            return self.refuse(407)
+            return self.refuse(self.server.login_status)
         url = urllib.parse.urlsplit("//" + target if method == "CONNECT" else target)
         upstream = self.connect(method, url.hostname, url.port)
         if not upstream:

@@ -144,6 +144,18 @@ class PlainTest(Common, ClusterTest):
                "master_options": SECRET.options + MASTER}
     ENV = {}
 
+    def test_a_proxy_that_closes_connections_without_saying_so(self):
+        proxy, key = self.proxy(), self.key()
+        proxy.closes_silently = True
+        self.run_tool("put", key, file_with("content"), "--proxy", proxy.address)
+        self.assertEqual(self.run_tool("get", key, "--proxy", proxy.address), b"content")
+
+    def test_a_proxy_that_rejects_a_password_with_401(self):
+        proxy = self.proxy("alice:other")
+        proxy.login_status = 401
+        message = self.run_tool("status", "--proxy", f"alice:{PASSWORD}@{proxy.address}", status=1)
+        self.assert_blames(proxy.address, message)
+
     def test_a_failed_connection_mentions_the_ignored_variable(self):
         down, url = "127.0.0.1:%d" % free_port(), "http://alice:%s@127.0.0.1:1" % PASSWORD
         for name in STANDARD:

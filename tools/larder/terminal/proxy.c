@@ -86,7 +86,7 @@ bool proxy_is_used(void)
 bool proxy_sent_error(const struct http_fetcher *fetcher)
 {
     int status = http_fetch_status(fetcher);
-    if (!proxy_is_used() || (status != 403 && status < 500))
+    if (!proxy_is_used() || (status != 401 && status != 403 && status < 500))
         return false;
     const char *server = http_fetch_field(fetcher, "Server");
     return !server || strncmp(server, "larder", strlen("larder")) != 0;
