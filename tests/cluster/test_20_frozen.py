@@ -1,5 +1,6 @@
 """Servers that take connections and do not answer, and the tool, which is not to wait for them."""
 import os
+import select
 import signal
 import subprocess
 import threading
@@ -65,6 +66,20 @@ class MasterTest(ClusterTest):
             self.assertEqual(tool.wait(SOON), 1)
             self.assertIn(b"interrupted", tool.stderr.read())
             self.assertFalse([n for n in os.listdir(c.dir) if n.startswith("got")])
+
+    def test_a_signal_ends_the_tool_while_its_output_pipe_is_full(self):
+        c = self.new_cluster(volumes=1)
+        self.expect(c.put("/k", bytes(5 << 20)), 201)
+        with subprocess.Popen([BIN + "/larder", "get", "-m", c.url, "/k"], stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE) as tool:
+            def is_blocked():
+                with open("/proc/%d/stat" % tool.pid) as file:
+                    is_asleep = file.read().rpartition(")")[2].split()[0] == "S"
+                return is_asleep and select.select([tool.stdout], [], [], 0)[0]
+            poll("the pipe is full", SOON, is_blocked, every=0.1)
+            tool.send_signal(signal.SIGINT)
+            self.assertEqual(tool.wait(SOON), 1)
+            self.assertIn(b"interrupted", tool.stderr.read())
 
 
 class WriterTest(MastersTest):

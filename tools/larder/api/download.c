@@ -141,6 +141,8 @@ static bool output_write(struct output *output, const char *data, size_t len)
         data += n;
         len -= (size_t)n;
         output->written += (uint64_t)n;
+        if (len && interrupt_seen()) /* A signal has cut the write short. */
+            return false;
     }
     return true;
 }
