@@ -257,6 +257,7 @@ static bool complete(struct config *config)
         return false;
     if (!config->listen && !(config->listen = strdup("127.0.0.1")))
         return complain("out of memory");
+    address_trim_host(config->listen);
     if (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder")))
         return complain("out of memory");
     if (config->s3 && !read_s3_address(config))

@@ -148,6 +148,7 @@ static bool check(struct config *c)
         (void)fprintf(stderr, "%s: %s\n", name, why);
         return false;
     }
+    address_trim_host(c->listen);
     for (size_t i = 0; i < c->masters.count; i++)
         if (!normalize("master", &c->masters.items[i]))
             return false;

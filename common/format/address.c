@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/format/scheme.h"
 
@@ -135,6 +136,9 @@ const char *address_parse(struct address *address, const char *text, size_t len,
     size_t slash = span(text, len, "/");
     size_t scheme =
         slash && slash + 2 <= len && !memcmp(text + slash - 1, "://", 3) ? slash + 2 : 0;
+    if (!scheme && slash < len && slash && text[slash - 1] == ':' &&
+        strncasecmp(text, "http", 4) == 0)
+        return "the scheme must be followed by '://'";
     while (len > scheme && text[len - 1] == '/')
         len--;
     address->text = text + scheme;
@@ -187,6 +191,15 @@ const char *address_parse_listener(struct address *address, const char *text)
     address->port = (unsigned)strtoul(port, NULL, 10);
     bool valid = digits && digits <= 5 && port + digits == text + len && address->port <= 65535;
     return valid ? NULL : "the port must be a number from 0 to 65535";
+}
+
+void address_trim_host(char *host)
+{
+    struct address address;
+    size_t len = strlen(host);
+    const char *start = trim(host, &len);
+    (void)copy_host(&address, start, len);
+    (void)stpcpy(host, address.host);
 }
 
 int address_format(char *out, size_t size, const char *host, unsigned port)

@@ -55,6 +55,9 @@ const char *address_volume_name(const char *text, size_t len,
  * the host may be empty, "*" or an IPv6 address without brackets, and the port may be 0. */
 const char *address_parse_listener(struct address *address, const char *text) MUST_CHECK;
 
+/* Removes surrounding spaces and brackets from the host in --listen, in place. */
+void address_trim_host(char *host);
+
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */
 int address_format(char *out, size_t size, const char *host, unsigned port);
 

@@ -73,6 +73,7 @@ START_TEST(the_cause_is_named)
     static const char *const rows[][2] = {
         {"", "host is missing"},
         {"http://", "host is missing"},
+        {"http:/host:1", "followed by '://'"},
         {":1", "host is missing"},
         {"http:///h:1", "host is missing"},
         {"h", "port is missing"},

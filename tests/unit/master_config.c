@@ -193,9 +193,18 @@ START_TEST(the_command_line_wins_over_the_file)
 }
 END_TEST
 
+START_TEST(the_listen_address_may_have_brackets)
+{
+    char *argv[] = {"larder-master", "--db", "index", "--listen", " [::1] ", NULL};
+    ck_assert_int_eq(config_read(&config, 5, argv, &rest), OPTIONS_OK);
+    ck_assert_str_eq(config.listen, "::1");
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {defaults,
+    const TTest *const tests[] = {the_listen_address_may_have_brackets,
+                                  defaults,
                                   minikeyvalues_options,
                                   our_own_options,
                                   addresses_are_cleaned,
