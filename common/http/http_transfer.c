@@ -73,6 +73,7 @@ struct progress {
     bool evicted;                       /* an idle connection was already closed for this call */
     unsigned attempts;                  /* how often the request has begun to leave */
     uint64_t unread;                    /* bytes that `read` has yet to provide */
+    size_t buffer_size;                 /* how much libcurl reads from the socket at once */
     curl_off_t sent;                    /* bytes of the body that had left at the last timeout */
     bool held;                          /* the caller wants no data until http_call_resume() */
     bool starved;                       /* `read` had no data the last time */
@@ -484,6 +485,12 @@ static size_t on_header(char *line, size_t size, size_t count, void *arg)
     return http_response_add_line(&transfer->call->response, line, size * count) ? size * count : 0;
 }
 
+static void pause_transfer(struct http_transfer *transfer)
+{
+    if (curl_easy_pause(transfer->easy, CURLPAUSE_ALL) == CURLE_OK)
+        transfer->now.paused = true;
+}
+
 static size_t on_write(char *data, size_t size, size_t count, void *arg)
 {
     struct http_transfer *transfer = arg;
@@ -496,8 +503,8 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
         return 0;
     /* The limit must let one whole buffer through. libcurl 8 may read another one each time it is
      * unpaused, so its backlog would otherwise grow. */
-    if (now->held ||
-        (transfer->call->spec.pause_after_write && received->len >= LARGE_DOWNLOAD_BUFFER)) {
+    size_t limit = now->buffer_size > DOWNLOAD_BUFFER ? now->buffer_size : DOWNLOAD_BUFFER;
+    if (now->held || received->len >= limit) {
         now->paused = true;
         return CURL_WRITEFUNC_PAUSE; /* libcurl keeps the data and offers it again. */
     }
@@ -512,6 +519,10 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     }
     if (received->len == len)
         LIST_INSERT_HEAD(&all->receiving, transfer, entry);
+    /* A short piece usually ends one read from the socket. Pausing here keeps libcurl from reading
+     * more, which it would have to copy aside when the limit above is reached. */
+    if (len < CURL_MAX_WRITE_SIZE && received->len > limit / 2)
+        pause_transfer(transfer);
     return len;
 }
 
@@ -532,14 +543,14 @@ static void deliver(struct http_transfer *transfer)
     if (!st && !is_from_proxy) {
         transfer->now.held = call->spec.pause_after_write && !http_call_is_turned_away(call);
         st = http_call_deliver(call, transfer->received.data, transfer->received.len);
-        transfer->now.active_ms = loop_coarse_ms(); /* The CLI's `write` may block for long. */
     }
     drop_received(transfer);
     if (st)
         fail_later(transfer, st);
-    else if (transfer->now.held && !curl_easy_pause(transfer->easy, CURLPAUSE_ALL))
-        transfer->now.paused =
-            true; /* Otherwise libcurl would read ahead into a buffer of its own. */
+    else if (transfer->now.held)
+        pause_transfer(transfer); /* Otherwise libcurl would read ahead into a buffer of its own. */
+    else
+        http_transfer_resume(transfer);
 }
 
 /* Runs after libcurl has returned. The callers' functions may start and cancel other calls. */
@@ -765,7 +776,7 @@ static bool set_body(struct http_transfer *transfer, const struct http_call_spec
     return SET(UPLOAD, 1L) && SET(INFILESIZE_LARGE, length);
 }
 
-static long download_buffer_size(const struct http_transfer *transfer)
+static size_t download_buffer_size(const struct http_transfer *transfer)
 {
     const struct http_call_spec *spec = &transfer->call->spec;
     if (!spec->write || spec->small)
@@ -782,11 +793,12 @@ static bool set_request(struct http_transfer *transfer)
     const struct http_call_spec *spec = &transfer->call->spec;
     char *rest = transfer->call->request.data;
     const char *method = strsep(&rest, " "), *target = strsep(&rest, " ");
+    transfer->now.buffer_size = download_buffer_size(transfer);
     bool fresh = is_forwarded(transfer) && !transfer->call->repeatable;
     return SET(FRESH_CONNECT, (long)fresh) && set_target(transfer, target) &&
            set_headers(transfer, strchr(rest, '\n') + 1) && SET(CUSTOMREQUEST, method) &&
            SET(POSTFIELDS, NULL) && SET(HTTPGET, 1L) &&
-           SET(BUFFERSIZE, download_buffer_size(transfer)) &&
+           SET(BUFFERSIZE, (long)transfer->now.buffer_size) &&
            (strcmp(method, "HEAD") != 0 || SET(NOBODY, 1L)) &&
            (!spec->has_body || set_body(transfer, spec));
 }
