@@ -22,6 +22,7 @@
 #include "common/base/durable.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/thread.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
@@ -560,17 +561,27 @@ static void leave_disk(struct subvolume *sub, int root)
     (void)subvolume_disk(sub)->close(root);
 }
 
+/* ThreadSanitizer does not know pthread_rwlock_clockwrlock(), and would report races on everything
+ * that the lock protects. */
+static bool lock_for_claim(pthread_rwlock_t *lock)
+{
+#ifdef __SANITIZE_THREAD__
+    const struct timespec until = {.tv_sec = time(NULL) + CLAIM_WAIT_MS / 1000};
+    return pthread_rwlock_timedwrlock(lock, &until) == 0;
+#else
+    const struct timespec until = thread_time(CLAIM_WAIT_MS);
+    return pthread_rwlock_clockwrlock(lock, CLOCK_MONOTONIC, &until) == 0;
+#endif
+}
+
 /* The directory of the disk, which the caller has to himself until leave_disk(); or -1 and *st. */
 static int enter_disk(struct subvolume *sub, enum status *st)
 {
     struct disk_owner *known = subvolume_owner(sub);
-    struct timespec until;
     int root = subvolume_enter(sub, SUBVOLUME_DELETE, "claim", st);
     if (root < 0)
         return -1;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += CLAIM_WAIT_MS / 1000;
-    if (pthread_rwlock_clockwrlock(&known->changes, CLOCK_MONOTONIC, &until) != 0) {
+    if (!lock_for_claim(&known->changes)) {
         (void)subvolume_disk(sub)->close(root);
         *st = ST_BUSY;
         return -1;
