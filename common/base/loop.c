@@ -278,13 +278,18 @@ void loop_group_add(struct loop_group *group, struct loop *loop, struct loop_mes
 void loop_group_post(struct loop_group *group)
 {
     while (group->first) {
-        struct loop *loop = group->first->loop;
-        struct loop_group own = {0}, others = {0};
-        for (struct loop_message *message = group->first, *next; message; message = next) {
+        struct loop_message *first = group->first, *last = first, *next;
+        struct loop_group others = {0};
+        for (struct loop_message *message = first->next; message; message = next) {
             next = message->next;
-            loop_group_add(message->loop == loop ? &own : &others, message->loop, message);
+            if (message->loop == first->loop) {
+                last->next = message;
+                last = message;
+            } else {
+                loop_group_add(&others, message->loop, message);
+            }
         }
-        post_list(loop, own.first, own.last);
+        post_list(first->loop, first, last);
         *group = others;
     }
 }

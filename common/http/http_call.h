@@ -71,7 +71,7 @@ void http_batches_free(struct http_client *client);
 /* Returns NULL if memory runs out. */
 struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle) MUST_CHECK;
 /* All transfers must have ended. NULL is allowed. */
-void http_transfers_free(struct http_transfers *transfers);
+void http_transfers_free(struct http_transfers *all);
 
 /* Starts sending the call, and later ends it with http_call_finish(), but never before returning.
  * Returns false if memory runs out. */
