@@ -99,8 +99,13 @@ struct index_change {
     void *arg;
     struct loop *loop;
     uint64_t term; /* in which what it rests on was read; 0: when it was committed */
+    /* If set, the committer is woken at the end of this pass of the event loop, so that the changes
+     * of one pass finish together and their requests to volumes share batches. index_commit() must
+     * then be called on the thread of `loop`. */
+    bool at_end_of_pass;
     /* the index's own: */
     enum status st;
+    struct loop_later wake;
     struct loop_message message;
     struct index_change *next;
 };

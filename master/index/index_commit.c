@@ -39,7 +39,7 @@ void index_change_begin(struct index_change *change, struct loop *loop,
                         void (*committed)(void *arg, enum status st), void *arg)
 {
     buf_clear(&change->ops);
-    change->lazy = false;
+    change->lazy = change->at_end_of_pass = false;
     change->loop = loop;
     change->committed = committed;
     change->arg = arg;
@@ -321,26 +321,25 @@ static struct index_change *next_group(struct index *index, uint64_t *term, uint
 static void change_done(void *arg)
 {
     struct index_change *change = arg;
+    loop_later_clear(change->loop, &change->wake);
     change->committed(change->arg, change->st);
 }
 
-/* The change is its owner's as soon as the message is posted. */
-static void tell_owner(struct index_change *change, enum status st)
+/* The change belongs to its caller again as soon as the returned message is posted. */
+static struct loop_message *result_of(struct index_change *change, enum status st)
 {
     change->st = st;
-    change->message.fn = change_done;
-    change->message.arg = change;
-    loop_post(change->loop, &change->message);
+    change->message = (struct loop_message){.fn = change_done, .arg = change};
+    return &change->message;
 }
 
 /* Empties the list. */
 static void tell_owners(struct index_change **group, enum status st)
 {
-    while (*group) {
-        struct index_change *change = *group;
-        *group = change->next;
-        tell_owner(change, st);
-    }
+    struct loop_group results = {0};
+    for (; *group; *group = (*group)->next)
+        loop_group_add(&results, (*group)->loop, result_of(*group, st));
+    loop_group_post(&results);
 }
 
 /* The log of a single master: LevelDB's synced write. */
@@ -388,11 +387,22 @@ static void *committer(void *arg)
     return NULL;
 }
 
+static void wake_committer(void *arg)
+{
+    struct index *index = arg;
+    (void)pthread_cond_signal(&index->queued);
+}
+
 void index_commit(struct index *index, struct index_change *change)
 {
     if (!buf_ok(&change->ops)) {
-        tell_owner(change, ST_NO_MEMORY);
+        loop_post(change->loop, result_of(change, ST_NO_MEMORY));
         return;
+    }
+    bool deferred = change->at_end_of_pass;
+    if (deferred) {
+        change->wake = (struct loop_later){.fn = wake_committer, .arg = index};
+        loop_later(change->loop, &change->wake);
     }
     change->next = NULL;
     (void)pthread_mutex_lock(&index->lock);
@@ -401,7 +411,8 @@ void index_commit(struct index *index, struct index_change *change)
     *index->last = change;
     index->last = &change->next;
     index->waiting++;
-    (void)pthread_cond_signal(&index->queued);
+    if (!deferred)
+        wake_committer(index);
     (void)pthread_mutex_unlock(&index->lock);
 }
 

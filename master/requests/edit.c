@@ -274,6 +274,7 @@ static void edit_begin(struct edit *edit, enum status st)
 static void begin_change(struct edit *edit, void (*committed)(void *edit, enum status st))
 {
     index_change_begin(&edit->change, edit->worker->loop, committed, edit);
+    edit->change.at_end_of_pass = true;
     index_change_record(&edit->change, &edit->key, &edit->rec);
     if (edit->rec.state == KEY_DELETED)
         index_change_meta(&edit->change, &edit->key, &edit->rec, NULL);
