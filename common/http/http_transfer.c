@@ -8,8 +8,8 @@
  *   on_*                 libcurl reports progress, asks for the request body, returns the response
  *   collect              after libcurl has returned, the caller gets data and results
  *
- * libcurl must not be called from its own callbacks. Therefore the only function of a caller that
- * runs inside libcurl is `read`; received data waits until libcurl has returned.
+ * Transfers must not be added or removed inside libcurl's callbacks. Therefore the only function of
+ * a caller that runs inside libcurl is `read`; received data waits until libcurl has returned.
  *
  * Two jobs stay with us. Names are resolved by http_names.h, because libcurl discards a DNS reply
  * that arrives late, and blocks on its resolver thread when a transfer is cancelled. Timeouts run
