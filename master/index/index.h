@@ -259,6 +259,9 @@ uint64_t index_born_ms(const struct index *index);
 size_t index_queued(struct index *index);
 /* ST_OK where the last commit succeeded; else why it did not. */
 enum status index_health(struct index *index);
+/* Returns how often the database was reopened after a failed write. Reopening can make that write
+ * visible, so records that were read before may be out of date even if nobody has changed them. */
+uint64_t index_reopenings(struct index *index);
 /* Whether so many bytes are free on its disk, beside the reserve. */
 bool index_has_spare(const struct index *index, uint64_t bytes) MUST_CHECK;
 /* True while the thread of index_warm() reads. */

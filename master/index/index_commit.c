@@ -224,6 +224,7 @@ static enum status reopen(struct index *index)
     (void)pthread_rwlock_wrlock(&index->db_lock);
     index_drop_snapshots(index);
     ldb_close(index->db);
+    index->reopenings++;
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     /* What the failed write was to change may have changed with this, and not before. */
     if (index->record_cache)
@@ -583,4 +584,9 @@ void index_counters(struct index *index, uint64_t *changes, uint64_t *writes)
 {
     *changes = index->changes;
     *writes = index->writes;
+}
+
+uint64_t index_reopenings(struct index *index)
+{
+    return index->reopenings;
 }

@@ -63,6 +63,7 @@ struct giver {
     char end[SHARD_POSITION];
     char locked[SHARD_POSITION]; /* its first key that has a lock, or `end` */
     uint64_t term, closed_ms;
+    uint64_t reopenings; /* index_reopenings() at its beginning */
     uint64_t passed, moved;
     size_t unanswered;
     enum status st;
@@ -390,6 +391,10 @@ static enum status decide_sent(void *arg, struct shard_map *map, struct index_ch
     const struct giver *giver = arg;
     if (!is_current(giver, map, change) || strcmp(map->sent, giver->map->sent) != 0)
         return ST_NOT_WRITER;
+    /* A client's failed write may have become visible since the entries were collected. Readers
+     * have then seen it here, and the destination must not go back to the older entry. */
+    if (index_reopenings(giver->worker->master->index) != giver->reopenings)
+        return ST_IO;
     for (size_t i = 0; i < map->count; i++)
         if (map->shards[i].life != giver->map->shards[i].life)
             return ST_SHARD;
@@ -434,6 +439,7 @@ static void begin_batch(void *arg)
     struct master *master = giver->worker->master;
     giver->pausing = false;
     giver->term = index_reading_term(master->index);
+    giver->reopenings = index_reopenings(master->index);
     if (giver->stopped || !master_may_write(master) || index_health(master->index))
         return;
     watch_clients(giver);
