@@ -239,6 +239,11 @@ static void wake(struct loop *loop)
         continue;
 }
 
+void loop_quit(struct loop *loop)
+{
+    loop->ended = true;
+}
+
 void loop_stop(struct loop *loop)
 {
     (void)pthread_mutex_lock(&loop->lock);

@@ -34,6 +34,10 @@ struct event_base *loop_base(struct loop *loop);
  * A stop that comes before loop_run() ends that at once. It may be run again afterwards. */
 void loop_run(struct loop *loop);
 void loop_stop(struct loop *loop);
+/* Makes loop_run() return after this pass, without waiting for messages. Call it only from one of
+ * the loop's callbacks. Unlike loop_stop(), it works even if epoll has refused to watch the
+ * descriptor that wakes the loop, which libevent does not report. */
+void loop_quit(struct loop *loop);
 
 /* Calls fn(arg) on the loop's thread, in the order of posting. From any thread. A struct of the
  * caller's own carries the message, so posting cannot fail; it must stay until fn is called. */

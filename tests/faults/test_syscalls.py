@@ -7,6 +7,7 @@ import time
 import unittest
 
 import means
+import harness
 from harness import SLOW, ClusterTest, fetch
 from inject import Injection
 from store import FaultTest, poll
@@ -143,6 +144,22 @@ class SyscallTest(FaultTest):
 
 class AnswersTest(ClusterTest):
     """What clients are told meanwhile."""
+
+    def test_a_copy_ends_although_its_loop_cannot_be_woken(self):
+        """The first epoll_ctl() of a copying thread registers the descriptor that wakes its loop."""
+        means.need_strace()
+        c = self.new_cluster(volumes=1, subvolumes=1)
+        self.expect(c.put("/key", "content"), 201)
+        target, path = c.volumes[0], harness.file_path("/other")
+        source = c.new_volume()
+        self.expect(fetch("PUT", source.url + path, b"copy"), 201)
+        with harness.Raw(target.port) as connection:
+            self.expect(connection.send(b"GET /admin/name HTTP/1.1\r\nHost: v\r\n\r\n").answer(), 200)
+            with Injection(target.process, "epoll_ctl", "error=ENOMEM:when=1") as injection:
+                connection.send(("PUT %s HTTP/1.1\r\nHost: v\r\nLarder-Copy-From: %s %s\r\n\r\n" % (
+                    path, harness.md5(b"copy"), source.url + path)).encode())
+                self.expect(connection.answer(), 201)
+        self.assertGreater(injection.hits(), 0)
 
     def test_a_new_subvolume_on_a_slow_disk(self):
         """Writes are taken between the moment at which it is made and that at which it has an owner."""

@@ -337,14 +337,14 @@ static void source_ended(void *arg, struct http_call *source, enum status st)
     else if (!pull->flow.result && !pull->value)
         pull->flow.result = begin_value(pull, source);
     pull->asker->call = NULL;
-    loop_stop(pull->asker->loop);
+    loop_quit(pull->asker->loop);
 }
 
 static void source_is_late(void *arg)
 {
     struct asker *asker = arg;
     asker->pull->flow.result = ST_PEER_TIMEOUT;
-    loop_stop(asker->loop);
+    loop_quit(asker->loop);
 }
 
 /* NULL: no memory. */
@@ -393,8 +393,7 @@ static void fetch(struct pull *pull)
     asker->call = http_call_start(asker->client, &spec);
     if (asker->call) {
         loop_timer_set(asker->deadline, DEADLINE_MS);
-        while (asker->call && !pull->flow.result) /* a stop may be left of the copy before */
-            loop_run(asker->loop);
+        loop_run(asker->loop);
         loop_timer_clear(asker->deadline);
     } else {
         pull->flow.result = ST_NO_MEMORY;
