@@ -68,9 +68,8 @@ struct index {
     bool ending;
     bool stopped; /* the committer has ended */
     _Atomic uint64_t sequence;
-    _Atomic uint64_t changes, writes;
+    _Atomic uint64_t changes, writes, reopenings;
     _Atomic enum status health;
-    _Atomic uint64_t reopenings;
     char id[IDENTITY_SIZE + 1];
     _Atomic uint64_t term;         /* of several masters: in which this one writes, or 0 */
     _Atomic uint64_t logged;       /* … the last sequence that it has put into the log */
