@@ -111,7 +111,7 @@ static void edit_look(void *arg)
 {
     struct edit *edit = arg;
     const struct master *master = edit->worker->master;
-    if (index_restored(master->index)) {
+    if (master->noting_restored || index_restored(master->index)) {
         edit_end(edit, ST_READ_ONLY, NULL);
         return;
     }

@@ -62,8 +62,7 @@ struct health {
     struct check **checks; /* one a volume */
     size_t count;
     unsigned periods;
-    struct index_change restored; /* that the index is an older copy */
-    bool noting_restored;
+    struct index_change restored;    /* that the index is an older copy */
     bool leaving;                    /* disks are let go of; nobody is asked any more */
     struct index_change turn;        /* of several masters: that this one begins */
     char turn_id[IDENTITY_SIZE + 1]; /* … its name */
@@ -153,7 +152,7 @@ static void tell_name(struct check *check, const char *name)
 static void restored_noted(void *arg, enum status st)
 {
     struct health *health = arg;
-    health->noting_restored = false;
+    health->worker->master->noting_restored = false;
     if (!st)
         log_event(LOG_ERROR, "health",
                   "event=older-index error=\"volumes have changes that this index does not know\" "
@@ -167,11 +166,12 @@ static void restored_noted(void *arg, enum status st)
 static void count_as_restored(struct health *health, const char *shards)
 {
     struct index *index = health->worker->master->index;
-    if (health->worker->master->vouched || health->noting_restored || index_restored(index))
+    if (health->worker->master->vouched || health->worker->master->noting_restored ||
+        index_restored(index))
         return;
     if (shards)
         log_event(LOG_ERROR, "health", "event=unknown-shards error=\"%s\"", shards);
-    health->noting_restored = true;
+    health->worker->master->noting_restored = true;
     index_change_begin(&health->restored, health->worker->loop, restored_noted, health);
     index_change_restored(&health->restored, true);
     index_commit(index, &health->restored);
