@@ -1,7 +1,7 @@
 /*
- * Sends several small calls to one server as a single request, because libcurl spends more CPU time
- * on a request than the servers spend on a small object. larder-protocol(7), 'Batches', describes
- * the format.
+ * Sends several small calls to one server as a single request, because libcurl's cost per request
+ * is a large part of the work for a small object. larder-protocol(7), 'Batches', describes the
+ * format.
  *
  *   http_batch_add    a call joins the batch that is filling for its server
  *   depart            at the end of the event loop's pass, the batch is sent in a carrier request

@@ -103,9 +103,9 @@ void http_conn_close(struct http_conn *conn)
 {
     shut(conn);
     http_conn_enter(conn, HTTP_PHASE_CLOSED);
+    /* The descriptor is available again now, although the connection is freed only later. */
     if (!http_conn_is_embedded(conn))
-        conn->server->stats
-            .connections--; /* now, and not when it is freed: its descriptor is free */
+        conn->server->stats.connections--;
     loop_later(conn->server->options.loop, &conn->turn);
 }
 
