@@ -154,7 +154,8 @@ static void timer_fired(void *arg)
             http_call_finish(call, ST_PEER_TIMEOUT);
         }
     }
-    if (batch->review_ms && now >= batch->review_ms) {
+    /* The clock is read again, because the last timeout above asks for an immediate review. */
+    if (batch->review_ms && loop_now_ms() >= batch->review_ms) {
         batch->review_ms = 0;
         if (!batch->remaining || !http_transfer_has_reached_server(batch->carrier->transfer)) {
             fail_all(batch, ST_PEER, "");
