@@ -1,0 +1,86 @@
+"""Runs a procedure from a manual page exactly as the page has it.
+
+A procedure is the numbered list below a heading. Its commands are in fenced blocks within the steps:
+
+    ### Retire a volume
+    1. Move its replicas to the other volumes.
+
+       ```sh
+       larder drain --wait VOLUME
+       ```
+
+A test supplies only what the page leaves to the reader:
+
+    procedures.run(cluster, "volume/larder-volume.8.md", "Retire a volume",
+                   fill={"VOLUME": volume.address},
+                   instead={"systemctl stop larder-volume": volume.stop, 3: swap_the_disk})
+"""
+import os
+import re
+import shlex
+import subprocess
+
+from harness import BIN, ROOT, SLOW, patience
+
+
+def steps(page, heading):
+    """The steps of the procedure below a heading, each as the list of its command lines."""
+    with open(os.path.join(ROOT, page)) as f:
+        sections = re.split(r"^#+ +(.*)\n", f.read(), flags=re.M)
+    found = [text for title, text in zip(sections[1::2], sections[2::2]) if title == heading]
+    assert len(found) == 1, "%s has %d headings '%s'" % (page, len(found), heading)
+    items = re.findall(r"^(\d+)\. (.*\n(?:(?: .*)?\n)*)", found[0], flags=re.M)
+    numbers = [int(number) for number, _ in items]
+    assert items and numbers == list(range(1, len(items) + 1)), \
+        "'%s' must have one numbered list, but its steps are %s" % (heading, numbers)
+    return [[line.strip()
+             for block in re.findall(r"```sh\n(.*?)```", text, flags=re.S)
+             for line in block.replace("\\\n", " ").splitlines() if line.strip()]
+            for _, text in items]
+
+
+def headings(page):
+    """The headings of all procedures on a page, so that a test can check that it leaves none out."""
+    with open(os.path.join(ROOT, page)) as f:
+        sections = re.split(r"^#+ +(.*)\n", f.read(), flags=re.M)
+    return [title for title, text in zip(sections[1::2], sections[2::2])
+            if re.search(r"^1\. ", text, flags=re.M)]
+
+
+def _shell(cluster, line, url):
+    environment = dict(os.environ, LARDER_MASTER=url, PATH=BIN + os.pathsep + os.environ["PATH"])
+    done = subprocess.run(["bash", "-o", "pipefail", "-c", line], env=environment, cwd=cluster.dir,
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, errors="replace", timeout=120 * SLOW * patience())
+    assert done.returncode == 0, "'%s' exited with %d:\n%s" % (line, done.returncode, done.stdout)
+    return done.stdout
+
+
+def run(cluster, page, heading, fill=None, instead=None, master=None):
+    """Runs every command in the cluster's directory, and returns the output of the last one.
+
+    Every command must exit with 0, and the last step must have one.
+
+    fill:    placeholders, which are whole words in capitals, and their values.
+    instead: functions for what a test cannot run. The key is either a command line as the page has it,
+             or the number of a step that has no command. Each `systemctl` line needs one, so that no
+             test touches the services of the machine that it runs on.
+    master:  the URL for LARDER_MASTER; the default is that of the cluster.
+    """
+    fill, instead = fill or {}, instead or {}
+    procedure = steps(page, heading)
+    assert procedure[-1], "'%s' does not end with a command that confirms success" % heading
+    unused, output = set(instead), None
+    for number, commands in enumerate(procedure, 1):
+        for line in commands or [number]:
+            if line in instead:
+                unused.discard(line)
+                instead[line]()
+                continue
+            assert commands and "systemctl" not in line, \
+                "the test has nothing to do for step %d of '%s': %s" % (number, heading, commands)
+            filled = re.sub(r"\b[A-Z][A-Z0-9_]*\b",
+                            lambda word: shlex.quote(fill[word[0]]) if word[0] in fill else word[0], line)
+            output = _shell(cluster, filled, master or cluster.url)
+    assert not unused, "'%s' no longer has these steps: %s" % (heading, unused)
+    return output
