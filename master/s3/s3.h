@@ -24,8 +24,9 @@ struct s3 {
     unsigned hops;                /* masters of a store with shards that have passed it on */
     char host_bucket[KEY_BUCKET_MAX + 1]; /* where the host names it; else "" */
     struct signer signer;
-    struct key key;    /* "/BUCKET/NAME"; of a bucket "/BUCKET/" */
-    size_t bucket_len; /* of "/BUCKET/"; 0: it names none */
+    struct key key;       /* "/BUCKET/NAME"; of a bucket "/BUCKET/" */
+    size_t bucket_len;    /* of "/BUCKET/"; 0: it names none */
+    bool bucket_unmarked; /* the bucket exists only through its keys; see buckets.h */
     const struct s3_operation *operation;
     struct read_index_wait wait;
     struct payload *payload;                      /* its body, once that is wanted */
