@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,6 +17,7 @@
 #include "common/base/loop.h"
 #include "common/format/meta.h"
 #include "common/format/record.h"
+#include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/repair/key_walk.h"
@@ -40,7 +42,9 @@ struct census {
     struct loop_timer *timer;
     struct key_walk walk;
     struct index_cursor metas;  /* goes along with the walk, and is open while that runs */
+    struct index_cursor work;   /* the same for the janitor's work */
     struct buf sought;          /* among them */
+    _Atomic bool hurried;       /* see census_hurry() */
     uint64_t reach;             /* volumes_reach_stamp() of this count, or the last */
     uint64_t state;             /* of the index when this count began, */
     uint64_t began_ms, next_ms; /* of loop_now_ms(): then; none begins before the other */
@@ -51,17 +55,55 @@ struct census {
     uint64_t told_ms, told_state; /* `began_ms` and `state` of what is in it */
 };
 
+/* Moves `cursor` to the entry below `prefix` that belongs to the walk's key, if there is one. */
+static bool find(struct census *census, struct index_cursor *cursor, const char *prefix,
+                 const struct index_cursor *at)
+{
+    struct buf *key = &census->sought;
+    buf_clear(key);
+    buf_adds(key, prefix);
+    buf_add(key, at->key, at->key_len);
+    return buf_ok(key) && index_cursor_seek(cursor, key) && cursor->key_len == key->len &&
+           memcmp(cursor->key, key->data, key->len) == 0;
+}
+
 static bool find_meta(struct census *census, const struct index_cursor *at,
                       const struct record_view *view, struct meta *meta)
 {
-    struct index_cursor *metas = &census->metas;
-    struct buf *key = &census->sought;
-    buf_clear(key);
-    buf_adds(key, INDEX_META);
-    buf_add(key, at->key, at->key_len);
-    return buf_ok(key) && index_cursor_seek(metas, key) && metas->key_len == key->len &&
-           memcmp(metas->key, key->data, key->len) == 0 &&
-           meta_look(meta, metas->value, view->generation, view->md5);
+    return find(census, &census->metas, INDEX_META, at) &&
+           meta_look(meta, census->metas.value, view->generation, view->md5);
+}
+
+/* Returns the unix time since which the key has been suspect, or 0 if it is not. */
+static uint64_t suspect_since(struct census *census, const struct index_cursor *at)
+{
+    struct record work;
+    uint64_t since = 0;
+    record_init(&work);
+    if (find(census, &census->work, INDEX_WORK, at) &&
+        !record_decode(&work, NULL, 0, census->work.value, census->work.value_len) && work.suspect)
+        since = work.since ? work.since : 1;
+    record_free(&work);
+    return since;
+}
+
+/* Counts the replicas that are available and known to exist. A suspect key lacks at least one. */
+static size_t count_copies(struct census *census, const struct index_cursor *at,
+                           const struct record_view *view, bool *doubtful)
+{
+    struct volumes *volumes = census->worker->master->volumes;
+    uint64_t suspect_ms = suspect_since(census, at);
+    size_t available = 0, copies = 0;
+    for (size_t i = 0; i < view->place_count; i++) {
+        if (!volume_readable(volumes_state(volumes, view->places[i])))
+            continue;
+        available++;
+        copies += !volumes_in_doubt(volumes, view->places[i], suspect_ms);
+    }
+    if (suspect_ms && copies && copies == view->place_count)
+        copies--;
+    *doubtful = copies < available;
+    return copies;
 }
 
 /* On the pool. */
@@ -69,17 +111,17 @@ static unsigned count_key(void *arg, const struct index_cursor *at)
 {
     struct census *census = arg;
     struct record_view view;
-    size_t copies = 0;
+    bool doubtful = false;
     if (record_look(&view, at->value, at->value_len))
         return KEY_WALK_DAMAGED;
-    for (size_t i = 0; i < view.place_count && view.state == KEY_LIVE; i++)
-        copies += volume_readable(volumes_state(census->worker->master->volumes, view.places[i]));
+    size_t copies = view.state == KEY_LIVE ? count_copies(census, at, &view, &doubtful) : 0;
     struct meta meta;
     bool sized = view.state == KEY_LIVE && find_meta(census, at, &view, &meta);
     struct census_count *count = key_is_own(at->key, at->key_len) ? &census->own_now : &census->now;
     (void)pthread_mutex_lock(&census->lock);
     if (view.state == KEY_LIVE) {
         count->keys++;
+        count->doubtful += doubtful;
         count->sized += sized;
         count->bytes += sized ? meta.size : 0;
         count->copies[copies < CENSUS_COPIES ? copies : CENSUS_COPIES]++;
@@ -114,10 +156,10 @@ static void begin(struct census *census, uint64_t reach, uint64_t list)
 {
     bool moved = reach != census->reach || list != census->list;
     census->walk.rest = list != census->list && census->began_ms ? REST_MOVED : REST;
-    census->reach = reach;
     census->began_ms = loop_now_ms();
     census->state = state_of(census->worker->master->index);
     (void)pthread_mutex_lock(&census->lock);
+    census->reach = reach;
     census->list = list;
     census->now = census->own_now = (struct census_count){0};
     census->report.whole = census->report.whole && !moved;
@@ -126,6 +168,8 @@ static void begin(struct census *census, uint64_t reach, uint64_t list)
     (void)pthread_mutex_unlock(&census->lock);
     index_cursor_begin(&census->metas, census->worker->master->index, INDEX_META,
                        strlen(INDEX_META), NULL);
+    index_cursor_begin(&census->work, census->worker->master->index, INDEX_WORK, strlen(INDEX_WORK),
+                       NULL);
     key_walk_start(&census->walk);
 }
 
@@ -144,13 +188,18 @@ static void counted(void *arg, enum status st)
     uint64_t now = loop_now_ms();
     uint64_t took = now - census->began_ms;
     (void)!index_cursor_end(&census->metas); /* a size that cannot be read is not known */
+    enum status work = index_cursor_end(&census->work);
     if (census->walk.stopped)
         return;
     census->next_ms = now + (took > REST_MIN_MS ? took : REST_MIN_MS);
-    if (st)
+    if (st || work == ST_NO_MEMORY)
         return;
     uint64_t given = sharding_of(census->worker->master->shards).given;
     (void)pthread_mutex_lock(&census->lock);
+    unsigned wanted = census->worker->master->config->replicas;
+    uint64_t below = census_below(&census->now, wanted);
+    if (!below || below == census_below(&census->report.count, wanted))
+        atomic_store(&census->hurried, false);
     census->report.given = given;
     census->report.count = census->now;
     census->report.own = census->own_now;
@@ -174,6 +223,8 @@ static void census_tick(void *arg)
     if (!census->walk.running && !index_warming(master->index) &&
         (moved || (news && loop_now_ms() >= census->next_ms)))
         begin(census, reach, list);
+    if (atomic_load(&census->hurried))
+        census->walk.rest = REST_MOVED;
     loop_timer_set(census->timer, CHECK_MS);
 }
 
@@ -215,8 +266,10 @@ void census_free(struct census *census)
     if (!census)
         return;
     loop_timer_free(census->timer);
-    if (census->walk.running)
+    if (census->walk.running) {
         (void)!index_cursor_end(&census->metas);
+        (void)!index_cursor_end(&census->work);
+    }
     buf_free(&census->sought);
     key_walk_free(&census->walk);
     (void)pthread_mutex_destroy(&census->lock);
@@ -225,14 +278,20 @@ void census_free(struct census *census)
 
 /* --- for others --- */
 
+void census_hurry(struct census *census)
+{
+    atomic_store(&census->hurried, true);
+}
+
 /* Where nothing whole is known, of what was counted so far. */
 void census_look(struct census *census, struct census_report *report)
 {
     uint64_t state = state_of(census->worker->master->index);
     uint64_t list = sharding_of(census->worker->master->shards).list;
+    uint64_t reach = volumes_reach_stamp(census->worker->master->volumes);
     (void)pthread_mutex_lock(&census->lock);
     *report = census->report;
-    report->whole &= list == census->list;
+    report->whole &= list == census->list && reach == census->reach;
     if (!report->whole) {
         report->count = census->now;
         report->own = census->own_now;
@@ -260,10 +319,10 @@ void census_json(const struct census_report *report, unsigned wanted, struct buf
              "\"census\":{\"keys\":%" PRIu64 ",\"unlinked\":%" PRIu64
              ",\"whole\":%s,\"counted\":%" PRIu64 ",\"age_seconds\":%" PRIu64
              ",\"wanted\":%u,\"below\":%" PRIu64 ",\"own\":%" PRIu64 ",\"own_below\":%" PRIu64
-             ",\"copies\":[",
+             ",\"doubtful\":%" PRIu64 ",\"own_doubtful\":%" PRIu64 ",\"copies\":[",
              report->keys, count->unlinked, report->whole ? "true" : "false", count->keys,
              report->age_ms / 1000, wanted, census_below(count, wanted), report->own.keys,
-             census_below(&report->own, wanted));
+             census_below(&report->own, wanted), count->doubtful, report->own.doubtful);
     unsigned last = CENSUS_COPIES;
     while (last > wanted && !count->copies[last])
         last--;

@@ -18,9 +18,10 @@ struct worker;
 enum { CENSUS_COPIES = 8 }; /* keys with so many copies and more are counted together */
 
 struct census_count {
-    uint64_t keys;                      /* that readers see */
-    uint64_t sized, bytes;              /* those whose size the index has; the sum of these sizes */
-    uint64_t unlinked;                  /* hidden, their values kept */
+    uint64_t keys;         /* that readers see */
+    uint64_t sized, bytes; /* those whose size the index has; the sum of these sizes */
+    uint64_t unlinked;     /* hidden, their values kept */
+    uint64_t doubtful;     /* have a replica that was lost or corrupted on a working disk */
     uint64_t copies[CENSUS_COPIES + 1]; /* keys by copies within reach */
 };
 
@@ -43,6 +44,9 @@ void census_stop(struct census *census);
 bool census_idle(const struct census *census);
 /* When the pool has ended, before the loop is freed. NULL is fine. */
 void census_free(struct census *census);
+
+/* Counts faster until the number of under-replicated keys stops changing. Any thread. */
+void census_hurry(struct census *census);
 
 /* Any thread. */
 void census_look(struct census *census, struct census_report *report);

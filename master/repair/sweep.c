@@ -29,6 +29,7 @@
 #include "master/repair/flush_loops.h"
 #include "master/repair/janitor.h"
 #include "master/repair/key_walk.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -38,10 +39,14 @@ enum {
     AGAIN_MAX_MS = 60000 /* growing while it fails */
 };
 
+/* Why a key is flagged. */
+enum { FEW = KEY_WALK_FIRST, IN_DOUBT };
+
 /* The flag of one key. */
 struct mark {
     struct sweep *sweep;
     struct key key;
+    enum flag_reason reason;
     struct mark *next; /* in sweep->locked */
 };
 
@@ -55,6 +60,7 @@ struct sweep {
     bool was_demanded;   /* this sweep */
     size_t wanted;       /* copies that a key should have on volumes that count */
     uint64_t epoch;      /* of the volumes, when this sweep began */
+    uint64_t list;       /* settled_list(), when this sweep began */
     uint64_t epoch_done; /* of the last that came to its end */
     uint64_t again_ms;   /* of loop_now_ms(): none before then; after one that failed */
     uint64_t pause_ms;   /* the next, where it fails again */
@@ -72,15 +78,18 @@ static unsigned needs_repair(void *arg, const struct index_cursor *at)
     struct sweep *sweep = arg;
     struct record_view view;
     size_t kept = 0;
+    bool doubt = false;
     atomic_fetch_add(&sweep->looked, 1);
     if (record_look(&view, at->value, at->value_len))
         return KEY_WALK_DAMAGED;
-    for (size_t i = 0; i < view.place_count; i++)
+    for (size_t i = 0; i < view.place_count; i++) {
         kept += volumes_keeps(sweep->worker->master->volumes, view.places[i]);
-    if (kept == view.place_count && kept >= sweep->wanted)
+        doubt = doubt || volumes_in_doubt(sweep->worker->master->volumes, view.places[i], 0);
+    }
+    if (!doubt && kept == view.place_count && kept >= sweep->wanted)
         return KEY_WALK_PASS;
     atomic_fetch_add(&sweep->flagged, 1);
-    return KEY_WALK_FIRST;
+    return doubt ? IN_DOUBT : FEW;
 }
 
 /* --- flags --- */
@@ -113,13 +122,13 @@ static void flagged(void *arg, enum status st)
 /* Takes the mark. False: no memory for the flag. */
 static bool flag_key(struct mark *mark)
 {
-    bool started = flag_start(mark->sweep->worker, &mark->key, FLAG_FEW, flagged, mark);
+    bool started = flag_start(mark->sweep->worker, &mark->key, mark->reason, flagged, mark);
     if (!started)
         drop_mark(mark, true);
     return started;
 }
 
-static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
+static bool begin_key(void *arg, const struct key *key, unsigned reason)
 {
     struct sweep *sweep = arg;
     struct mark *mark = malloc(sizeof *mark);
@@ -127,7 +136,8 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
         sweep->failed = true;
         return false;
     }
-    *mark = (struct mark){.sweep = sweep, .key = *key};
+    *mark = (struct mark){
+        .sweep = sweep, .key = *key, .reason = reason == FEW ? FLAG_FEW : FLAG_SUSPECT};
     return flag_key(mark);
 }
 
@@ -187,6 +197,19 @@ static void settled(void *arg, enum status st)
         key_walk_start(&sweep->walk);
 }
 
+#define MOVING UINT64_MAX
+
+/* Returns the number of the list of shards, 0 without shards, or MOVING while keys move. */
+static uint64_t settled_list(struct shards *shards)
+{
+    if (!shards_active(shards))
+        return 0;
+    const struct shard_map *map = shards_hold(shards);
+    uint64_t list = shard_map_moves(map) ? MOVING : map->number;
+    shards_release(shards);
+    return list;
+}
+
 static void begin(struct sweep *sweep, uint64_t epoch)
 {
     size_t keeping = volumes_keeping(sweep->worker->master->volumes);
@@ -194,6 +217,7 @@ static void begin(struct sweep *sweep, uint64_t epoch)
     /* With fewer volumes than replicas no key can have them all: nothing to be done about it. */
     sweep->wanted = keeping < replicas ? keeping : replicas;
     sweep->epoch = epoch;
+    sweep->list = settled_list(sweep->worker->master->shards);
     sweep->failed = false;
     forget_locked(sweep); /* it comes to them */
     atomic_store(&sweep->running, true);
@@ -203,15 +227,32 @@ static void begin(struct sweep *sweep, uint64_t epoch)
     flush_loops_start(&sweep->settle, sweep->worker->master, sweep->worker->loop, settled, sweep);
 }
 
+/* Tells the volume table once every key on a replaced disk has its flag. Keys that moved between
+ * shards meanwhile may have been missed, so in that case the index is swept again after the move.
+ */
+static void report_end(struct sweep *sweep)
+{
+    struct master *master = sweep->worker->master;
+    uint64_t list = settled_list(master->shards);
+    if (sweep->locked || sweep->retrying || list == MOVING || !volumes_await_sweep(master->volumes))
+        return;
+    if (list == sweep->list)
+        volumes_swept(master->volumes, sweep->epoch_done);
+    else
+        sweep_demand(sweep);
+}
+
 void sweep_tick(struct sweep *sweep)
 {
     uint64_t epoch = volumes_epoch(sweep->worker->master->volumes);
     if (sweep->stopped || atomic_load(&sweep->running))
         return;
-    if (epoch == sweep->epoch_done && !atomic_load(&sweep->demanded))
+    if (epoch == sweep->epoch_done && !atomic_load(&sweep->demanded)) {
+        report_end(sweep);
         try_locked(sweep);
-    else if (loop_now_ms() >= sweep->again_ms && !sweep->retrying)
+    } else if (loop_now_ms() >= sweep->again_ms && !sweep->retrying) {
         begin(sweep, epoch);
+    }
 }
 
 /* Nor does one that runs say anything of what that master has placed. */
@@ -273,7 +314,8 @@ void sweep_free(struct sweep *sweep)
 
 void sweep_json(struct sweep *sweep, struct buf *out)
 {
-    bool running = atomic_load(&sweep->demanded) || atomic_load(&sweep->running);
+    bool running = atomic_load(&sweep->demanded) || atomic_load(&sweep->running) ||
+                   volumes_await_sweep(sweep->worker->master->volumes);
     buf_addf(out,
              "\"sweep\":{\"running\":%s,\"keys\":%" PRIu64 ",\"flagged\":%" PRIu64
              ",\"finished\":%" PRIu64 "},\n",

@@ -1,7 +1,7 @@
 /*
  * Looks through the whole index for keys that have copies on volumes which no longer count (lost,
- * drained, removed), and flags them for the janitor. Started when there is reason to: a volume was
- * lost, an operator asked. On one loop.
+ * drained, removed) or on disks that were replaced, and flags them for the janitor. Started when
+ * there is reason to: a volume was lost, an operator asked. On one loop.
  */
 #ifndef LARDER_MASTER_SWEEP_H
 #define LARDER_MASTER_SWEEP_H

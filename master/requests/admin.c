@@ -20,6 +20,7 @@
 #include "common/http/http_text.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/repair/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/janitor.h"
 #include "master/requests/flows.h"
@@ -88,6 +89,7 @@ static void demand(struct worker *worker, struct http_request *req, const char *
  * repaired. */
 static void repair(struct worker *worker, struct http_request *req)
 {
+    census_hurry(worker->master->census); /* `larder repair --wait` waits for the count. */
     demand(worker, req, "/admin/repair?own", janitor_demand_sweep);
 }
 

@@ -59,6 +59,7 @@ struct join {
     join_step *answered;            /* who gets the answer that is waited for */
     char id[IDENTITY_SIZE + 1];     /* of who answers at the address; "": nobody, or has none */
     bool answers;                   /* somebody does, */
+    bool registers;                 /* the volume sent the request itself */
     bool is_master;                 /* … who is no volume */
     bool unowned;                   /* it tells whose it is, and is nobody's */
     char name[VOLUME_NAME_MAX + 1]; /* of the volume that is changed */
@@ -131,6 +132,13 @@ static void submit(struct join *join, const char *name, const char *event,
     registry_submit(join->worker->master->registry, change);
 }
 
+/* A volume that was removed cannot register itself again; only an operator can add it back. */
+static bool stays_out(const struct join *join)
+{
+    return join->registers && join->id[0] &&
+           volumes_removed_id(join->worker->master->volumes, join->id);
+}
+
 /* A new one, or one that was taken out and comes back. */
 static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
 {
@@ -138,7 +146,7 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
     struct volumes *volumes = join->worker->master->volumes;
     char name[VOLUME_NAME_MAX + 1];
     if ((known && !facts->removed) || volumes_at(volumes, join->address, name) ||
-        (join->id[0] && volumes_with_id(volumes, join->id, name)))
+        (join->id[0] && volumes_with_id(volumes, join->id, name)) || stays_out(join))
         return ST_CONFLICT;
     facts->removed = facts->draining = false;
     facts->fresh = true;
@@ -156,6 +164,7 @@ static enum status decide_replaced(void *arg, bool known UNUSED, struct volume_f
     memcpy(facts->address, join->address, sizeof facts->address);
     facts->id[0] = 0; /* the next health check takes the new one */
     facts->fresh = false;
+    facts->replaced_ms = loop_wall_ms(); /* None of its replicas can be assumed to exist. */
     facts->forgets_id = true;
     return ST_OK;
 }
@@ -234,6 +243,7 @@ static void join_met(struct join *join, const struct volume_report *report, enum
     memcpy(join->id, report->id, sizeof join->id);
     /* A volume that registers itself must be found where it says that it is. */
     const char *claim = http_request_field(join->req, "Larder-Identity");
+    join->registers = claim != NULL;
     bool misplaced = claim && strlen(claim) == IDENTITY_SIZE && strcmp(claim, join->id) != 0;
     bool known = join->id[0] && volumes_with_id(volumes, join->id, join->name);
     if (known)
@@ -255,6 +265,11 @@ static void join_met(struct join *join, const struct volume_report *report, enum
         replace(join);
     } else if (known) {
         join_finish(join, ST_OK, "the volume was there already");
+    } else if (stays_out(join)) {
+        join_finish(join, ST_CONFLICT,
+                    "this volume was removed from the store with 'larder remove-volume', so it "
+                    "cannot register again. Stop it, or run 'larder add-volume %s' to add it back",
+                    join->address);
     } else {
         add(join);
     }

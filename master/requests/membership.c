@@ -39,6 +39,7 @@
 #include "master/shards/ask.h"
 #include "master/shards/members.h"
 #include "master/shards/route.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/registry.h"
 #include "master/volumes/volumes.h"
 
@@ -46,7 +47,15 @@
 
 enum { COUNT_MS = 280 * 1000 }; /* for a shard to look through its index */
 
-enum wish { WISH_ADD, WISH_DRAIN, WISH_KEEP, WISH_REMOVE, WISH_REMOVE_LOST, WISH_COUNT };
+enum wish {
+    WISH_ADD,
+    WISH_DRAIN,
+    WISH_KEEP,
+    WISH_REMOVE,
+    WISH_REMOVE_LOST,
+    WISH_GIVE_UP_DISK,
+    WISH_COUNT
+};
 
 /* One request, on its loop but for the count on the pool. */
 struct member {
@@ -54,6 +63,7 @@ struct member {
     struct http_request *req;
     enum wish wish;
     char name[VOLUME_NAME_MAX + 1];
+    size_t disk;    /* the number of the disk to give up */
     bool with_work; /* that is counted too, after a flush */
     bool draining;  /* when the removal was asked for */
     unsigned turns; /* of its facts, then */
@@ -81,6 +91,10 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
     struct member *member = arg;
     if (!known || facts->removed)
         return ST_NOT_FOUND;
+    if (member->wish == WISH_GIVE_UP_DISK) {
+        facts->given_up[member->disk] = true;
+        return ST_OK;
+    }
     if (member->wish == WISH_REMOVE && (!facts->draining || facts->turns != member->turns))
         return ST_CONFLICT;
     facts->draining = member->wish == WISH_DRAIN;
@@ -283,6 +297,28 @@ static void member_count(struct member *member)
 
 /* --- the way of a request --- */
 
+/* Only a disk that is down can be given up, because a disk that works is taken back at once. */
+static void give_up_disk(struct member *member)
+{
+    char disk[DISK_NAME], place[VOLUME_NAME_MAX + DISK_NAME + 1];
+    struct volumes *volumes = member->worker->master->volumes;
+    (void)snprintf(place, sizeof place, "%s/%s", member->name, disks_name(member->disk, disk));
+    if (member->wish != WISH_REMOVE_LOST) {
+        member_finish(member, ST_BAD_REQUEST,
+                      "%s is one disk of a volume, and cannot be drained or removed on its own. If "
+                      "it has failed, give it up with 'larder remove-volume --lost %s'",
+                      place, place);
+    } else if (!disks_is_down(volumes, member->name, member->disk)) {
+        member_finish(member, ST_CONFLICT,
+                      "its volume does not report the disk %s as down. Check the name in 'larder "
+                      "status'; to give up a disk that still works, unmount it first",
+                      disk);
+    } else {
+        member->wish = WISH_GIVE_UP_DISK;
+        submit(member);
+    }
+}
+
 /* Only a count is also of a volume that is not in the store (any more): it may have keys, too. A
  * write chooses its volumes and hands its intent to the index in one turn of its loop. */
 static void member_start(struct worker *worker, struct http_request *req, enum wish wish,
@@ -299,6 +335,10 @@ static void member_start(struct worker *worker, struct http_request *req, enum w
     member->req = req;
     member->wish = wish;
     bool known = volumes_find(volumes, name, member->name);
+    if (!known && wish != WISH_COUNT && (member->disk = disks_find(volumes, name, member->name))) {
+        give_up_disk(member);
+        return;
+    }
     if (!known)
         memcpy(member->name, name, strlen(name) + 1);
     (void)volumes_facts(volumes, member->name, &facts);
@@ -383,7 +423,9 @@ static void member_recorded(void *arg, enum status st)
         [WISH_KEEP] = {"kept", "the volume stays"},
         [WISH_REMOVE] = {"removed", "the volume is removed"},
         [WISH_REMOVE_LOST] = {"removed-as-lost",
-                              "the volume is removed; what it held is copied from other volumes"}};
+                              "the volume is removed; what it held is copied from other volumes"},
+        [WISH_GIVE_UP_DISK] = {"disk-given-up",
+                               "the disk is given up; what it held is copied to other volumes"}};
     struct member *member = arg;
     struct master *master = member->worker->master;
     struct verdict verdict = {.count = 0};
@@ -395,10 +437,17 @@ static void member_recorded(void *arg, enum status st)
         return;
     }
     janitor_wake(master->janitor);
-    log_event(LOG_INFO, "volumes", "volume=%s event=%s", member->name, done[member->wish].event);
+    char disk[DISK_NAME];
+    log_event(LOG_INFO, "volumes", "volume=%s%s%s event=%s", member->name,
+              member->disk ? " disk=" : "", disks_name(member->disk, disk),
+              done[member->wish].event);
     if (member->wish == WISH_DRAIN)
         verdict_of_draining(master->volumes, master->config->replicas, &verdict);
-    if (verdict.count)
+    if (member->disk && volumes_keeping(master->volumes) <= master->config->replicas)
+        member_finish(member, ST_OK,
+                      "the disk is given up, but every other volume already has a replica of its "
+                      "objects. Replace the disk as larder-volume(8) describes, or add a volume");
+    else if (verdict.count)
         member_finish(member, ST_OK, "%s\nBut %s. %s", done[member->wish].text,
                       verdict.list[0].what, verdict.list[0].advice);
     else

@@ -22,6 +22,7 @@
 #include "master/requests/status_shards.h"
 #include "master/requests/verdict.h"
 #include "master/shards/view.h"
+#include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
 enum { SHARD_MS = 1500 }; /* for a shard to tell its part of the status */
@@ -64,7 +65,7 @@ static bool is_counted(struct capacity *capacity, uint64_t device)
 
 /* Each file system once, also where several volumes stand on it. Of a volume that does not tell
  * them apart only the sum is known. */
-static void add_room(struct capacity *capacity, const struct volume *volume)
+static void add_room(struct capacity *capacity, const struct volume *volume, unsigned subvolumes)
 {
     if (volume->subvolume_count == 0 || !volume->subvolumes[0].device) {
         capacity->total += volume->total;
@@ -73,7 +74,9 @@ static void add_room(struct capacity *capacity, const struct volume *volume)
     }
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
-        if (!volume_readable(disk->state) || is_counted(capacity, disk->device))
+        if (!volume_readable(disk->state) ||
+            !layout_holds_objects(volume, subvolumes, disk->name) ||
+            is_counted(capacity, disk->device))
             continue;
         capacity->total += disk->total;
         capacity->free += disk->free;
@@ -98,7 +101,7 @@ static void look_at_room(struct master *master, const struct census_report *cens
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed || !volume_readable(volume->state))
             continue;
-        add_room(capacity, volume);
+        add_room(capacity, volume, volumes->subvolumes);
         values += volume->scrub_values;
         bytes += volume->scrub_bytes;
     }

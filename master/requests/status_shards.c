@@ -62,8 +62,10 @@ void status_sum_census(const struct shard_answers *all, struct census_report *ce
     uint64_t unreadable = status_fold(all, "part", "own_unreadable", STATUS_SUM);
     *census = (struct census_report){
         .count = {.keys = status_fold(all, "census", "counted", STATUS_SUM),
-                  .unlinked = status_fold(all, "census", "unlinked", STATUS_SUM)},
+                  .unlinked = status_fold(all, "census", "unlinked", STATUS_SUM),
+                  .doubtful = status_fold(all, "census", "doubtful", STATUS_SUM)},
         .own = {.keys = status_fold(all, "census", "own", STATUS_SUM),
+                .doubtful = status_fold(all, "census", "own_doubtful", STATUS_SUM),
                 .copies = {unreadable,
                            status_fold(all, "census", "own_below", STATUS_SUM) - unreadable}},
         .whole = steady && status_fold(all, "census", "whole", STATUS_LEAST),

@@ -21,6 +21,8 @@
 #include "master/index/index.h"
 #include "master/repair/census.h"
 #include "master/shards/view.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
 void verdict_add(struct verdict *verdict, enum verdict_effect effect, const char *advice,
@@ -248,7 +250,8 @@ static void look_at_index(struct master *master, struct verdict *verdict)
  * Its key decides on which disk of each volume it would stand, so a volume of which some disks take
  * nothing counts for some keys, and not for others. */
 
-enum { NAMES_MAX = 4, STATES = VOLUME_FOREIGN + 1 };
+/* Volumes and disks are grouped by their state, or by one of two more specific reasons. */
+enum { NAMES_MAX = 4, STALLED = VOLUME_FOREIGN + 1, GIVEN_UP, STATES };
 
 /* What is said is cut where it gets longer, as a finding is. */
 typedef char phrase[VERDICT_TEXT / 2];
@@ -276,6 +279,7 @@ struct tally {
     size_t part;   /* and those where that depends on the disk */
     struct group volumes[STATES];
     struct group disks[STATES];
+    struct group replaced;    /* disks and volumes that are unswept (disks.h) */
     struct group plain;       /* volumes with disks that keep no attributes */
     struct group quarantines; /* … and with values that were set aside */
     uint64_t quarantined;     /* such values */
@@ -283,19 +287,28 @@ struct tally {
 };
 
 static const struct {
-    enum volume_state state;
+    int state;
     const char *text;
-    const char *advice; /* NULL: nothing is wrong */
+    const char *advice;      /* NULL: nothing is wrong */
+    const char *disk_advice; /* replaces `advice` if only single disks are affected; may be NULL */
 } reasons[] = {
     {VOLUME_DOWN, "down",
      "Start it again; where it is gone for good, 'larder remove-volume --lost HOST:PORT' has its "
-     "copies made anew"},
+     "copies made anew",
+     "Mount the disk again, or follow 'Replace a failed disk' in larder-volume(8). To give up only "
+     "that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
+     "HOST:PORT/svXX'"},
+    {STALLED, "stalled because syncs do not complete",
+     "Check the disk and the kernel log on that machine. New objects go to other volumes until "
+     "syncs complete again",
+     NULL},
     {VOLUME_FOREIGN, "not of this store",
-     "Look at what answers there; see 'Replaced' in larder-volume(8)"},
+     "Look at what answers there; see 'Replaced' in larder-volume(8)", NULL},
     {VOLUME_READ_ONLY, "read-only",
-     "The volume's log says why; mount or replace the disk, and start the volume again"},
-    {VOLUME_FULL, "full", "Add a volume with 'larder add-volume HOST:PORT', or make room"},
-    {VOLUME_DRAINING, "being drained", NULL},
+     "The volume's log says why; mount or replace the disk, and start the volume again", NULL},
+    {VOLUME_FULL, "full", "Add a volume with 'larder add-volume HOST:PORT', or make room", NULL},
+    {VOLUME_DRAINING, "being drained", NULL, NULL},
+    {GIVEN_UP, "given up", NULL, NULL},
 };
 
 static void add_name(struct group *group, const char *volume, const char *disk)
@@ -307,14 +320,11 @@ static void add_name(struct group *group, const char *volume, const char *disk)
         append(group->names, ", ...");
 }
 
-/* Whether keys are put there: with --subvolumes 1 below the directory itself. */
-static bool is_used(const struct volumes *volumes, const char *disk)
+static int group_of(const struct volume *volume, const struct subvolume_report *disk)
 {
-    char *end;
-    if (volumes->subvolumes == 1 || strncmp(disk, "sv", 2) != 0)
-        return volumes->subvolumes == 1 && !*disk;
-    unsigned long number = strtoul(disk + 2, &end, 16);
-    return disk[2] && !*end && number < volumes->subvolumes;
+    if (disks_is_given_up(volume, disk->name))
+        return GIVEN_UP;
+    return disk->stalled_ms && volume_readable(disk->state) ? STALLED : (int)disk->state;
 }
 
 /* Disks that it does not report are directories that the first value makes, where the volume's own
@@ -326,11 +336,14 @@ static void look_at_disks(struct tally *tally, const struct volumes *volumes,
     enum volume_state worst = VOLUME_UP;
     size_t reported = 0;
     size_t closed = 0;
+    bool stalled = true; /* on all disks that hold objects */
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if (!*disk->name)
             own = disk->state;
-        if (!is_used(volumes, disk->name))
+        if (stalled && layout_holds_objects(volume, volumes->subvolumes, disk->name))
+            stalled = group_of(volume, disk) == STALLED;
+        if (!layout_uses(volumes->subvolumes, disk->name))
             continue;
         reported++;
         closed += !volume_writable(disk->state);
@@ -342,12 +355,16 @@ static void look_at_disks(struct tally *tally, const struct volumes *volumes,
     }
     tally->whole += closed == 0;
     tally->part += closed > 0 && closed < volumes->subvolumes;
-    if (closed >= volumes->subvolumes)
-        add_name(&tally->volumes[worst], volume->name, "");
-    for (size_t i = 0; closed < volumes->subvolumes && i < volume->subvolume_count; i++) {
+    stalled = stalled && volume->subvolume_count;
+    if (stalled || closed >= volumes->subvolumes) {
+        add_name(&tally->volumes[stalled ? STALLED : (int)worst], volume->name, "");
+        return;
+    }
+    for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
-        if (!volume_writable(disk->state) && is_used(volumes, disk->name))
-            add_name(&tally->disks[disk->state], volume->name, disk->name);
+        if ((!volume_writable(disk->state) || disk->stalled_ms) &&
+            layout_uses(volumes->subvolumes, disk->name))
+            add_name(&tally->disks[group_of(volume, disk)], volume->name, disk->name);
     }
 }
 
@@ -359,6 +376,14 @@ static void look_at_values(struct tally *tally, const struct volume *volume)
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         quarantined += volume->subvolumes[i].quarantined;
         plain = plain || volume->subvolumes[i].plain_files;
+    }
+    for (size_t i = 0; i < VOLUME_DISKS; i++) {
+        char disk[DISK_NAME];
+        if (!disks_is_unswept(volume, i))
+            continue;
+        add_name(&tally->replaced, volume->name, disks_name(i, disk));
+        if (i == 0) /* That stands for all of its disks. */
+            break;
     }
     tally->quarantined += quarantined;
     if (quarantined)
@@ -416,6 +441,8 @@ static const char *tell_reasons(const struct tally *tally, bool few, phrase text
             continue;
         tell_group(text, volumes, "", reasons[i].text);
         tell_group(text, disks, disks->count == 1 ? " disk" : " disks", reasons[i].text);
+        if (!advice && !volumes->count && disks->count)
+            advice = reasons[i].disk_advice;
         if (!advice && (volumes->count || disks->count))
             advice = reasons[i].state == VOLUME_FOREIGN && *tally->foreign ? tally->foreign
                                                                            : reasons[i].advice;
@@ -456,8 +483,15 @@ static void judge(const struct tally *tally, unsigned replicas, unsigned least,
                     tally->members, plural);
 }
 
+#define REPAIR_ADVICE                                                                              \
+    "The master is copying the missing replicas; 'larder repair --wait' waits for that"
+
 static void judge_values(const struct tally *tally, struct verdict *verdict)
 {
+    if (tally->replaced.count)
+        verdict_add(verdict, VERDICT_CARE, REPAIR_ADVICE,
+                    "%s %s replaced, so the replicas there count as missing", tally->replaced.names,
+                    tally->replaced.count == 1 ? "was" : "were");
     if (tally->plain.count)
         verdict_add(verdict, VERDICT_CARE,
                     "Use a file system with user attributes for them, such as ext4 or XFS",
@@ -489,6 +523,23 @@ static void explain(struct volumes *volumes, struct verdict *verdict)
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
+static void warn_of_layout(struct volumes *volumes, struct verdict *verdict)
+{
+    size_t told = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count && told < NAMES_MAX; i++) {
+        const struct volume *volume = volumes->list[i];
+        for (size_t j = 0; j < LAYOUT_WARNINGS && !volume->facts.removed; j++) {
+            const struct layout_warning *warning = &volume->warnings[j];
+            if (!*warning->text)
+                continue;
+            verdict_add(verdict, VERDICT_CARE, warning->advice, "%s", warning->text);
+            told++;
+        }
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
 void verdict_of_draining(struct volumes *volumes, unsigned replicas, struct verdict *verdict)
 {
     size_t draining = 0;
@@ -516,6 +567,7 @@ static void look_at_volumes(struct master *master, struct verdict *verdict)
     verdict_of_draining(volumes, replicas, verdict);
     explain(volumes, verdict);
     judge_values(&tally, verdict);
+    warn_of_layout(volumes, verdict);
 }
 
 /* --- all of it --- */
@@ -526,13 +578,21 @@ static void judge_copies(const struct census_count *count, const char *what, uns
     uint64_t below = census_below(count, wanted);
     uint64_t none = count->copies[0];
     if (none)
-        verdict_add(verdict, VERDICT_SOME_READS,
-                    "Bring back the volumes that are away: no other has these values",
-                    "%" PRIu64 " of %" PRIu64 " %s have no copy within reach", none, count->keys,
-                    what);
+        verdict_add(
+            verdict, VERDICT_SOME_READS,
+            count->doubtful
+                ? "The master is checking their replicas. If this remains after 'larder "
+                  "repair --wait', the objects were lost with a disk or corrupted: put the "
+                  "old disk back, or delete them; 'larder verify' lists them"
+                : "Bring back the volumes or disks that are down: no other has these values",
+            "%" PRIu64 " of %" PRIu64 " %s have no copy within reach", none, count->keys, what);
     if (below > none)
         verdict_add(verdict, VERDICT_CARE,
-                    "Copies are made anew once a volume has been away for longer than --down-after",
+                    count->doubtful >= below - none
+                        ? REPAIR_ADVICE
+                        : "Replicas on a volume or disk that is down are copied to other volumes "
+                          "after --down-after, or when it is given up. Each replica of an object "
+                          "needs a different volume",
                     "%" PRIu64 " of %" PRIu64 " %s have fewer than %u copies within reach",
                     below - none, count->keys, what, wanted);
 }

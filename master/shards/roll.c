@@ -23,7 +23,7 @@ void roll_write(struct volumes *volumes, struct buf *out)
         const char *name = volumes_name(volumes, i);
         (void)volumes_facts(volumes, name, &facts);
         buf_truncate(&text, 0);
-        volumes_describe(&text, name, &facts);
+        volumes_describe_shared(&text, name, &facts);
         buf_adds(out, i ? ",[" : "[");
         json_add_string(out, name, strlen(name));
         buf_addc(out, ',');
@@ -56,7 +56,7 @@ uint64_t roll_digest(struct volumes *volumes)
         const char *name = volumes_name(volumes, i);
         (void)volumes_facts(volumes, name, &facts);
         buf_clear(&text);
-        volumes_describe(&text, name, &facts);
+        volumes_describe_shared(&text, name, &facts);
         add_digest(&digest, name, buf_text(&text));
     }
     buf_free(&text);
@@ -91,10 +91,12 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
 {
     const struct copying *copying = arg;
     struct buf text = BUF_INIT;
-    volumes_describe(&text, copying->change.name, facts);
+    volumes_describe_shared(&text, copying->change.name, facts);
     bool same = known && !strcmp(buf_text(&text), copying->facts);
     buf_free(&text);
+    struct local_facts local = facts->local;
     volumes_read(facts, copying->facts);
+    facts->local = local;
     facts->forgets_id = true;
     return same ? ST_EXISTS : ST_OK;
 }

@@ -24,7 +24,9 @@
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/shards/start.h"
 #include "master/volumes/claims.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/plain_owner.h"
 #include "master/volumes/registry.h"
 #include "master/volumes/sharing.h"
@@ -48,6 +50,7 @@ struct check {
     struct registry_change note;       /* of its identity, where it was seen first */
     char id[IDENTITY_SIZE + 1];
     bool noting;               /* `note` is the registry's now */
+    bool decides;              /* see disks_update() */
     struct http_call *telling; /* the volume its name; NULL: not now */
     uint64_t told_ms;          /* of loop_now_ms(); 0: never */
     bool open;                 /* it takes what is not signed, and the log has that */
@@ -93,19 +96,45 @@ static enum status decide_identity(void *arg, bool known UNUSED, struct volume_f
     return ST_OK;
 }
 
+static enum status decide_disks(void *arg, bool known UNUSED, struct volume_facts *facts)
+{
+    const struct check *check = arg;
+    struct master *master = check->health->worker->master;
+    bool changed = disks_update(master->volumes, check->note.name, check->decides, facts);
+    return changed && !facts->removed ? ST_OK : ST_CONFLICT;
+}
+
+static void note(struct check *check, const char *name,
+                 enum status (*decide)(void *arg, bool known, struct volume_facts *facts))
+{
+    check->noting = true;
+    memcpy(check->note.name, name, strlen(name) + 1);
+    check->note.decide = decide;
+    check->note.done = identity_noted;
+    check->note.arg = check;
+    check->note.loop = check->health->worker->loop;
+    registry_submit(check->health->worker->master->registry, &check->note);
+}
+
 /* So that another volume at this address is noticed after a restart, too. */
 static void note_identity(struct check *check, const char *name, const char *id)
 {
     if (check->noting)
         return;
-    check->noting = true;
     memcpy(check->id, id, sizeof check->id);
-    memcpy(check->note.name, name, strlen(name) + 1);
-    check->note.decide = decide_identity;
-    check->note.done = identity_noted;
-    check->note.arg = check;
-    check->note.loop = check->health->worker->loop;
-    registry_submit(check->health->worker->master->registry, &check->note);
+    note(check, name, decide_identity);
+}
+
+/* Stores what has changed about the volume's disks. `facts` is a copy, and is changed. */
+static void note_disks(struct check *check, const char *name, struct volume_facts *facts)
+{
+    struct master *master = check->health->worker->master;
+    if (check->noting || facts->removed || (facts->fresh && facts->id[0]) ||
+        !master_may_write(master) || index_restored(master->index) || index_health(master->index))
+        return;
+    check->decides = !shards_active(master->shards) || shards_keep_volumes(master->shards);
+    if (disks_update(master->volumes, name, check->decides, facts))
+        note(check, name, decide_disks);
 }
 
 /* --- names --- */
@@ -217,7 +246,6 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
         master->vouched = true;
     if (claims_found_newer(check->claims))
         count_as_restored(check->health, report.unknown_shards ? report.why : NULL);
-    free(report.owners);
     sharing_free(&sharing);
     note_if_open(check, name, &report);
     if (volumes_checked(volumes, check->volume, &report))
@@ -230,6 +258,8 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
         check->unnoted = false;
         note_identity(check, name, id);
     }
+    note_disks(check, name, &facts);
+    free(report.owners);
     free(report.subvolumes);
     /* Unknown is one that has moved since it was asked: who answered is another. */
     enum volume_state state = volumes_state(volumes, name);

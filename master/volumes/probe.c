@@ -23,6 +23,10 @@
 #include "master/volumes/sharing.h"
 #include "master/volumes/volumes.h"
 
+/* A stalled disk gets new objects only if no other volume can take them. After this long, it gets
+ * none at all. */
+enum { HUNG_MS = 15 * 1000 };
+
 /* --- reading the answer --- */
 
 /* The states that a volume has of its own; what else there is (slow, draining, lost) is the
@@ -75,6 +79,12 @@ static void add_subvolume(void *arg, const char *name, const struct json *value)
     sub->total = (uint64_t)json_int(json_member(value, "total"), 0);
     sub->errors = (uint64_t)json_int(json_member(value, "errors"), 0);
     sub->quarantined = (uint64_t)json_int(json_member(value, "quarantined"), 0);
+    const char *id = json_text(json_member(value, "id"));
+    if (id && strlen(id) == IDENTITY_SIZE)
+        memcpy(sub->id, id, sizeof sub->id);
+    sub->stalled_ms = (uint64_t)json_int(json_member(value, "stalled_ms"), 0);
+    if (sub->stalled_ms && sub->state == VOLUME_UP)
+        sub->state = sub->stalled_ms < HUNG_MS ? VOLUME_SLOW : VOLUME_READ_ONLY;
     const char *device = json_text(json_member(value, "device"));
     sub->device = device ? strtoull(device, NULL, 16) : 0;
     sub->plain_files = !json_bool(json_member(value, "attributes"), true);

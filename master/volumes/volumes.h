@@ -27,7 +27,7 @@ struct sharing;
 enum volume_state {
     VOLUME_UNKNOWN, /* not checked yet: used as if it were up */
     VOLUME_UP,
-    VOLUME_SLOW,      /* missed its last health check: used where there is no other */
+    VOLUME_SLOW,      /* missed its last health check, or is stalled: used as a last resort */
     VOLUME_DRAINING,  /* serves and deletes; its copies are moved elsewhere */
     VOLUME_FULL,      /* serves and deletes, takes no new values */
     VOLUME_READ_ONLY, /* serves, nothing else */
@@ -52,11 +52,13 @@ struct subvolume_report {
     char name[16]; /* "sv00", or "" for the volume's own directory */
     enum volume_state state;
     uint64_t free, total, errors;
-    uint64_t quarantined; /* values that were set aside as damaged */
-    uint64_t device;      /* the same for disks that share a file system; 0: it does not tell */
-    struct turn owner;    /* of this store, but not of this master's turn; "": none such */
-    bool owner_heard;     /* … within the last second */
-    bool plain_files;     /* its file system keeps no attributes: damage is not noticed there */
+    uint64_t quarantined;       /* values that were set aside as damaged */
+    uint64_t stalled_ms;        /* for how long its syncs have not completed; 0 if they do */
+    char id[IDENTITY_SIZE + 1]; /* empty if it has none yet, or its volume does not report it */
+    uint64_t device;   /* the same for disks that share a file system; 0: it does not tell */
+    struct turn owner; /* of this store, but not of this master's turn; "": none such */
+    bool owner_heard;  /* … within the last second */
+    bool plain_files;  /* its file system keeps no attributes: damage is not noticed there */
     /* The table's own, as of a volume: a disk can be lost while its volume goes on. */
     uint64_t down_since_ms; /* of loop_now_ms(); 0 while it is there */
     bool lost;              /* for longer than --down-after */
@@ -102,6 +104,21 @@ void volumes_free(struct volumes *volumes);
 
 /* --- What is lasting of a volume: what the index keeps of it. --- */
 
+/* The volume's own directory and sv00 to svFF are tracked individually; see disks.h. */
+enum { VOLUME_DISKS = 1 + 0x100 };
+
+struct disk_facts {
+    uint64_t mark;     /* identifies the disk that was last seen here */
+    uint64_t swept_ms; /* unix time at which the sweep after its last replacement ended */
+    bool unswept;      /* it was replaced, and that sweep has not ended yet */
+};
+
+/* The facts that each index keeps for itself. Shards share all the others. */
+struct local_facts {
+    uint64_t replaced_ms; /* the last volume_facts.replaced_ms that was acted on */
+    struct disk_facts disks[VOLUME_DISKS];
+};
+
 struct volume_facts {
     char id[IDENTITY_SIZE + 1];        /* it was seen with; "": none yet */
     char address[VOLUME_NAME_MAX + 1]; /* where it is reached; "": its name */
@@ -112,6 +129,9 @@ struct volume_facts {
      * own. Without it one that was seen meanwhile stays. */
     bool forgets_id;
     unsigned turns; /* how often its draining was begun or ended since the start; the table's own */
+    uint64_t replaced_ms;        /* unix time of the last `add-volume --replace`, or 0 */
+    bool given_up[VOLUME_DISKS]; /* by `remove-volume --lost VOLUME/svXX` */
+    struct local_facts local;
 };
 
 /* Its facts, with an address. False: it is not in the table; the facts are those of a fresh one. */
@@ -124,6 +144,8 @@ enum status volumes_set(struct volumes *volumes, const char *name,
  * is no such JSON, or has no sound address in it, is read as facts of a fresh one. */
 void volumes_describe(struct buf *out, const char *name, const struct volume_facts *facts);
 void volumes_read(struct volume_facts *facts, const char *text);
+/* Like volumes_describe(), but without the local facts. */
+void volumes_describe_shared(struct buf *out, const char *name, const struct volume_facts *facts);
 
 /* The name of the volume that an operator calls so: by name, else by address. False: there is none,
  * or it was removed. */
@@ -132,6 +154,8 @@ bool volumes_find(struct volumes *volumes, const char *text, char name[VOLUME_NA
  * foreign), or that has the identity `id`. False as above. */
 bool volumes_at(struct volumes *volumes, const char *address, char name[VOLUME_NAME_MAX + 1]);
 bool volumes_with_id(struct volumes *volumes, const char *id, char name[VOLUME_NAME_MAX + 1]);
+/* Returns true if a volume with this identity was removed from the store. */
+bool volumes_removed_id(struct volumes *volumes, const char *id);
 
 /* Appends a place as it is reached: with its volume's address instead of the name. Unchanged where
  * it is on no volume of the table. */
@@ -175,7 +199,8 @@ const char *volume_state_text(enum volume_state state);
 bool volumes_keeps(struct volumes *volumes, const char *place);
 /* Another number where readers can be sent to other places than before. */
 uint64_t volumes_reach_stamp(struct volumes *volumes);
-/* True where its volume was taken out of the store: nothing there is of interest any more. */
+/* Returns true if its volume was removed from the store, or its disk was given up. Nothing there is
+ * of interest any more. */
 bool volumes_is_removed(struct volumes *volumes, const char *place);
 /* How many volumes can keep copies at all. */
 size_t volumes_keeping(struct volumes *volumes);
@@ -183,6 +208,15 @@ size_t volumes_keeping(struct volumes *volumes);
  * Notices also which volumes have become lost. */
 enum { VOLUMES_FIRST_EPOCH = 1 };
 uint64_t volumes_epoch(struct volumes *volumes);
+/* Returns true if a replica cannot be assumed to exist, because its disk was replaced (disks.h).
+ * `suspect_ms` is the unix time since which its key has been suspect, or 0 if it is not. */
+bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms);
+/* Returns true if a disk was replaced, and the keys on it have not all been flagged yet. */
+bool volumes_await_sweep(struct volumes *volumes);
+/* Reports that a sweep which began in `epoch` has flagged every key that needed it. */
+void volumes_swept(struct volumes *volumes, uint64_t epoch);
+/* Returns true if syncs on its disk have not completed for several seconds. */
+bool volumes_stalled(struct volumes *volumes, const char *place);
 /* A request found nobody there, or had no answer in time: its volume counts as down until a health
  * check says otherwise. */
 void volumes_failed(struct volumes *volumes, const char *place);

@@ -14,19 +14,34 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
 /* --- as text --- */
 
 /* Names, addresses and identities were checked when they came in, and have nothing to be escaped.
  */
-void volumes_describe(struct buf *out, const char *name, const struct volume_facts *facts)
+static void describe_shared(struct buf *out, const char *name, const struct volume_facts *facts)
 {
     buf_addf(out, "{\"id\":\"%s\",\"added\":%" PRIu64, facts->id, facts->added_ms);
     if (facts->address[0] && strcmp(facts->address, name) != 0)
         buf_addf(out, ",\"address\":\"%s\"", facts->address);
-    buf_addf(out, "%s%s%s}", facts->draining ? ",\"draining\":true" : "",
+    buf_addf(out, "%s%s%s", facts->draining ? ",\"draining\":true" : "",
              facts->removed ? ",\"removed\":true" : "", facts->fresh ? ",\"fresh\":true" : "");
+    disks_describe_shared(out, facts);
+}
+
+void volumes_describe(struct buf *out, const char *name, const struct volume_facts *facts)
+{
+    describe_shared(out, name, facts);
+    disks_describe_local(out, facts);
+    buf_addc(out, '}');
+}
+
+void volumes_describe_shared(struct buf *out, const char *name, const struct volume_facts *facts)
+{
+    describe_shared(out, name, facts);
+    buf_addc(out, '}');
 }
 
 void volumes_read(struct volume_facts *facts, const char *text)
@@ -43,6 +58,7 @@ void volumes_read(struct volume_facts *facts, const char *text)
     facts->draining = json_bool(json_member(json, "draining"), false);
     facts->removed = json_bool(json_member(json, "removed"), false);
     facts->fresh = json_bool(json_member(json, "fresh"), false);
+    disks_read(facts, json);
     json_free(json);
 }
 
@@ -107,7 +123,8 @@ static void replace(struct volumes *volumes, struct volume *volume,
     volume->facts.turns = before.turns + (before.draining != facts->draining);
     if (strcmp(before.address, volume->facts.address) != 0 && volume->checked)
         forget_state(volume);
-    if (before.draining != facts->draining || (facts->removed && !before.removed))
+    if (before.draining != facts->draining || (facts->removed && !before.removed) ||
+        disks_need_sweep(volume, &before))
         volumes->epoch++;
 }
 
@@ -173,6 +190,16 @@ bool volumes_with_id(struct volumes *volumes, const char *id, char name[VOLUME_N
     for (size_t i = 0; i < volumes->count && !found; i++)
         if (strcmp(volumes->list[i]->facts.id, id) == 0)
             found = take_name(volumes->list[i], name);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return found;
+}
+
+bool volumes_removed_id(struct volumes *volumes, const char *id)
+{
+    bool found = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count && !found; i++)
+        found = volumes->list[i]->facts.removed && strcmp(volumes->list[i]->facts.id, id) == 0;
     (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }

@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
 /* Those that were removed are no reason to wait for a check. */
@@ -43,10 +44,14 @@ void volumes_each_owner(struct volumes *volumes,
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-/* With its draining. */
+/* Includes draining. A volume with a stalled disk is shown as slow. */
 static const char *state_name(const struct volume *volume)
 {
-    return volume->lost ? "lost" : volume_state_text(volumes_state_of(volume, NULL));
+    enum volume_state state = volumes_state_of(volume, NULL);
+    for (size_t i = 0; state == VOLUME_UP && i < volume->subvolume_count; i++)
+        if (volume->subvolumes[i].stalled_ms && volume_readable(volume->subvolumes[i].state))
+            state = VOLUME_SLOW;
+    return volume->lost ? "lost" : volume_state_text(state);
 }
 
 /* Their names come from the volume, and so are escaped. */
@@ -58,8 +63,10 @@ static void subvolumes_json(const struct volume *volume, struct buf *out)
         json_add_string(out, sub->name, strlen(sub->name));
         buf_addf(out,
                  ":{\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"errors\":%" PRIu64
-                 "}",
-                 volume_state_text(sub->state), sub->free, sub->total, sub->errors);
+                 "%s%s}",
+                 volume_state_text(sub->state), sub->free, sub->total, sub->errors,
+                 sub->stalled_ms ? ",\"stalled\":true" : "",
+                 disks_is_given_up(volume, sub->name) ? ",\"given_up\":true" : "");
     }
 }
 

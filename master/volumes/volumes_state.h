@@ -7,6 +7,13 @@
 
 #include "master/volumes/volumes.h"
 
+struct layout_warning {
+    char text[VOLUME_NAME_MAX + 200]; /* empty if there is nothing to warn about */
+    const char *advice;
+};
+
+enum { LAYOUT_WARNINGS = 2 };
+
 struct volume {
     char name[VOLUME_NAME_MAX + 1];
     size_t name_len;
@@ -29,6 +36,8 @@ struct volume {
     char why[VOLUMES_WHY];    /* that something of it may not be used; "": nothing */
     struct subvolume_report *subvolumes;
     size_t subvolume_count;
+    uint64_t marks[VOLUME_DISKS]; /* of its disks, as last reported; see disks.h */
+    struct layout_warning warnings[LAYOUT_WARNINGS];
     bool lacks_shards; /* as its last report has them */
     bool takes_batches;
     bool checked; /* at least once since the start */
@@ -39,6 +48,7 @@ struct volumes {
     unsigned subvolumes;   /* --subvolumes */
     uint64_t down_after_ms;
     uint64_t epoch;       /* rises where copies cease to count */
+    uint64_t swept_epoch; /* see volumes_swept() */
     struct volume **list; /* never shorter; a volume stays where it is in memory */
     size_t count;
 };

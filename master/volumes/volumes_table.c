@@ -23,6 +23,8 @@
 #include "common/base/loop.h"
 #include "common/http/http_signing.h"
 #include "common/http/http_tls.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/layout.h"
 
 enum { SETTLED_MS = 3000, CLAIMS_MS = 10 * 1000 };
 
@@ -127,6 +129,21 @@ const char *volumes_name(struct volumes *volumes, size_t i)
     return name;
 }
 
+/* Returns the report of a subvolume, or that of the volume's own directory if the subvolume does
+ * not exist yet. Returns NULL if there is neither. */
+static const struct subvolume_report *report_of(const struct volume *volume, const char *subvolume)
+{
+    const struct subvolume_report *own = NULL;
+    for (size_t i = 0; i < volume->subvolume_count; i++) {
+        const struct subvolume_report *report = &volume->subvolumes[i];
+        if (strcmp(report->name, subvolume) == 0)
+            return report;
+        if (!*report->name)
+            own = report;
+    }
+    return own;
+}
+
 enum volume_state volumes_state_of(const struct volume *volume, const char *subvolume)
 {
     enum volume_state state = volume->facts.removed ? VOLUME_FOREIGN : volume->state;
@@ -134,20 +151,14 @@ enum volume_state volumes_state_of(const struct volume *volume, const char *subv
         state = VOLUME_DRAINING;
     if (volume->waits && state < VOLUME_READ_ONLY) /* its disks say so each for itself, too */
         state = VOLUME_READ_ONLY;
-    enum volume_state disk = VOLUME_UNKNOWN;
-    for (size_t i = 0; subvolume && i < volume->subvolume_count; i++) {
-        const struct subvolume_report *report = &volume->subvolumes[i];
-        bool same = strcmp(report->name, subvolume) == 0;
-        if (same || !*report->name)
-            disk = report->state;
-        if (same)
-            break;
-    }
-    return disk > state ? disk : state;
+    const struct subvolume_report *disk = subvolume ? report_of(volume, subvolume) : NULL;
+    return disk && disk->state > state ? disk->state : state;
 }
 
 bool volumes_keeps_copies(const struct volume *volume, const char *subvolume)
 {
+    if (subvolume && disks_is_given_up(volume, subvolume))
+        return false;
     for (size_t i = 0; subvolume && i < volume->subvolume_count; i++)
         if (volume->subvolumes[i].lost && strcmp(volume->subvolumes[i].name, subvolume) == 0)
             return false;
@@ -174,7 +185,7 @@ static struct knowledge look(struct volumes *volumes, const char *place)
         is = (struct knowledge){.state = volumes_state_of(volume, disk),
                                 .kind = volume->kind,
                                 .keeps = volumes_keeps_copies(volume, disk),
-                                .removed = volume->facts.removed,
+                                .removed = volume->facts.removed || disks_is_given_up(volume, disk),
                                 .silent = volume->silences >= 2,
                                 .settled = !volume->recent && volume->up_since_ms &&
                                            loop_now_ms() - volume->up_since_ms >= SETTLED_MS};
@@ -205,6 +216,17 @@ bool volumes_is_removed(struct volumes *volumes, const char *place)
 bool volumes_lost(struct volumes *volumes, const char *place)
 {
     return look(volumes, place).silent;
+}
+
+bool volumes_stalled(struct volumes *volumes, const char *place)
+{
+    const char *name;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_place(volumes, place, &name);
+    const struct subvolume_report *disk = volume ? report_of(volume, name) : NULL;
+    bool stalled = disk && disk->stalled_ms;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return stalled;
 }
 
 bool volumes_settled(struct volumes *volumes, const char *place)
@@ -276,7 +298,7 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
     return st;
 }
 
-/* FNV-1a over a bit for each volume and disk. */
+/* FNV-1a over the volumes, and over the disks that are unavailable or were replaced. */
 uint64_t volumes_reach_stamp(struct volumes *volumes)
 {
     uint64_t stamp = 14695981039346656037ULL;
@@ -285,7 +307,9 @@ uint64_t volumes_reach_stamp(struct volumes *volumes)
         const struct volume *volume = volumes->list[i];
         stamp = (stamp ^ (2U + volume_readable(volumes_state_of(volume, NULL)))) * 1099511628211ULL;
         for (size_t j = 0; j < volume->subvolume_count; j++)
-            stamp = (stamp ^ volume_readable(volume->subvolumes[j].state)) * 1099511628211ULL;
+            if (!volume_readable(volume->subvolumes[j].state))
+                stamp = (stamp ^ (4 + disks_number(volume->subvolumes[j].name))) * 1099511628211ULL;
+        stamp = (stamp ^ disks_stamp(volume)) * 1099511628211ULL;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     return stamp;
@@ -500,7 +524,7 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
     free(volume->subvolumes);
     volume->subvolumes = report->subvolumes;
     volume->subvolume_count = report->subvolume_count;
-    report->subvolumes = NULL;
+    layout_check(volume, volumes->subvolumes);
     const struct volume *other = report->id[0] ? twin(volumes, volume, report->id) : NULL;
     if (other) {
         (void)snprintf(volume->why, sizeof volume->why,
@@ -510,6 +534,7 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
         volumes_set_state(volume, VOLUME_FOREIGN,
                           "it is another volume of this store under a second name");
     } else if (facts->id[0] && strcmp(facts->id, report->id) != 0) {
+        volumes->epoch += volume->state != VOLUME_FOREIGN; /* Its replicas are gone. */
         volumes_set_state(
             volume, VOLUME_FOREIGN,
             report->id[0]
@@ -524,6 +549,8 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
         memcpy(facts->id, report->id, sizeof facts->id);
         volumes_set_state(volume, VOLUME_UP, "it answers");
     }
+    disks_seen(volume, volume->state == VOLUME_UP ? report : NULL);
+    report->subvolumes = NULL;
     return first;
 }
 

@@ -16,6 +16,7 @@ struct fake_volume {
     bool discounted; /* its copies do not count */
     bool removed;
     bool hesitates;
+    bool replaced;     /* its disk was, and the index has not been swept since */
     bool moved;        /* reached at another address */
     unsigned failures; /* that it was blamed for */
 };
@@ -126,6 +127,30 @@ uint64_t volumes_reach_stamp(struct volumes *volumes UNUSED)
 bool volumes_is_removed(struct volumes *volumes UNUSED, const char *place)
 {
     return volume_at(place)->removed;
+}
+
+bool volumes_in_doubt(struct volumes *volumes UNUSED, const char *place, uint64_t suspect_ms UNUSED)
+{
+    return volume_at(place)->replaced;
+}
+
+bool volumes_await_sweep(struct volumes *volumes UNUSED)
+{
+    bool awaits = false;
+    for (size_t i = 0; i < FAKE_VOLUMES; i++)
+        awaits = awaits || fake_volumes[i].replaced;
+    return awaits;
+}
+
+void volumes_swept(struct volumes *volumes UNUSED, uint64_t epoch UNUSED)
+{
+    for (size_t i = 0; i < FAKE_VOLUMES; i++)
+        fake_volumes[i].replaced = false;
+}
+
+bool volumes_stalled(struct volumes *volumes UNUSED, const char *place UNUSED)
+{
+    return false;
 }
 
 void volumes_failed(struct volumes *volumes UNUSED, const char *place)

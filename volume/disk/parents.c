@@ -173,7 +173,7 @@ static enum status sync_made(struct parents *p)
             continue; /* removed again, behind our back: the rename will have noticed */
         if (fd < 0)
             return subvolume_sync_error(p->sub, p->request, "opendir", p->path, errno);
-        int err = disk->sync(fd) ? errno : 0;
+        int err = disk_queue_sync_one(subvolume_queue(p->sub), disk, fd);
         (void)disk->close(fd); /* it was only synced */
         if (err)
             return subvolume_sync_error(p->sub, p->request, "fsync directory", p->path, err);

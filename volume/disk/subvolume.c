@@ -224,10 +224,12 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
         .files = sub->files,
         .errors = sub->errors,
         .quarantined = sub->quarantined,
+        .stalled_ms = sub->device ? disk_queue_stalled_ms(subvolume_queue(sub)) : 0,
         .device = sub->device,
         .present = sub->was_present || sub->id[0] || sub->failed || sub->refused,
         .no_attributes = sub->present && sub->no_attributes,
     };
+    memcpy(report->id, sub->id, sizeof report->id);
     (void)pthread_mutex_unlock(&sub->lock);
     memcpy(report->name, sub->name, sizeof report->name);
 }
@@ -610,6 +612,26 @@ static void try_disk(const struct subvolume *sub)
     (void)close(fd);
 }
 
+/* A stalled disk gets no new objects, so only a sync of our own can show that it has recovered. */
+static void probe_sync(struct subvolume *sub)
+{
+    char name[SUBVOLUME_TEMP_NAME];
+    enum status st;
+    const struct disk *disk = sub->home->disk;
+    int root = subvolume_enter(sub, SUBVOLUME_DELETE, "probe", &st);
+    if (root < 0)
+        return;
+    int fd = subvolume_make_temp(sub, root, name);
+    int err = disk_queue_sync_one(subvolume_queue(sub), disk, fd >= 0 ? fd : root);
+    if (err)
+        (void)subvolume_sync_error(sub, "probe", "fsync", name, err);
+    if (fd >= 0) {
+        (void)disk->close(fd);
+        (void)disk->unlink(root, name);
+    }
+    (void)disk->close(root);
+}
+
 /* For the subvolume, and for others of its disk. */
 static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64_t since)
 {
@@ -647,6 +669,8 @@ bool subvolume_check(struct subvolume *sub, bool wait)
         set_checking(sub, queue, 0);
     }
     (void)pthread_mutex_unlock(&sub->check_lock);
+    if (!wait && subvolume_device(sub) && disk_queue_needs_probe(queue))
+        probe_sync(sub);
     return true;
 }
 
@@ -663,8 +687,12 @@ static enum status claim(struct subvolume *sub, int fd, const char *request)
     (void)pthread_mutex_lock(&sub->lock);
     bool claimed = sub->id[0] != '\0';
     (void)pthread_mutex_unlock(&sub->lock);
-    if (!claimed)
+    if (!claimed) {
+        struct disk_queue *queue = subvolume_queue(sub);
+        uint64_t began = disk_queue_wait_begin(queue);
         st = identity_claim(fd, sub->home, sub->name, id);
+        disk_queue_wait_end(queue, began);
+    }
     if (!claimed && !st) {
         (void)pthread_mutex_lock(&sub->lock);
         memcpy(sub->id, id, sizeof id);
@@ -679,6 +707,18 @@ static enum status claim(struct subvolume *sub, int fd, const char *request)
     return st;
 }
 
+/* Creates a subvolume's directory on the disk of the volume's own directory. */
+static enum status make_directory(const struct subvolume_home *home, const char *name)
+{
+    struct stat dir;
+    struct disk_queue *queue =
+        disk_queue_of(home->queues, fstat(home->dir_fd, &dir) ? 0 : dir.st_dev);
+    uint64_t began = disk_queue_wait_begin(queue);
+    enum status st = durable_mkdir(home->dir_fd, name);
+    disk_queue_wait_end(queue, began);
+    return st;
+}
+
 /* -1 and *st. A write makes the directory where there is none; whether there may be none has been
  * seen to (subvolume_admit). */
 static int open_directory(struct subvolume *sub, enum subvolume_use use, const char *request,
@@ -688,7 +728,7 @@ static int open_directory(struct subvolume *sub, enum subvolume_use use, const c
     const char *name = directory_name(sub);
     int fd = disk->open(sub->home->dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
     if (fd < 0 && errno == ENOENT && use == SUBVOLUME_WRITE) {
-        *st = durable_mkdir(sub->home->dir_fd, name);
+        *st = make_directory(sub->home, name);
         if (*st) {
             log_event(LOG_ERROR, "subvolume",
                       "request=%s subvolume=\"%s\" doing=mkdir error=\"%s\"", request, name,

@@ -14,6 +14,7 @@
 #include <sys/types.h>
 
 #include "common/base/attr.h"
+#include "common/base/durable.h"
 #include "common/base/status.h"
 #include "volume/disk/path.h"
 
@@ -42,13 +43,15 @@ enum subvolume_use {
 struct subvolume_report {
     char name[PATH_SUBVOLUME_NAME];
     enum subvolume_state state;
-    uint64_t free, total; /* bytes */
-    uint64_t used, files; /* bytes and files of its file system, whosever they are */
-    uint64_t errors;      /* since the start */
-    uint64_t quarantined; /* values that were set aside as damaged */
-    dev_t device;         /* tells subvolumes that share a file system */
-    bool present;         /* false: nothing was ever seen of it */
-    bool no_attributes;   /* values are stored without their MD5 there, so damage is not found */
+    uint64_t free, total;       /* bytes */
+    uint64_t used, files;       /* bytes and files of its file system, whosever they are */
+    uint64_t errors;            /* since the start */
+    uint64_t quarantined;       /* values that were set aside as damaged */
+    uint64_t stalled_ms;        /* see disk_queue_stalled_ms() */
+    char id[IDENTITY_SIZE + 1]; /* the identity that it must have; empty if it has none yet */
+    dev_t device;               /* tells subvolumes that share a file system */
+    bool present;               /* false: nothing was ever seen of it */
+    bool no_attributes; /* values are stored without their MD5 there, so damage is not found */
 };
 
 /* The smaller of 1 GiB and 5 % of the disk. */

@@ -165,11 +165,13 @@ static void registration_answered(void *arg, struct http_call *call, enum status
         explain(why, sizeof why, call, st);
     /* Once a reason, not once a try. */
     if (!known && strcmp(why, reg->why) != 0) {
-        log_event(
-            LOG_WARN, "register",
-            "master=%s base=%s status=%d error=\"%s\" advice=\"trying again; is the master up, "
-            "and does it reach this volume under that address?\"",
-            reg->master, reg->registrar->base, answer, why);
+        log_event(LOG_WARN, "register",
+                  "master=%s base=%s status=%d error=\"%s\" advice=\"trying again%s\"", reg->master,
+                  reg->registrar->base, answer, why,
+                  answer / 100 == 4
+                      ? "" /* The master's response says what to do. */
+                      : "; is the master up, and does it reach this volume under that "
+                        "address?");
     }
     memcpy(reg->why, why, sizeof why);
     reg->known = known;

@@ -85,9 +85,9 @@ struct health {
         *owners;    /* to be told, too (`?owners`; it would be too long for older masters) */
     unsigned shard; /* that asks */
     unsigned count; /* of subvolumes so far */
-    enum subvolume_state state; /* of DIR itself */
-    uint64_t free, total;       /* of all file systems, each once */
-    dev_t devices[64];          /* that were counted; beyond, one may be counted twice */
+    struct subvolume_report own; /* of DIR itself */
+    uint64_t free, total;        /* of the file systems that hold objects, each once */
+    dev_t devices[64];           /* that were counted; beyond, one may be counted twice */
     unsigned device_count;
 };
 
@@ -207,21 +207,23 @@ static void add_health(void *arg, struct subvolume *sub)
              ",\"quarantined\":%" PRIu64 "%s",
              subvolume_state_text(report.state), report.free, report.total, report.errors,
              report.quarantined, report.no_attributes ? ",\"attributes\":false" : "");
+    if (report.stalled_ms)
+        buf_addf(&health->text, ",\"stalled_ms\":%" PRIu64, report.stalled_ms);
     if (health->owners) {
         struct owner owner;
         bool heard;
         unsigned disk = path_subvolume(report.name, strlen(report.name));
         bool other =
             !owners_report(health->owners, disk, health->shard, &owner, &heard) && owner.store[0];
-        buf_addf(&health->text, ",\"device\":\"%" PRIx64 "\",%s", device_mark(report.device),
-                 other ? "\"owner\":\"\"," : "");
+        buf_addf(&health->text, ",\"id\":\"%s\",\"device\":\"%" PRIx64 "\",%s", report.id,
+                 device_mark(report.device), other ? "\"owner\":\"\"," : "");
         add_owner(&health->text, other ? "other" : "owner", &owner, heard);
     }
     buf_addc(&health->text, '}');
     /* The volume's own state is that of DIR: without it nothing can be identified or locked. */
-    if (report.name[0] == '\0')
-        health->state = report.state;
-    if (report.state != SUBVOLUME_MISSING && !is_counted(health, report.device)) {
+    if (report.name[0] == '\0') {
+        health->own = report;
+    } else if (report.state != SUBVOLUME_MISSING && !is_counted(health, report.device)) {
         health->free += report.free;
         health->total += report.total;
     }
@@ -262,8 +264,14 @@ void admin_health_start(struct service *service, struct http_request *req)
     add_base_path(text, req);
     buf_addf(text, ",\"version\":\"%s\",\"subvolumes\":{", LARDER_VERSION);
     subvolumes_each(service->all, add_health, &health);
+    /* DIR's own disk holds objects only if there are no subvolumes, or if some of them are on it.
+     */
+    if (health.count == 1 && health.own.state != SUBVOLUME_MISSING) {
+        health.free = health.own.free;
+        health.total = health.own.total;
+    }
     buf_addf(text, "},\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"scrub\":",
-             subvolume_state_text(health.state), health.free, health.total);
+             subvolume_state_text(health.own.state), health.free, health.total);
     add_scrub(text, service->scrub);
     if (health.owners)
         add_shards(service, req, text);

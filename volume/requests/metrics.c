@@ -134,6 +134,8 @@ static const struct {
      offsetof(struct subvolume_report, errors)},
     {"subvolume_quarantined", "gauge", "Damaged values that were set aside.",
      offsetof(struct subvolume_report, quarantined)},
+    {"subvolume_stalled_milliseconds", "gauge", "How long its syncs have been stalled, or 0.",
+     offsetof(struct subvolume_report, stalled_ms)},
     {"subvolume_state", "gauge", "1 for the state that the subvolume is in.", 0},
 };
 

@@ -42,6 +42,17 @@ uint64_t watch_number(const struct json *json, const char *name)
     return n > 0 ? (uint64_t)n : 0;
 }
 
+uint64_t watch_below(const struct json *status)
+{
+    const struct json *census = json_member(status, "census");
+    return watch_number(census, "below") + watch_number(census, "own_below");
+}
+
+bool watch_is_counting(const struct json *status)
+{
+    return !json_bool(json_member(json_member(status, "census"), "whole"), true);
+}
+
 const char *watch_problem(const struct json *status)
 {
     return json_text(json_member(json_item(json_member(status, "problems"), 0), "problem"));
@@ -174,6 +185,11 @@ static enum status look(struct client *client, struct watch_state *state)
         .restored = json_bool(json_member(json, "restored"), false),
         .sweep_keys = watch_number(sweep, "keys"),
         .sweep_flagged = watch_number(sweep, "flagged"),
+        .sweep_finished = watch_number(sweep, "finished"),
+        .counting = watch_is_counting(json),
+        .counted = watch_number(json_member(json, "census"), "counted"),
+        .below = watch_below(json),
+        .count_age = watch_number(json_member(json, "census"), "age_seconds"),
         .audit_keys = watch_number(audit, "keys"),
         .audit_suspects = watch_number(audit, "suspects"),
         .audit_files = watch_number(audit, "files"),

@@ -26,7 +26,11 @@ struct watch_state {
     uint64_t replicas;
     bool sweeping, auditing;
     bool restored; /* the master does none of this for as long as its index is */
-    uint64_t sweep_keys, sweep_flagged;
+    uint64_t sweep_keys, sweep_flagged, sweep_finished;
+    bool counting;      /* the master has not counted the replicas of all keys yet */
+    uint64_t counted;   /* keys so far */
+    uint64_t below;     /* under-replicated keys, including the store's own */
+    uint64_t count_age; /* in seconds, rounded down */
     uint64_t audit_keys, audit_suspects, audit_files, audit_orphans;
     /* Of a store with shards: */
     bool moving;    /* keys are, between them */
@@ -41,6 +45,11 @@ uint64_t watch_number(const struct json *json, const char *name) MUST_CHECK;
 /* Asks for a page until the master answers, for a minute at most. The JSON is the caller's. Has
  * said why not, but for ST_CLOSED: a signal. */
 enum status watch_fetch(struct client *client, const char *path, struct json **json) MUST_CHECK;
+
+/* Reads the "census" of /admin/status: the number of under-replicated keys, including the store's
+ * own, and whether that number is still incomplete. */
+uint64_t watch_below(const struct json *status) MUST_CHECK;
+bool watch_is_counting(const struct json *status) MUST_CHECK;
 
 /* The worst of /admin/status; NULL: it has none. */
 const char *watch_problem(const struct json *status);

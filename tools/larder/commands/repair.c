@@ -14,6 +14,7 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "common/base/options.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
@@ -25,7 +26,10 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/say.h"
 
-enum { AGAIN_MS = 500 }; /* for all shards to hear of the end of a move */
+enum {
+    AGAIN_MS = 500,   /* for all shards to hear of the end of a move */
+    RECOUNTS_MAX = 10 /* the master starts its count over whenever a volume comes or goes */
+};
 
 /* One run of either. */
 struct healing {
@@ -74,6 +78,64 @@ static int64_t left_to_sweep(void *arg UNUSED, const struct watch_state *state,
     return state->sweeping || state->moving;
 }
 
+/* A wait for the count of replicas that `larder status` shows. */
+struct recount {
+    uint64_t began_ms;
+    uint64_t counted;
+    unsigned restarts;
+};
+
+/* A count that finds under-replicated keys is believed only if it began after the repairs ended. */
+static int64_t left_to_count(void *arg, const struct watch_state *state, struct progress *progress)
+{
+    struct recount *recount = arg;
+    recount->restarts += state->counting && state->counted < recount->counted;
+    recount->counted = state->counted;
+    progress_set(progress, state->counted, 0);
+    if (recount->restarts > RECOUNTS_MAX) {
+        say_error("the master cannot finish counting the replicas, because volumes or disks keep "
+                  "going down and coming back; its log names them");
+        return -1;
+    }
+    bool current = (state->count_age + 1) * 1000 <= loop_now_ms() - recount->began_ms;
+    return !state->sweeping && (state->counting || (state->below && !current));
+}
+
+/* Prints the master's own findings, so that the numbers and the advice are those of `larder
+ * status`. */
+static void explain_shortfall(struct client *client, uint64_t below)
+{
+    struct json *status;
+    say_error("%" PRIu64 " keys are under-replicated, and cannot be repaired now", below);
+    if (watch_fetch(client, "/admin/status", &status))
+        return;
+    const struct json *problems = json_member(status, "problems");
+    for (size_t i = 0; i < json_count(problems); i++) {
+        const char *what = json_text(json_member(json_item(problems, i), "problem"));
+        const char *advice = json_text(json_member(json_item(problems, i), "advice"));
+        if (what && advice)
+            say_error("%s%s%s", what, *advice ? ". " : "", advice);
+    }
+    json_free(status);
+}
+
+/* An empty queue does not prove that all replicas exist, because those on a disk that is down are
+ * not queued before --down-after. Sets `*again` if another sweep has run since `swept`, as it does
+ * when the master notices a replaced disk. */
+static enum watch_end confirm(struct healing *healing, const struct watch_state *swept, bool *again)
+{
+    struct watch_state state;
+    struct recount recount = {.began_ms = loop_now_ms()};
+    const struct watch_job job = {
+        .label = "counting", .unit = "keys", .left = left_to_count, .arg = &recount};
+    enum watch_end end = watch_wait(healing->client, &job, &state);
+    *again = end == WATCH_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
+    if (end != WATCH_DONE || *again || !state.below)
+        return end;
+    explain_shortfall(healing->client, state.below);
+    return WATCH_STUCK;
+}
+
 /* A sweep flags keys; the janitor repairs them. The two are waited for one after the other, since
  * the queue is whole only after the sweep. */
 static enum watch_end repair(struct healing *healing)
@@ -86,11 +148,17 @@ static enum watch_end repair(struct healing *healing)
         say("the repair has begun; 'larder status' shows how far it is\n");
         return WATCH_DONE;
     }
-    enum watch_end end = wait_for_all_keys(healing, "/admin/repair", &sweep, &state);
-    if (end == WATCH_DONE) {
-        progress_say("# keys, # of them with too few copies",
-                     (uint64_t[]){state.sweep_keys, state.sweep_flagged});
+    enum watch_end end = WATCH_DONE;
+    for (bool again = true; again && end == WATCH_DONE;) {
+        end = wait_for_all_keys(healing, "/admin/repair", &sweep, &state);
+        if (end != WATCH_DONE)
+            break;
+        /* Keys with a replica on a disk that is down are not flagged, but they are counted. */
+        uint64_t few = state.below > state.sweep_flagged ? state.below : state.sweep_flagged;
+        progress_say("# keys, # of them with too few copies", (uint64_t[]){state.sweep_keys, few});
         end = watch_repairs(healing->client, healing->patience_ms);
+        if (end == WATCH_DONE)
+            end = confirm(healing, &state, &again);
     }
     if (end == WATCH_DONE)
         say("no key needs repair any more\n");
@@ -364,7 +432,10 @@ int repair_run(int argc, char **argv)
         "larder repair", "[OPTION]...",
         "Has the master look through its index for keys with too few copies, now, and make the\n"
         "missing ones from the others. It does so by itself, too, whenever there is reason.\n"
-        "Copies that should be there and are not are found by 'larder scrub'.\n"
+        "That includes the copies on a disk that was replaced. Copies on a volume or disk that is\n"
+        "down are replaced only after --down-after; until then, --wait reports them and exits with "
+        "1.\n"
+        "Single files that are missing or corrupt are found by 'larder scrub'.\n"
         "Interrupting it ends the waiting, not the repair.\n"
         "Exit status: 0 the repair has begun (with --wait: all keys have their copies), 1 not, 2 "
         "wrong\nusage.",

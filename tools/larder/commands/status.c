@@ -21,12 +21,14 @@
 #include "tools/larder/api/watch.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/say.h"
 
 /* --- the verdict --- */
 
 /* The master's sentence first, as /admin/ready has it, then what is wrong and what to do. True
- * where no request is refused, as far as the master says: an older one says nothing. */
+ * where no request is refused and no key is under-replicated, as far as the master says: an older
+ * one says nothing. */
 static bool print_verdict(const struct json *master)
 {
     const char *verdict = json_text(json_member(master, "verdict"));
@@ -51,7 +53,7 @@ static bool print_verdict(const struct json *master)
             "  For more, add volumes, raise the master's --replicas (as a service: in\n"
             "  /etc/larder/master.conf), and run 'larder repair'; see larder-install(7).\n");
     say("\n");
-    return good;
+    return good && !watch_below(master);
 }
 
 /* --- the master --- */
@@ -239,6 +241,19 @@ static const char *text_of(const struct json *of, const char *name)
     return text ? text : "-";
 }
 
+static bool is_given_up(const struct json *disk)
+{
+    return json_bool(json_member(disk, "given_up"), false);
+}
+
+static void note_if_down(void *arg, const char *name UNUSED, const struct json *disk)
+{
+    bool *good = arg;
+    const char *state = text_of(disk, "state");
+    if ((strcmp(state, "down") == 0 || strcmp(state, "foreign") == 0) && !is_given_up(disk))
+        *good = false;
+}
+
 /* Disks that are just as their volume, or well, are not worth a line. */
 static void print_disk(void *arg, const char *name, const struct json *disk)
 {
@@ -246,7 +261,7 @@ static void print_disk(void *arg, const char *name, const struct json *disk)
     const char *state = text_of(disk, "state");
     if (!*name || strcmp(state, "up") == 0 || strcmp(state, text_of(volume, "state")) == 0)
         return;
-    say("  /%-30s %-10s %-8s", name, state, "");
+    say("  /%-30s %-10s %-8s", name, is_given_up(disk) ? "given-up" : state, "");
     print_room(disk);
 }
 
@@ -303,6 +318,7 @@ static bool print_volumes(const struct json *volumes)
         if (why && *why)
             say("  %s\n", why);
         json_each(json_member(volume, "subvolumes"), print_disk, volume);
+        json_each(json_member(volume, "subvolumes"), note_if_down, &good);
         if (fetcher)
             print_scrub(fetcher, volume);
     }
@@ -355,6 +371,25 @@ static bool ask(struct client *client, const char *path, struct buf *body)
     return buf_ok(body);
 }
 
+/* After a start, or when a disk has come, gone or been replaced, the master counts the replicas
+ * again. That takes a moment in a small store, and is worth waiting for. */
+static bool ask_when_counted(struct client *client, struct buf *body)
+{
+    enum { TRIES = 15, PAUSE_MS = 100 };
+    for (unsigned tries = 1; ask(client, "/admin/status", body); tries++) {
+        struct json *status = json_parse(buf_text(body), body->len, NULL);
+        bool waits = watch_is_counting(status) && json_bool(json_member(status, "ready"), false) &&
+                     !json_bool(json_member(status, "partial"), false) &&
+                     !json_member(status, "move");
+        json_free(status);
+        if (!waits || tries == TRIES)
+            return true;
+        buf_clear(body);
+        interrupt_sleep(PAUSE_MS);
+    }
+    return false;
+}
+
 /* Shows what is there: members that a later master adds appear without a change here. The exit
  * status tells whether all is well, so that a script need not read the table; with --json it reads,
  * and the status only says whether there is something to be read. */
@@ -398,7 +433,7 @@ static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
     struct buf volumes = BUF_INIT;
     struct client *client = client_new(options->master);
     int result = client ? EXIT_FAILED : EXIT_TROUBLE;
-    if (client && ask(client, "/admin/status", &master) && ask(client, "/admin/volumes", &volumes))
+    if (client && ask_when_counted(client, &master) && ask(client, "/admin/volumes", &volumes))
         result = print_status(&master, &volumes, options->json);
     buf_free(&master);
     buf_free(&volumes);
@@ -422,14 +457,15 @@ int status_run(int argc, char **argv)
         "name, state, kind (larder, or plain for any other WebDAV server), free space, errors.\n"
         "Disks have a line where they differ. States: up; unknown (not asked yet); draining; "
         "full;\n"
+        "slow (it missed a health check, or a disk's syncs are stalled); given-up (of a disk);\n"
         "read-only; down; lost (down for longer than --down-after: what it held is copied "
         "elsewhere);\nforeign (not the volume that it was, or one that has another name already).\n"
         "'repair' is the queue of keys with too few copies, 'sweep' a look through the index for "
         "such\nkeys, 'audit' the comparison of index and volumes, 'scrub' a volume's reading of "
         "all its values.\n"
         "With shards, keys and repairs are those of all, and a table shows each of them.\n"
-        "Exit status: 0 nothing is refused and all volumes are up (with --json: the master "
-        "answers),\n1 not, 2 wrong usage.",
+        "Exit status: 0 nothing is refused, all volumes and disks are up, and no key is\n"
+        "under-replicated (with --json: the master answers), 1 not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 0, show_status, &of);
 }

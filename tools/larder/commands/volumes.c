@@ -217,8 +217,8 @@ int addvolume_run(int argc, char **argv)
         "Gives the master another volume, BASE being its host:port[/path]. New values go there at\n"
         "once; 'larder rebalance' moves old ones. Prints what the master says.\n"
         "A volume whose disks were lost or exchanged is 'foreign' in 'larder status', and is not\n"
-        "used: --replace accepts it as it is now; 'larder rebalance --all' then copies back what "
-        "it\nlacks.\n"
+        "used: --replace accepts it as it is now, and the master copies back what it lacks.\n"
+        "'larder repair --wait' waits for that.\n"
         "Exit status: 0 it has it (also where it had it before), 1 it has not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
@@ -238,7 +238,9 @@ int removevolume_run(int argc, char **argv)
         "moves\n"
         "them away. Leave the volume out of the master's --volumes afterwards. 'larder "
         "add-volume'\n"
-        "takes it back.\n"
+        "takes it back; until then, it cannot register itself again.\n"
+        "'--lost VOLUME/svXX' gives up only one disk, which must be down. That disk is used again\n"
+        "as soon as it, or a replacement, is mounted.\n"
         "Exit status: 0 it is out, 1 it is not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);

@@ -1,0 +1,293 @@
+#include "master/volumes/disks.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/log.h"
+#include "common/base/loop.h"
+#include "master/volumes/volumes_state.h"
+
+/* All other marks are derived from an identity. */
+enum {
+    MARK_UNKNOWN, /* The disk is unavailable, or has never been seen. */
+    MARK_BLANK,   /* It has neither an identity nor an owner, or its directory does not exist. */
+    MARK_OWNED,   /* It has an owner, but no identity yet, or its volume is too old to report it. */
+    MARK_FIRST_IDENTITY
+};
+
+size_t disks_number(const char *name)
+{
+    if (strncmp(name, "sv", 2) != 0)
+        return 0;
+    size_t digits = strspn(name + 2, "0123456789ABCDEF");
+    bool valid = !name[2 + digits] && (digits == 2 || (digits == 3 && name[2] != '0'));
+    return valid ? strtoul(name + 2, NULL, 16) + 1 : 0;
+}
+
+const char *disks_name(size_t number, char name[DISK_NAME])
+{
+    name[0] = '\0';
+    if (number)
+        (void)snprintf(name, DISK_NAME, "sv%02zX", number - 1);
+    return name;
+}
+
+/* Disks that are not tracked share the facts of the volume's own directory. */
+static size_t slot_of(const char *disk)
+{
+    size_t number = disks_number(disk);
+    return number < VOLUME_DISKS ? number : 0;
+}
+
+size_t disks_find(struct volumes *volumes, const char *text, char name[VOLUME_NAME_MAX + 1])
+{
+    char volume[VOLUME_NAME_MAX + 1];
+    const char *slash = strrchr(text, '/');
+    size_t number = slash ? slot_of(slash + 1) : 0;
+    if (!number)
+        return 0;
+    (void)snprintf(volume, sizeof volume, "%.*s", (int)(slash - text), text);
+    return volumes_find(volumes, volume, name) ? number : 0;
+}
+
+bool disks_is_down(struct volumes *volumes, const char *name, size_t number)
+{
+    bool down = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_name(volumes, name);
+    for (size_t i = 0; volume && i < volume->subvolume_count; i++)
+        if (disks_number(volume->subvolumes[i].name) == number)
+            down = volume->subvolumes[i].state == VOLUME_DOWN;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return down;
+}
+
+/* --- Marks --- */
+
+static uint64_t mark_of(const char *id)
+{
+    char digits[16];
+    (void)snprintf(digits, sizeof digits, "%.15s", id);
+    return MARK_FIRST_IDENTITY + strtoull(digits, NULL, 16);
+}
+
+/* A disk gains an owner and then an identity during normal use. It never loses either. */
+static bool is_replacement(uint64_t before, uint64_t now)
+{
+    if (now == MARK_UNKNOWN || before < MARK_OWNED)
+        return false;
+    return before == MARK_OWNED ? now == MARK_BLANK : now != before;
+}
+
+void disks_seen(struct volume *volume, const struct volume_report *report)
+{
+    bool known = report && report->id[0] && report->subvolume_count &&
+                 volume_readable(report->subvolumes[0].state);
+    for (size_t i = 0; i < VOLUME_DISKS; i++)
+        volume->marks[i] = known ? MARK_BLANK : MARK_UNKNOWN;
+    if (!known)
+        return;
+    volume->marks[0] = mark_of(report->id);
+    for (size_t i = 0; i < report->subvolume_count; i++) {
+        const struct subvolume_report *disk = &report->subvolumes[i];
+        size_t slot = slot_of(disk->name);
+        if (!slot)
+            continue;
+        if (volume_readable(disk->state) && disk->id[0])
+            volume->marks[slot] = mark_of(disk->id);
+        else if (!volume_readable(disk->state) || !report->owners)
+            volume->marks[slot] = MARK_UNKNOWN;
+        else if (report->owners[i].owner.store[0])
+            volume->marks[slot] = MARK_OWNED;
+    }
+}
+
+/* True if the disk was replaced, and `facts` do not say so yet. */
+static bool is_news(const struct volume *volume, const struct volume_facts *facts, size_t slot)
+{
+    return is_replacement(facts->local.disks[slot].mark, volume->marks[slot]) ||
+           (slot == 0 && facts->replaced_ms != facts->local.replaced_ms);
+}
+
+bool disks_is_unswept(const struct volume *volume, size_t number)
+{
+    return volume->facts.local.disks[number].unswept || is_news(volume, &volume->facts, number);
+}
+
+uint64_t disks_stamp(const struct volume *volume)
+{
+    uint64_t stamp = 0;
+    for (size_t i = 0; i < VOLUME_DISKS; i++)
+        stamp = stamp * 31 + volume->facts.local.disks[i].swept_ms + disks_is_unswept(volume, i);
+    return stamp;
+}
+
+bool disks_is_given_up(const struct volume *volume, const char *disk)
+{
+    size_t slot = slot_of(disk);
+    return volume->facts.given_up[slot] && volume->marks[slot] == MARK_UNKNOWN;
+}
+
+bool disks_need_sweep(const struct volume *volume, const struct volume_facts *before)
+{
+    const struct volume_facts *facts = &volume->facts;
+    bool needed = facts->local.replaced_ms != before->local.replaced_ms;
+    for (size_t i = 0; i < VOLUME_DISKS; i++) {
+        const struct disk_facts *was = &before->local.disks[i], *is = &facts->local.disks[i];
+        char name[DISK_NAME];
+        bool replaced = is->unswept && (!was->unswept || is_replacement(was->mark, is->mark));
+        if (replaced)
+            log_event(LOG_WARN, "volumes",
+                      "volume=%s%s%s event=disk-replaced advice=\"its replicas count as missing "
+                      "until they are copied again; 'larder repair --wait' waits for that\"",
+                      volume->name, i ? " disk=" : "", disks_name(i, name));
+        needed = needed || replaced || (facts->given_up[i] && !before->given_up[i]);
+    }
+    return needed;
+}
+
+/* A disk may already be down when the master first sees it. Its volume then reports the identity
+ * that it expects. */
+static bool learn_missing(const struct volume *volume, struct volume_facts *facts)
+{
+    bool learned = false;
+    for (size_t i = 0; volume->marks[0] && i < volume->subvolume_count; i++) {
+        const struct subvolume_report *report = &volume->subvolumes[i];
+        struct disk_facts *disk = &facts->local.disks[slot_of(report->name)];
+        if (slot_of(report->name) && report->id[0] && disk->mark < MARK_FIRST_IDENTITY &&
+            report->state == VOLUME_DOWN) {
+            disk->mark = mark_of(report->id);
+            learned = true;
+        }
+    }
+    return learned;
+}
+
+/* Any change that calls for a sweep raises the epoch, so a sweep of the current epoch has seen
+ * every disk that is unswept in the stored facts. */
+bool disks_update(struct volumes *volumes, const char *name, bool decides,
+                  struct volume_facts *facts)
+{
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_name(volumes, name);
+    bool changed = volume && learn_missing(volume, facts);
+    for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
+        struct disk_facts *disk = &facts->local.disks[i];
+        uint64_t mark = volume->marks[i];
+        bool replaced = is_news(volume, facts, i);
+        bool swept = !replaced && disk->unswept && volumes->swept_epoch == volumes->epoch;
+        bool learned = mark >= MARK_OWNED && mark != disk->mark;
+        bool back = decides && facts->given_up[i] && mark != MARK_UNKNOWN;
+        if (replaced || learned)
+            disk->mark = mark;
+        if (replaced || swept)
+            disk->unswept = replaced;
+        if (swept)
+            disk->swept_ms = loop_wall_ms();
+        if (back)
+            facts->given_up[i] = false;
+        changed = changed || replaced || swept || learned || back;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    facts->local.replaced_ms = facts->replaced_ms;
+    return changed;
+}
+
+/* --- Queries --- */
+
+bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms)
+{
+    const char *disk;
+    bool doubt = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_place(volumes, place, &disk);
+    if (volume) {
+        size_t slot = slot_of(disk);
+        const struct disk_facts *disks = volume->facts.local.disks;
+        doubt =
+            disks_is_unswept(volume, 0) || disks_is_unswept(volume, slot) ||
+            (suspect_ms && (suspect_ms <= disks[0].swept_ms || suspect_ms <= disks[slot].swept_ms));
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return doubt;
+}
+
+bool volumes_await_sweep(struct volumes *volumes)
+{
+    bool awaits = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++)
+        for (size_t slot = 0; slot < VOLUME_DISKS && !volumes->list[i]->facts.removed; slot++)
+            awaits = awaits || disks_is_unswept(volumes->list[i], slot);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return awaits;
+}
+
+void volumes_swept(struct volumes *volumes, uint64_t epoch)
+{
+    (void)pthread_rwlock_wrlock(&volumes->lock);
+    volumes->swept_epoch = epoch;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
+/* --- JSON --- */
+
+void disks_describe_shared(struct buf *out, const struct volume_facts *facts)
+{
+    char name[DISK_NAME];
+    size_t count = 0;
+    if (facts->replaced_ms)
+        buf_addf(out, ",\"replaced\":%" PRIu64, facts->replaced_ms);
+    for (size_t i = 1; i < VOLUME_DISKS; i++)
+        if (facts->given_up[i])
+            buf_addf(out, "%s\"%s\"", count++ ? "," : ",\"given_up\":[", disks_name(i, name));
+    buf_adds(out, count ? "]" : "");
+}
+
+void disks_describe_local(struct buf *out, const struct volume_facts *facts)
+{
+    char name[DISK_NAME];
+    size_t count = 0;
+    if (facts->local.replaced_ms)
+        buf_addf(out, ",\"replaced_seen\":%" PRIu64, facts->local.replaced_ms);
+    for (size_t i = 0; i < VOLUME_DISKS; i++) {
+        const struct disk_facts *disk = &facts->local.disks[i];
+        if (!disk->mark && !disk->unswept && !disk->swept_ms)
+            continue;
+        buf_addf(out, "%s\"%s\":{\"mark\":\"%" PRIx64 "\"", count++ ? "," : ",\"disks\":{",
+                 disks_name(i, name), disk->mark);
+        if (disk->swept_ms)
+            buf_addf(out, ",\"swept\":%" PRIu64, disk->swept_ms);
+        buf_adds(out, disk->unswept ? ",\"unswept\":true}" : "}");
+    }
+    buf_adds(out, count ? "}" : "");
+}
+
+static void read_disk(void *arg, const char *name, const struct json *value)
+{
+    struct volume_facts *facts = arg;
+    const char *mark = json_text(json_member(value, "mark"));
+    size_t slot = slot_of(name);
+    if (slot || !*name)
+        facts->local.disks[slot] =
+            (struct disk_facts){.mark = mark ? strtoull(mark, NULL, 16) : MARK_UNKNOWN,
+                                .swept_ms = (uint64_t)json_int(json_member(value, "swept"), 0),
+                                .unswept = json_bool(json_member(value, "unswept"), false)};
+}
+
+void disks_read(struct volume_facts *facts, const struct json *json)
+{
+    const struct json *given_up = json_member(json, "given_up");
+    facts->replaced_ms = (uint64_t)json_int(json_member(json, "replaced"), 0);
+    facts->local.replaced_ms = (uint64_t)json_int(json_member(json, "replaced_seen"), 0);
+    for (size_t i = 0; i < json_count(given_up); i++) {
+        const char *name = json_text(json_item(given_up, i));
+        if (name && slot_of(name))
+            facts->given_up[slot_of(name)] = true;
+    }
+    json_each(json_member(json, "disks"), read_disk, facts);
+}

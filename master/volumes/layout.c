@@ -1,0 +1,119 @@
+#include "master/volumes/layout.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/log.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/volumes_state.h"
+
+enum { NAMES_MAX = 4 };
+
+bool layout_uses(unsigned subvolumes, const char *disk)
+{
+    size_t number = disks_number(disk);
+    return subvolumes == 1 ? !*disk : number && number <= subvolumes;
+}
+
+bool layout_holds_objects(const struct volume *volume, unsigned subvolumes, const char *disk)
+{
+    size_t reported = 0;
+    if (*disk || subvolumes == 1)
+        return layout_uses(subvolumes, disk);
+    for (size_t i = 0; i < volume->subvolume_count; i++)
+        reported += layout_uses(subvolumes, volume->subvolumes[i].name);
+    return reported < subvolumes;
+}
+
+static bool counts(const struct volume *volume, unsigned subvolumes, size_t i)
+{
+    const struct subvolume_report *disk = &volume->subvolumes[i];
+    return disk->total && disk->state != VOLUME_DOWN &&
+           layout_holds_objects(volume, subvolumes, disk->name);
+}
+
+/* Counts each file system once. */
+static void sum_space(struct volume *volume, unsigned subvolumes)
+{
+    volume->free = volume->total = 0;
+    for (size_t i = 0; i < volume->subvolume_count; i++) {
+        const struct subvolume_report *disk = &volume->subvolumes[i];
+        bool first = counts(volume, subvolumes, i);
+        for (size_t j = 0; j < i && first; j++)
+            first = volume->subvolumes[j].device != disk->device || !counts(volume, subvolumes, j);
+        volume->free += first ? disk->free : 0;
+        volume->total += first ? disk->total : 0;
+    }
+}
+
+/* Warns if some subvolumes are disks of their own and the others are not. A disk that is down
+ * reports no device, and is assumed to be a disk of its own. */
+static void find_spill(const struct volume *volume, unsigned subvolumes, struct buf *out)
+{
+    const struct subvolume_report *root = &volume->subvolumes[0];
+    unsigned mounted = 0, down = 0;
+    for (size_t i = 1; i < volume->subvolume_count; i++) {
+        const struct subvolume_report *disk = &volume->subvolumes[i];
+        if (!layout_uses(subvolumes, disk->name))
+            continue;
+        down += disk->state == VOLUME_DOWN;
+        mounted += disk->state != VOLUME_DOWN && disk->device != root->device;
+    }
+    if (mounted && root->state != VOLUME_DOWN && mounted + down < subvolumes)
+        buf_addf(out,
+                 "%s has disks mounted for only %u of its %u subvolumes (--subvolumes %u), so %u%% "
+                 "of its objects go to the root disk, which holds its --dir",
+                 volume->name, mounted + down, subvolumes, subvolumes,
+                 100 * (subvolumes - mounted - down) / subvolumes);
+}
+
+static void find_unused(const struct volume *volume, unsigned subvolumes, struct buf *out)
+{
+    size_t count = 0;
+    for (size_t i = 1; i < volume->subvolume_count; i++) {
+        const char *name = volume->subvolumes[i].name;
+        if (!disks_number(name) || layout_uses(subvolumes, name))
+            continue;
+        if (!count)
+            buf_addf(out, "%s has disks that get no objects (%s", volume->name, name);
+        else if (count <= NAMES_MAX)
+            buf_addf(out, ", %s", count < NAMES_MAX ? name : "...");
+        count++;
+    }
+    if (count && subvolumes == 1)
+        buf_adds(out, "), because --subvolumes 1 stores all objects directly in its --dir");
+    else if (count)
+        buf_addf(out, "), because --subvolumes %u uses only sv00 to sv%02X", subvolumes,
+                 subvolumes - 1);
+}
+
+static void update(struct layout_warning *warning, const char *event, struct buf *text,
+                   const char *advice)
+{
+    if (buf_ok(text) && strncmp(warning->text, buf_text(text), sizeof warning->text - 1) != 0) {
+        (void)snprintf(warning->text, sizeof warning->text, "%s", buf_text(text));
+        warning->advice = advice;
+        if (text->len)
+            log_event(LOG_WARN, "volumes", "event=%s error=\"%s\" advice=\"%s\"", event,
+                      warning->text, advice);
+    }
+    buf_free(text);
+}
+
+/* A volume that does not tell its file systems apart keeps the sums that it reported. */
+void layout_check(struct volume *volume, unsigned subvolumes)
+{
+    struct buf spill = BUF_INIT, unused = BUF_INIT;
+    if (volume->subvolume_count && volume->subvolumes[0].device) {
+        sum_space(volume, subvolumes);
+        find_spill(volume, subvolumes, &spill);
+        find_unused(volume, subvolumes, &unused);
+    }
+    update(&volume->warnings[0], "objects-on-root-disk", &spill,
+           "Give every subvolume a disk, or a symbolic link to a directory on one; see 'Disks' in "
+           "larder-volume(8)");
+    update(&volume->warnings[1], "unused-disks", &unused,
+           "Disk names are hexadecimal: sv09 is followed by sv0A, not by sv10. Mount each disk "
+           "under a name that is used; see 'Disks' in larder-volume(8)");
+}

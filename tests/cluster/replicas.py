@@ -1,0 +1,62 @@
+"""Compares what larder claims about replicas with the files on the disks, read without larder."""
+import collections
+import json
+import os
+import re
+
+from harness import fetch, poll
+from layout import key_of_path
+
+
+def fill(cluster, count=60):
+    """Stores objects, and returns them by key."""
+    objects = {"/object/%d" % n: os.urandom(200) for n in range(count)}
+    for key, data in objects.items():
+        answer = cluster.put(key, data)
+        assert answer.status == 201, answer
+    cluster.wait_idle()
+    poll("the master has seen every subvolume", 20, lambda: all(
+        volume["kind"] == "plain" or len(volume["subvolumes"]) > cluster.subvolumes
+        for volume in cluster.admin("/admin/volumes")["volumes"]))
+    return objects
+
+
+def on_disks(objects, volumes):
+    """Returns how many of the volumes have an intact file of each object."""
+    found = collections.Counter()
+    for volume in volumes:
+        keys = set()
+        for folder, folders, names in os.walk(volume.dir, followlinks=True):
+            folders[:] = [name for name in folders if name != ".larder"]
+            for name in names:
+                path = os.path.join(folder, name)
+                key = key_of_path(re.sub(r"^sv\w+/", "", os.path.relpath(path, volume.dir)))[0].decode()
+                with open(path, "rb") as f:
+                    if objects.get(key) == f.read():
+                        keys.add(key)
+        found.update(keys)
+    return found
+
+
+def short(cluster, objects, volumes=None):
+    """Returns the keys that have too few intact files."""
+    found = on_disks(objects, cluster.volumes if volumes is None else volumes)
+    return [key for key in objects if found[key] < cluster.replicas]
+
+
+def confirm(cluster, objects, volumes=None):
+    """Checks that `larder status` reports a healthy store, and that the disks agree."""
+    done = cluster.larder("status")
+    assert done.returncode == 0, done.stdout.decode()
+    missing = short(cluster, objects, volumes)
+    assert not missing, "status exits with 0, but %d keys lack replicas" % len(missing)
+
+    def counted():
+        census = json.loads(cluster.larder("status", "--json").stdout)["status"]["census"]
+        return census["whole"] and sum(census["copies"][cluster.replicas:]) == len(objects)
+    poll("status counts every key with all its replicas", 20, counted, every=0.2)
+
+
+def metric(server, name):
+    text = fetch("GET", server.url + "/admin/metrics").body.decode()
+    return int(re.search(r"^%s (\d+)$" % name, text, re.M)[1])

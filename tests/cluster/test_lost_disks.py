@@ -1,0 +1,137 @@
+"""Status, metrics, the console and `repair --wait` agree with the disks when disks or volumes go."""
+import os
+import shutil
+import unittest
+
+import replicas
+from console import Console
+from harness import ClusterTest, poll
+
+
+def replace_disk(volume, disk):
+    volume.stop()
+    os.remove("%s/.larder/subvolumes/%s" % (volume.dir, disk))
+    shutil.rmtree("%s/%s" % (volume.dir, disk))
+    os.mkdir("%s/%s" % (volume.dir, disk))
+
+
+def count_below(cluster, expected):
+    def counted():
+        census = cluster.admin("/admin/status")["census"]
+        return census if census["whole"] and census["below"] == expected else None
+    return poll("status counts %d under-replicated keys" % expected, 20, counted, every=0.1)
+
+
+class ReplacedTest(ClusterTest):
+    def test_repair_starts_by_itself_after_a_master_restart(self):
+        c = self.new_cluster(volumes=3, subvolumes=2)
+        objects = replicas.fill(c)
+        count_below(c, 0)
+        c.master.kill()
+        replace_disk(c.volumes[0], "sv00")
+        c.volumes[0].start()
+        self.assertTrue(replicas.short(c, objects))
+        c.start_master()
+        poll("the disk is refilled", 20, lambda: not replicas.short(c, objects), every=0.1)
+        self.assertIn("disk=sv00 event=disk-replaced", c.master.log_text())
+
+    def test_replicas_count_as_missing_until_they_are_copied(self):
+        """The new disk is too full to take them, so the count can be compared with the files."""
+        c = self.new_cluster(volumes=3, subvolumes=2)
+        objects = replicas.fill(c)
+        count_below(c, 0)
+        volume = c.volumes[0]
+        replace_disk(volume, "sv01")
+        volume.argv += ["--reserve", "1000TiB"]
+        volume.start()
+        missing = len(replicas.short(c, objects))
+        self.assertEqual(c.larder("repair", "--wait", "--patience", "1s").returncode, 1)
+        count_below(c, missing)
+        c.master.kill()
+        c.start_master()
+        self.assertEqual(c.larder("status").returncode, 1)
+        count_below(c, missing)
+        self.assertEqual(replicas.metric(c.master, "larder_keys_below"), missing)
+        with Console(c) as console:
+            console.shows("%d of %d keys have fewer than 3 copies" % (missing, len(objects)))
+            self.assertNotIn("is safe", console.text())
+        volume.stop()
+        del volume.argv[-2:]
+        volume.start()
+        self.assertEqual(c.larder("repair", "--wait").returncode, 0)
+        replicas.confirm(c, objects)
+
+    def test_objects_that_lost_their_only_replica(self):
+        c = self.new_cluster(volumes=1, subvolumes=2)
+        objects = replicas.fill(c)
+        count_below(c, 0)
+        replace_disk(c.volumes[0], "sv01")
+        c.volumes[0].start()
+        lost = len(replicas.short(c, objects))
+        self.assertEqual(count_below(c, lost)["copies"], [lost, len(objects) - lost])
+        self.assertIn(b"lost with a disk", c.larder("status").stdout)
+
+    def test_a_volume_that_comes_back_empty(self):
+        c = self.new_cluster(volumes=3, replicas=2, subvolumes=2)
+        objects = replicas.fill(c)
+        c.volumes[0].kill()
+        shutil.rmtree(c.volumes[0].dir)
+        c.volumes[0].start()
+        poll("the other volumes have all replicas", 20, lambda: not replicas.short(c, objects), every=0.1)
+
+
+class DownTest(ClusterTest):
+    def test_one_disk_is_down(self):
+        c = self.new_cluster(volumes=3, subvolumes=2)
+        objects = replicas.fill(c)
+        volume = c.volumes[0]
+        refused = c.larder("remove-volume", "--lost", volume.address + "/sv01")
+        self.assertEqual(refused.returncode, 1)
+        os.rename(volume.dir + "/sv01", c.path("failed"))
+        missing = len(replicas.short(c, objects))
+        count_below(c, missing)
+        sentence = "%d of %d keys have fewer than 3 copies" % (missing, len(objects))
+        repair, status = c.larder("repair", "--wait"), c.larder("status")
+        self.assertEqual((repair.returncode, status.returncode), (1, 1))
+        self.assertIn("%d of them with too few copies" % missing, repair.stdout.decode())
+        for text in (repair.stderr.decode(), status.stdout.decode()):
+            self.assertIn(sentence, text)
+            self.assertIn("remove-volume --lost HOST:PORT/svXX", text)
+            self.assertNotIn("--lost HOST:PORT'", text)
+        self.assertIn(b"unmount it first", refused.stderr)
+        self.assertIn(b"--lost", c.larder("remove-volume", volume.address + "/sv01").stderr)
+        self.assertIn(b"or add a volume", c.larder("remove-volume", "--lost", volume.address + "/sv01").stdout)
+
+
+class RemovedTest(ClusterTest):
+    def test_a_removed_volume_stays_out(self):
+        c = self.new_cluster(volumes=2, replicas=2, master_options=["--grace", "0s"])
+        volume = c.new_volume(options=["--master", c.master.address])
+
+        def listed():
+            return volume.address in [v["name"] for v in c.admin("/admin/volumes")["volumes"]]
+
+        def register():
+            """A volume registers when it starts, just as it does every minute."""
+            volume.stop()
+            before = volume.log_text().count(" base=")
+            volume.start()
+            poll("the master has responded", 20, lambda: volume.log_text().count(" base=") > before)
+        poll("it has registered", 20, listed)
+        self.assertEqual(c.larder("drain", "--wait", volume.address).returncode, 0)
+        self.assertEqual(c.larder("remove-volume", volume.address).returncode, 0)
+        register()
+        self.assertFalse(listed())
+        self.assertRegex(volume.log_text(), "was removed from the store.*larder add-volume " + volume.address)
+        c.master.stop()
+        c.start_master()
+        register()
+        self.assertFalse(listed())
+        self.assertEqual(c.larder("add-volume", volume.address).returncode, 0)
+        register()
+        self.assertTrue(listed())
+        self.assertIn("result=registered", volume.log_text().rsplit("was removed", 1)[1])
+
+
+if __name__ == "__main__":
+    unittest.main()

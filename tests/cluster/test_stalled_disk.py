@@ -1,0 +1,80 @@
+"""A volume whose fsync hangs gets no new objects, but one that is only slow still does."""
+import concurrent.futures
+import os
+import shutil
+import subprocess
+import time
+import unittest
+
+from harness import SLOW, ClusterTest, fetch, placement, poll
+
+
+def is_traced(pid):
+    for thread in os.listdir("/proc/%d/task" % pid):
+        with open("/proc/%d/task/%s/status" % (pid, thread)) as f:
+            if "TracerPid:\t0\n" in f.read():
+                return False
+    return True
+
+
+class StalledTest(ClusterTest):
+    def delay_syncs(self, volume, seconds):
+        """Returns a function that ends the delay."""
+        if not shutil.which("strace"):
+            self.skipTest("needs strace")
+        strace = subprocess.Popen(
+            ["strace", "-f", "-qq", "-o", os.devnull, "-p", str(volume.pid), "-e", "trace=fsync,syncfs",
+             "-e", "inject=fsync,syncfs:delay_enter=%d" % (seconds * 1e6)], stderr=subprocess.DEVNULL)
+
+        def end():
+            strace.kill()
+            strace.wait()
+        self.addCleanup(end)
+        poll("strace has attached", 20, lambda: strace.poll() is not None or is_traced(volume.pid))
+        if strace.poll() is not None:
+            self.skipTest("needs ptrace, which is not allowed here")
+        return end
+
+    def test_one_volume_hangs_and_another_is_busy(self):
+        c = self.new_cluster(volumes=4, subvolumes=2)
+        hung, busy = c.volumes[:2]
+        for n in range(20):
+            self.expect(c.put("/before/%d" % n, "x"), 201)
+        keys = (key for key in ("/key/%d" % n for n in range(10000))
+                if {hung.address, busy.address} <= set(placement(key, c.names(), 1)[:3]))
+
+        def put(key):
+            return fetch("PUT", c.key_url(key), b"x", timeout=30 * SLOW).status
+
+        def states():
+            return {v["name"]: v["state"] for v in c.admin("/admin/volumes")["volumes"]}
+
+        def is_named():
+            self.assertNotIn(busy.address, c.admin("/admin/status")["verdict"])
+            return hung.address in c.admin("/admin/status")["verdict"]
+        resume = self.delay_syncs(hung, 120)
+        self.delay_syncs(busy, 0.8)
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            writes = []
+
+            def write_until_named():
+                writes.append(pool.submit(put, next(keys)))
+                return is_named()
+            try:
+                poll("status names the volume", 10 * SLOW, write_until_named, every=0.5)
+                self.assertEqual({write.result() for write in writes}, {201})
+                status = c.larder("status")
+                self.assertEqual(status.returncode, 1)
+                self.assertIn("stalled because syncs do not complete (%s)" % hung.address, status.stdout.decode())
+                key, began = next(keys), time.monotonic()
+                self.assertEqual(put(key), 201)
+                self.assertLess(time.monotonic() - began, 15 * SLOW)
+                self.assertEqual({c.volume_of(place) for place in c.places_with(key)}, set(c.volumes[1:]))
+                self.assertEqual(states()[busy.address], "up")
+            finally:
+                resume()
+        poll("the volume is used again", 20, lambda: states()[hung.address] == "up", every=0.1)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,113 @@
+"""Runs every procedure of larder-volume(8) as written, and then looks at the disks."""
+import os
+import shutil
+import unittest
+
+import procedures
+import replicas
+from harness import ClusterTest, free_port, poll
+
+PAGE = "volume/larder-volume.8.md"
+STOP, START = "systemctl stop larder-volume", "systemctl start larder-volume"
+
+
+def test_name(heading):
+    return "test_" + heading.lower().replace(" ", "_")
+
+
+class ProceduresTest(ClusterTest):
+    def store(self, volumes=3, **options):
+        self.c = self.new_cluster(volumes=volumes, replicas=2, subvolumes=2,
+                                  master_options=["--grace", "0s"], **options)
+        self.objects = replicas.fill(self.c, 40)
+        self.volume = self.c.volumes[0]
+        self.fill = {"VOLUME": self.volume.address, "DIR": self.volume.dir, "DISK": "sv01"}
+        return self.c, self.volume
+
+    def follow(self, instead=None, without=None, **fill):
+        """Runs the procedure that this test is named after. `without` is a volume that has left."""
+        heading, = [h for h in procedures.headings(PAGE) if test_name(h) == self._testMethodName]
+        output = procedures.run(self.c, PAGE, heading, dict(self.fill, **fill), instead)
+        replicas.confirm(self.c, self.objects, [v for v in self.c.volumes if v is not without])
+        return output
+
+    def test_no_procedure_is_left_out(self):
+        self.assertEqual([h for h in procedures.headings(PAGE) if not hasattr(self, test_name(h))], [])
+
+    def test_add_a_volume(self):
+        c, _ = self.store(2)
+        new = c.new_volume(start=False)
+        self.follow({1: new.start}, NEW=new.address)
+        self.assertTrue(c.files(new))
+
+    def test_retire_a_volume(self):
+        _, volume = self.store()
+        self.assertNotIn(volume.address, self.follow(without=volume))
+
+    def test_give_up_a_lost_volume(self):
+        _, volume = self.store()
+        volume.kill()
+        self.assertNotIn(volume.address, self.follow(without=volume))
+
+    def test_replace_a_failed_disk(self):
+        c, volume = self.store()
+        shutil.rmtree(volume.dir + "/sv01")
+        self.assertTrue(replicas.short(c, self.objects))
+        self.follow({STOP: volume.stop, 3: lambda: os.mkdir(volume.dir + "/sv01"), START: volume.start})
+
+    def test_give_up_a_failed_disk(self):
+        c, volume = self.store()
+        kept = [path for path in c.files(volume) if path.startswith("sv00/")]
+        os.rename(volume.dir + "/sv01", c.path("failed"))
+        poll("the disk is down", 20, lambda: b"down" in c.larder("status").stdout, every=0.1)
+        self.assertRegex(self.follow(), r"/sv01 +given-up")
+        self.assertEqual(c.files(volume), kept)
+        c.wait_idle()  # Nothing waits for the disk any more.
+        c.master.stop()
+        c.start_master()
+        self.assertRegex(c.larder("status").stdout.decode(), r"/sv01 +given-up")
+        os.rename(c.path("failed"), volume.dir + "/sv01")
+        poll("the disk is used again", 20, lambda: b"/sv01" not in c.larder("status").stdout, every=0.1)
+
+    def test_move_a_subvolume_to_another_disk(self):
+        c, volume = self.store()
+        self.follow({STOP: volume.stop, START: volume.start}, TARGET=c.path("disk"))
+        self.assertNotIn("disk-replaced", c.master.log_text())
+
+    def test_move_a_volume_to_another_machine(self):
+        c, volume = self.store()
+        new = c.new_volume(start=False)
+        output = self.follow({STOP: volume.stop, 3: new.start}, volume, TARGET=new.dir, NEW=new.address)
+        self.assertIn("at " + new.address, output)
+
+    def test_change_the_address_of_a_volume(self):
+        _, volume = self.store()
+        new = "127.0.0.2:%d" % free_port()
+
+        def restart():
+            volume.stop()
+            volume.argv += ["--listen", "127.0.0.2", "--port", new.split(":")[1], "--base", new]
+            volume.url = "http://" + new
+            volume.start()
+        self.assertIn("at " + new, self.follow({1: restart}, NEW=new))
+
+    def test_move_an_nginx_volume(self):
+        if not shutil.which("nginx") and not os.path.exists("/usr/sbin/nginx"):
+            self.skipTest("needs nginx")
+        c, volume = self.store(2, nginx=True)
+        new = c.new_volume(nginx=True, start=False)
+        self.follow({1: new.start}, volume, NEW=new.address)
+
+    def test_refill_a_volume_that_lost_its_data(self):
+        c, volume = self.store(2)
+        volume.kill()
+        shutil.rmtree(volume.dir)
+
+        def start():
+            volume.start()
+            poll("it is foreign", 20, lambda: b"foreign" in c.larder("status").stdout, every=0.1)
+        self.follow({1: start})
+
+
+if __name__ == "__main__":
+    unittest.main()
