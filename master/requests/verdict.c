@@ -336,13 +336,15 @@ static void look_at_disks(struct tally *tally, const struct volumes *volumes,
     enum volume_state worst = VOLUME_UP;
     size_t reported = 0;
     size_t closed = 0;
-    bool stalled = true; /* on all disks that hold objects */
+    size_t holding = 0, stalling = 0; /* disks that hold objects, and those that are stalled */
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if (!*disk->name)
             own = disk->state;
-        if (stalled && layout_holds_objects(volume, volumes->subvolumes, disk->name))
-            stalled = group_of(volume, disk) == STALLED;
+        if (layout_holds_objects(volume, volumes->subvolumes, disk->name)) {
+            holding++;
+            stalling += group_of(volume, disk) == STALLED;
+        }
         if (!layout_uses(volumes->subvolumes, disk->name))
             continue;
         reported++;
@@ -355,7 +357,7 @@ static void look_at_disks(struct tally *tally, const struct volumes *volumes,
     }
     tally->whole += closed == 0;
     tally->part += closed > 0 && closed < volumes->subvolumes;
-    stalled = stalled && volume->subvolume_count;
+    bool stalled = stalling && stalling == holding;
     if (stalled || closed >= volumes->subvolumes) {
         add_name(&tally->volumes[stalled ? STALLED : (int)worst], volume->name, "");
         return;
