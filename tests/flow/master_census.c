@@ -44,7 +44,7 @@ bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
     cursor->key = key->data;
     cursor->key_len = key->len;
     cursor->value = meta_of_all;
-    return meta_of_all != NULL;
+    return meta_of_all && strcmp(buf_text(&cursor->prefix), INDEX_META) == 0; /* No key has work. */
 }
 
 /* --- the tests --- */
@@ -130,7 +130,8 @@ START_TEST(a_volume_goes_away)
 {
     lives_for(5000);
     fake_volumes[0].state = VOLUME_DOWN;
-    while (report().whole || !report().count.keys)
+    ck_assert(!report().whole); /* The old count is outdated at once. */
+    while (!report().count.copies[2])
         lives_for(10);
     struct census_report is = report();
     ck_assert_uint_eq(is.keys, KEYS - KEYS / 1000);
@@ -167,7 +168,7 @@ START_TEST(the_index_cannot_be_read)
     lives_for(LONG_MS);
     ck_assert(report().whole); /* the last one stays, and says how old it is */
     ck_assert_uint_ge(report().age_ms, LONG_MS);
-    ck_assert_uint_le(fake_cursor.begun / 2, LONG_MS / 1000); /* two cursors a count */
+    ck_assert_uint_le(fake_cursor.begun / 3, LONG_MS / 1000); /* three cursors a count */
     fake_cursor.fails = ST_OK;
     lives_for(5000);
     ck_assert_uint_eq(report().age_ms, 0);
