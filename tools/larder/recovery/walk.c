@@ -211,7 +211,8 @@ static enum status take_listing(struct walker *walker, const char *directory,
             files++;
             bytes += item.size;
         } else if (level != AT_PLACE ||
-                   (!inventory_is_subvolume(item.name) && item.name[0] != '.')) {
+                   (!inventory_is_subvolume(item.name) && item.name[0] != '.' &&
+                    strcmp(item.name, "lost+found") != 0)) {
             /* Subvolumes are places of their own; what begins with a dot is the volume's. */
             stray(walker, directory, item.name);
         }
