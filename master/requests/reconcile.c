@@ -222,7 +222,8 @@ static enum status take_record(struct reconcile *reconcile, const struct json *j
         record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
     if (!st)
         index_change_record(&reconcile->change, &key, &rec);
-    if (!st && !value)
+    /* Metadata that the index lacks is read from the volumes when it is needed. */
+    if (!st && (!value || json_bool(json_member(json, "reread"), false)))
         index_change_meta(&reconcile->change, &key, &rec, NULL);
     record_free(&rec);
     return st == ST_CORRUPT ? ST_BAD_REQUEST : st;

@@ -269,6 +269,11 @@ static const struct scan_file *take_version(const struct resolver *resolver,
     record->naming = resolution->none_is_sound ? chosen->naming
                      : old > ours              ? NAMING_MKV
                                                : NAMING_LARDER;
+    /* A key that was deleted and written again can reach the same generation and MD5 with other
+     * metadata. Only a copy that is older than the index rules that out. */
+    resolution->reread = chosen->md5[0] && info_is_visible(resolver->known);
+    for (size_t i = 0; i < version->count; i++)
+        resolution->reread &= is_newer(&version->files[i], resolver->options.made_ms);
     const char *md5 = chosen->md5[0] || !known ? chosen->md5 : known->md5;
     memcpy(record->md5, md5, strlen(md5) + 1);
     return chosen;

@@ -70,6 +70,7 @@ struct resolution {
     enum resolve_end end; /* valid with an earlier index */
     unsigned damaged;     /* copies of the chosen version that are not as they should be */
     bool conflict;        /* its copies differ in MD5 or size, and none of them is merely damaged */
+    bool reread;          /* the earlier index may have the metadata of another object */
     bool fell_back;       /* a newer version has damaged copies only */
     bool none_is_sound;   /* not even this one has a sound copy */
     bool laid_aside;      /* a newer one, or all that was left, is in quarantine; or it was deleted

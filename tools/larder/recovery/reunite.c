@@ -299,8 +299,9 @@ static void add_text(struct buf *out, const char *name, bool there, struct buf *
 }
 
 static enum status add_record(struct reunion *reunion, const struct key *key,
-                              const struct record *record)
+                              const struct resolution *resolution)
 {
+    const struct record *record = &resolution->record;
     struct buf *out = &reunion->batch;
     struct buf value = BUF_INIT, work = BUF_INIT;
     buf_adds(out, out->len ? ",{\"key\":\"" : "{\"key\":\"");
@@ -310,7 +311,7 @@ static enum status add_record(struct reunion *reunion, const struct key *key,
     add_text(out, "value", there, &value);
     there = record_encode_work(record, &work);
     add_text(out, "work", there, &work);
-    buf_addc(out, '}');
+    buf_adds(out, resolution->reread ? ",\"reread\":true}" : "}");
     return out->len < BATCH_BYTES && buf_ok(out) ? ST_OK : send(reunion);
 }
 
@@ -338,8 +339,9 @@ static enum status visit(struct reunion *reunion, const struct record *known,
     if (reunion->map && !shard_map_holds(reunion->map, group->key.bytes, group->key.len))
         return interrupt_seen() ? ST_CLOSED : ST_OK; /* the master drops it at the end */
     enum status st = resolve(reunion->resolver, group, known, &resolution);
-    if (!st && resolution.end != RESOLVE_SAME && resolution.end != RESOLVE_KEPT)
-        st = add_record(reunion, &group->key, &resolution.record);
+    if (!st && (resolution.end != RESOLVE_SAME || resolution.reread) &&
+        resolution.end != RESOLVE_KEPT)
+        st = add_record(reunion, &group->key, &resolution);
     if (!st && resolution.laid_aside)
         count_laid_aside(reunion, group);
     else if (!st)
