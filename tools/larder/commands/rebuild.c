@@ -26,6 +26,7 @@
 #include "common/format/record.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/members.h"
 #include "tools/larder/recovery/newindex.h"
 #include "tools/larder/recovery/resolve.h"
 #include "tools/larder/recovery/scan.h"
@@ -77,7 +78,8 @@ static enum status rebuild_begin(struct rebuild *rebuild)
         say_error("the old index cannot be read (%s), so make sure yourself that --volumes has all "
                   "volumes, those too that were added later. Going on",
                   status_text(st));
-    return inventory_call(rebuild->inventory);
+    st = members_require(rebuild->inventory);
+    return st ? st : inventory_call(rebuild->inventory);
 }
 
 /* --- one shard --- */

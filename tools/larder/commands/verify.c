@@ -27,6 +27,7 @@
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/examine.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/members.h"
 #include "tools/larder/recovery/merge.h"
 #include "tools/larder/recovery/reunite.h"
 #include "tools/larder/recovery/scan.h"
@@ -358,6 +359,8 @@ static enum status verify_begin(struct verify *verify)
         verify->client = client_new(topology_keeper(&verify->topology)->address);
         st = verify->client ? ST_OK : ST_PEER;
     }
+    if (!st && restored)
+        st = members_add_missing(verify->client, &verify->without);
     if (!st)
         st = inventory_fetch(&verify->inventory, verify->client, &verify->without);
     if (!st)

@@ -214,6 +214,8 @@ enum status inventory_moved(struct inventory *inventory, const char *name, const
         volume->named = true;
         return ST_OK;
     }
+    if (is_among(inventory->others, inventory->other_count, name))
+        return ST_OK;
     struct name *others = grow_list(inventory->others, inventory->other_count,
                                     &inventory->other_room, sizeof *others);
     if (!others)
@@ -516,6 +518,8 @@ static enum status ask_health(struct inventory *inventory, const struct inventor
         json_free(*health);
         enum status st = volume_health(fetcher, volume->address, inventory->shard, health, why);
         if (!st)
+            why[0] = '\0'; /* a WebDAV server's 404 for the health check is not a failure */
+        if (!st)
             st = read_shards(&owned, fetcher, *health, &list);
         if (st || (inventory->told && !inventory->shard))
             return st;
@@ -606,7 +610,7 @@ static enum status check_others(const struct inventory *inventory)
         const char *name = inventory->others[i].text;
         if (is_listed(inventory, name) || inventory_left_out(inventory, name))
             continue;
-        say_error("the old index has the volume %s too, which --volumes does not name. Name it, "
+        say_error("the store has the volume %s too, which --volumes does not name. Name it, "
                   "or, where it is gone for good, say '--without %s'",
                   name, name);
         st = ST_BAD_REQUEST;

@@ -1,0 +1,161 @@
+#include "master/volumes/members.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/log.h"
+#include "common/base/loop.h"
+#include "common/http/http_client.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/shards/map/shards.h"
+#include "master/volumes/reach.h"
+#include "master/volumes/volumes.h"
+
+enum {
+    ANSWER_MS = 10 * 1000,
+    RETRY_MS = 1000,       /* after a failure that may pass */
+    REFUSED_MS = 60 * 1000 /* for a server that cannot store the list, until it is upgraded */
+};
+
+/* The delivery of the list to one volume. */
+struct delivery {
+    const char *name;
+    struct http_call *call; /* NULL if no request is in progress */
+    struct buf body;
+    uint64_t sending, stored; /* versions of the list */
+    uint64_t due_ms;          /* of loop_now_ms(): no attempt is made before this */
+    bool failed;              /* the last attempt failed, which was logged */
+};
+
+struct member_list {
+    struct worker *worker;
+    struct buf volumes; /* as JSON objects, separated by commas */
+    uint64_t version;   /* unix milliseconds of the last change; 0 if nothing is to be sent */
+    struct delivery **deliveries; /* by position in the table; NULL until one is needed */
+    size_t count;
+};
+
+struct member_list *member_list_new(struct worker *worker)
+{
+    struct member_list *list = calloc(1, sizeof *list);
+    if (list)
+        list->worker = worker;
+    return list;
+}
+
+void member_list_free(struct member_list *list)
+{
+    if (!list)
+        return;
+    for (size_t i = 0; i < list->count; i++) {
+        struct delivery *delivery = list->deliveries[i];
+        if (delivery && delivery->call)
+            http_call_cancel(delivery->call);
+        if (delivery)
+            buf_free(&delivery->body);
+        free(delivery);
+    }
+    free((void *)list->deliveries);
+    buf_free(&list->volumes);
+    free(list);
+}
+
+/* Only the leader of the first shard is sure to know all volumes, and not after a restore. */
+static bool knows_all(struct master *master)
+{
+    if (!master_may_write(master) || index_restored(master->index))
+        return false;
+    if (!shards_active(master->shards))
+        return true;
+    const struct shard_map *map = shards_hold(master->shards);
+    bool first = map->number && shard_map_first(map) == map->self;
+    shards_release(master->shards);
+    return first;
+}
+
+/* Names and addresses were checked when they came in, and need no escaping. */
+void member_list_update(struct member_list *list)
+{
+    struct volumes *volumes = list->worker->master->volumes;
+    struct buf now = BUF_INIT;
+    size_t count = knows_all(list->worker->master) ? volumes_count(volumes) : 0;
+    for (size_t i = 0; i < count; i++) {
+        struct volume_facts facts;
+        const char *name = volumes_name(volumes, i);
+        if (volumes_facts(volumes, name, &facts) && !facts.removed)
+            buf_addf(&now, "%s{\"name\":\"%s\",\"address\":\"%s\"}", now.len ? "," : "", name,
+                     facts.address);
+    }
+    if (!buf_ok(&now) || strcmp(buf_text(&now), buf_text(&list->volumes)) == 0) {
+        buf_free(&now);
+        return;
+    }
+    buf_free(&list->volumes);
+    list->volumes = now;
+    uint64_t wall_ms = loop_wall_ms();
+    list->version = wall_ms > list->version ? wall_ms : list->version + 1;
+}
+
+static void delivered(void *arg, struct http_call *call, enum status st)
+{
+    struct delivery *delivery = arg;
+    int status = st ? 0 : http_call_status(call);
+    bool stored = status / 100 == 2;
+    delivery->call = NULL;
+    if (stored)
+        delivery->stored = delivery->sending;
+    else
+        delivery->due_ms = loop_now_ms() + (status / 100 == 4 ? REFUSED_MS : RETRY_MS);
+    if (!stored && !delivery->failed)
+        log_event(LOG_INFO, "members", "volume=%s event=list-not-stored status=%d", delivery->name,
+                  status);
+    delivery->failed = !stored;
+}
+
+/* Returns NULL if memory runs out. */
+static struct delivery *delivery_at(struct member_list *list, size_t volume)
+{
+    if (volume >= list->count) {
+        struct delivery **more = (struct delivery **)realloc(
+            (void *)list->deliveries, (volume + 1) * sizeof(struct delivery *));
+        if (!more)
+            return NULL;
+        list->deliveries = more;
+        while (list->count <= volume)
+            more[list->count++] = NULL;
+    }
+    if (!list->deliveries[volume])
+        list->deliveries[volume] = calloc(1, sizeof(struct delivery));
+    return list->deliveries[volume];
+}
+
+void member_list_send(struct member_list *list, size_t volume)
+{
+    struct master *master = list->worker->master;
+    char store[IDENTITY_SIZE + 1];
+    struct delivery *delivery = list->volumes.len ? delivery_at(list, volume) : NULL;
+    if (!delivery || delivery->call || delivery->stored == list->version ||
+        loop_now_ms() < delivery->due_ms)
+        return;
+    delivery->name = volumes_name(master->volumes, volume);
+    delivery->sending = list->version;
+    index_store(master->index, store);
+    buf_clear(&delivery->body);
+    buf_addf(&delivery->body,
+             "{\"store\":\"%s\",\"version\":%" PRIu64 ",\"self\":\"%s\",\"volumes\":[%s]}\n", store,
+             list->version, delivery->name, buf_text(&list->volumes));
+    const struct http_call_spec spec = {.method = "PUT",
+                                        .has_body = true,
+                                        .body = buf_text(&delivery->body),
+                                        .body_length = (int64_t)delivery->body.len,
+                                        .done = delivered,
+                                        .arg = delivery,
+                                        .timeout_ms = ANSWER_MS};
+    bool is_larder = volumes_kind(master->volumes, delivery->name) == VOLUME_LARDER;
+    if (buf_ok(&delivery->body))
+        delivery->call = reach_call(list->worker, delivery->name,
+                                    is_larder ? "/admin/members" : "/.larder/members", &spec);
+}
