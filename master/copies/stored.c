@@ -260,6 +260,8 @@ static void find(struct worker *worker, const struct key *key, struct stored *va
                  void (*found)(void *arg, enum status st), void *arg)
 {
     enum status st = value ? stored_read(worker->master, value) : stored_exists(worker, key);
+    if (st == ST_NOT_FOUND)
+        st = shards_miss(worker->master->shards);
     bool asks = st == ST_SHARD || (value && st == ST_UNKNOWN);
     struct search *search = asks ? malloc(sizeof *search) : NULL;
     if (!search) {

@@ -18,6 +18,7 @@
 #include "master/repair/flag.h"
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
+#include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
@@ -73,8 +74,9 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
     const char *fallback = worker->master->config->fallback_url;
     if (route_if_gone(worker, req, key))
         return;
-    if (!*fallback) {
-        http_reply_status(req, ST_NOT_FOUND, NULL);
+    enum status st = shards_miss(worker->master->shards);
+    if (!*fallback || st != ST_NOT_FOUND) {
+        http_reply_status(req, st, NULL);
         return;
     }
     struct buf url = BUF_INIT;

@@ -59,6 +59,9 @@ struct claims {
     struct http_call *telling; /* the list of shards; NULL: not now */
     struct buf list;           /* … its body */
     uint64_t told_ms;          /* of loop_now_ms() */
+    const char *hold;          /* see claims_hold() */
+    enum vote vote;            /* of the last look */
+    bool owns;                 /* see claims_owns() */
     bool untold;               /* the last list was refused, and the log has that */
     bool ours;                 /* some disk is this store's */
     bool older;                /* … was written to by a newer copy of this index */
@@ -302,8 +305,8 @@ static enum ownership look_at_shards(struct claims *claims, struct volume_report
 }
 
 /* DIR itself is the first of the disks. Where that is ours, so are disks that bear no owner. */
-bool claims_look(struct claims *claims, const char *name, struct volume_report *report,
-                 bool starting)
+static bool look_at_disks(struct claims *claims, const char *name, struct volume_report *report,
+                          bool starting)
 {
     struct master *master = claims->worker->master;
     struct volume_facts facts;
@@ -346,6 +349,10 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
             continue;
         describe_owner(&is, master, has);
         enum ownership owned = ownership_judge(&is, why);
+        if (claims->hold && (owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY)) {
+            owned = OWNERSHIP_WAIT;
+            (void)snprintf(why, sizeof why, "%s", claims->hold);
+        }
         bool of_store = strcmp(has->owner.store, self->store) == 0;
         bool beside = of_store && has->other_shard;
         if (i == 0)
@@ -406,6 +413,7 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
         if (disk->state < state)
             disk->state = state;
     }
+    claims->owns = root == OWNERSHIP_OURS;
     claims->taken = root == OWNERSHIP_OURS && (claims->taken || !report->claims);
     /* An index that is too old for one disk takes no other: that would lock the newer one out. */
     if (idle && !(starting && claims->older)) {
@@ -413,6 +421,52 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
         claim_next(claims);
     }
     return !report->waits && !report->foreign;
+}
+
+/* A master that is not the leader judges no disks, so it goes by the name of the store alone. */
+static enum vote find_vote(const struct claims *claims, const char *name,
+                           const struct volume_report *report)
+{
+    struct master *master = claims->worker->master;
+    struct volume_facts facts;
+    char store[IDENTITY_SIZE + 1];
+    (void)volumes_facts(master->volumes, name, &facts);
+    if (!report->answered || (facts.id[0] && strcmp(facts.id, report->id) != 0))
+        return VOTE_SILENT;
+    if (!report->owners || !report->subvolume_count)
+        return report->foreign ? VOTE_SILENT : VOTE_ACCEPTS;
+    bool follows = master->cluster && !master_term(master);
+    const char *owner = report->owners->owner.store;
+    index_store(master->index, store);
+    if (strcmp(owner, store) != 0)
+        return report->foreign || (follows && owner[0]) ? VOTE_OTHER_STORE : VOTE_UNCLAIMED;
+    if (sharing_is_gone(master, report))
+        return VOTE_SHARD_GONE;
+    return claims->older ? VOTE_NEWER_INDEX : VOTE_ACCEPTS;
+}
+
+bool claims_look(struct claims *claims, const char *name, struct volume_report *report,
+                 bool starting)
+{
+    claims->owns = false;
+    bool ours = look_at_disks(claims, name, report, starting);
+    claims->vote = find_vote(claims, name, report);
+    return ours;
+}
+
+void claims_hold(struct claims *claims, const char *why)
+{
+    claims->hold = why;
+}
+
+enum vote claims_vote(const struct claims *claims)
+{
+    return claims->vote;
+}
+
+bool claims_owns(const struct claims *claims)
+{
+    return claims->owns;
 }
 
 /* --- the end --- */

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
+#include "master/volumes/trust.h"
 
 struct claims;
 struct plain_owner;
@@ -25,6 +26,14 @@ void claims_free(struct claims *claims);
  * known it is this one that is at fault, and the volumes may be read. */
 bool claims_look(struct claims *claims, const char *name, struct volume_report *report,
                  bool starting);
+
+/* Makes the following looks claim nothing. `why` is the result of trust_hold(), and must stay valid
+ * until the next look has returned; NULL ends the hold. */
+void claims_hold(struct claims *claims, const char *why);
+/* Returns what the last look says about this index. */
+enum vote claims_vote(const struct claims *claims);
+/* Returns true if the last look found that this master owns the volume's own directory. */
+bool claims_owns(const struct claims *claims) MUST_CHECK;
 
 /* The last look has found a disk to which a newer copy of this index has written. */
 bool claims_found_newer(const struct claims *claims) MUST_CHECK;

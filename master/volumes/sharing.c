@@ -150,3 +150,19 @@ enum ownership sharing_judge(struct master *master, const char *name, struct vol
     shards_release(master->shards);
     return best;
 }
+
+/* While a shard joins or leaves, the volumes may be a step away from its own map. */
+bool sharing_is_gone(struct master *master, const struct volume_report *report)
+{
+    struct owner_list list;
+    char store[IDENTITY_SIZE + 1];
+    unsigned self = shards_active(master->shards) ? shards_self(master->shards) : 0;
+    index_store(master->index, store);
+    if (!self || !owner_parse_list(&list, buf_text(&report->sharing->list)) ||
+        strcmp(list.store, store) != 0 || !owner_has_left(&list, self))
+        return false;
+    const struct shard_map *map = shards_hold(master->shards);
+    bool moves = list.number && (map->joins == self || map->leaves == self);
+    shards_release(master->shards);
+    return !moves;
+}

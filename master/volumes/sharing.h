@@ -38,4 +38,8 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
 enum ownership sharing_judge(struct master *master, const char *name, struct volume_report *report,
                              enum ownership root, struct buf *tell);
 
+/* Returns true if the volume says that the store no longer has this shard, although the shard's own
+ * map has it. */
+bool sharing_is_gone(struct master *master, const struct volume_report *report) MUST_CHECK;
+
 #endif

@@ -63,6 +63,49 @@ bool shards_are_unknown(struct shards *shards)
     return restored;
 }
 
+void shards_set_doubt(struct shards *shards, enum index_doubt doubt)
+{
+    shards->doubt = doubt;
+}
+
+enum index_doubt shards_doubt(struct shards *shards)
+{
+    return shards ? shards->doubt : DOUBT_NONE;
+}
+
+const char *shards_explain_doubt(enum index_doubt doubt, const char **advice)
+{
+    switch (doubt) {
+    case DOUBT_NO_QUORUM:
+        *advice = "Start the other volumes. If one is gone for good, run 'larder remove-volume "
+                  "--lost HOST:PORT'";
+        return "fewer than half of the volumes have responded since the master started, so it "
+               "cannot tell whether its index is the latest";
+    case DOUBT_NO_VOLUME:
+        *advice = "Start a volume, and add it with 'larder add-volume HOST:PORT' unless it "
+                  "registers itself. If the store had volumes before, this is not its index: is "
+                  "--db right? See larder-recovery(7)";
+        return "the index is new, and no volume has accepted it yet";
+    case DOUBT_OTHER_STORE:
+        *advice = "Start the master with the index of these volumes: is --db right? If that index "
+                  "is lost, see larder-recovery(7)";
+        return "the index is empty, but the volumes hold objects";
+    case DOUBT_SHARD_GONE:
+        *advice = "Stop this master. To use it again, start it with an empty --db and --join URL";
+        return "the volumes say that this shard was removed, or that the store was rebuilt without "
+               "it";
+    default:
+        return NULL;
+    }
+}
+
+enum status shards_miss(struct shards *shards)
+{
+    if (!shards)
+        return ST_NOT_FOUND;
+    return shards->doubt || shards->restored ? ST_LAGGING : ST_NOT_FOUND;
+}
+
 /* --- the index tells --- */
 
 static struct shard_map *read_map(const struct shards *shards, const char *text)
@@ -152,6 +195,8 @@ bool shards_are_cramped(const struct shards *shards)
 
 static bool has_key(struct shards *shards, const struct key *key, bool changes)
 {
+    if (!changes && shards_doubt(shards) >= DOUBT_ASKING)
+        return false;
     if (!shards_active(shards))
         return !shards_are_unknown(shards);
     const struct shard_map *map = shards_hold(shards);
@@ -176,6 +221,8 @@ bool shards_may_change(struct shards *shards, const struct key *key)
 bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
 {
     *other = 0;
+    if (shards_doubt(shards) >= DOUBT_ASKING)
+        return false;
     if (!shards_active(shards))
         return !shards_are_unknown(shards);
     const struct shard_map *map = shards_hold(shards);
@@ -230,6 +277,15 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
     char address[SHARD_ADDRESS];
     const char *why = "does not answer: start its master; 'larder status' tells more";
     bool unknown = shards_are_unknown(shards);
+    enum index_doubt doubt = shards_doubt(shards);
+    if (!shard && doubt >= DOUBT_ASKING) {
+        const char *advice = "Try again, or see 'larder status'";
+        const char *cause = shards_explain_doubt(doubt, &advice);
+        (void)snprintf(text, SHARDS_WHY, "%s. %s",
+                       cause ? cause : "the volumes have not confirmed this master's index yet",
+                       advice);
+        return text;
+    }
     if (shards_address(shards, shard, address))
         why = "does not serve now; try again, or see 'larder status'";
     const struct shard_map *map = shards_hold(shards);

@@ -46,6 +46,25 @@ bool shards_are_unknown(struct shards *shards) MUST_CHECK;
     "Start this master with --join URL of one of them; if all their indexes are lost, 'larder "    \
     "rebuild'"
 
+/* Why the volumes do not confirm that this index is theirs; master/volumes/trust.c decides it. */
+enum index_doubt {
+    DOUBT_NONE,
+    DOUBT_NO_QUORUM, /* keys that the index has are served, but it may lack others */
+    DOUBT_ASKING,    /* reads wait for the first health checks */
+    /* From here on, all reads and writes are refused. */
+    DOUBT_NO_VOLUME,
+    DOUBT_OTHER_STORE,
+    DOUBT_SHARD_GONE
+};
+void shards_set_doubt(struct shards *shards, enum index_doubt doubt);
+enum index_doubt shards_doubt(struct shards *shards);
+/* Returns the cause for operators and sets *advice, or returns NULL if there is nothing to report.
+ */
+const char *shards_explain_doubt(enum index_doubt doubt, const char **advice);
+/* Returns the status for a key that the index lacks: ST_NOT_FOUND, or ST_LAGGING if the index
+ * may be outdated, so that the key may exist all the same. */
+enum status shards_miss(struct shards *shards) MUST_CHECK;
+
 /* The map stands still between these two. Nothing may block there, nor call what else is here. */
 const struct shard_map *shards_hold(struct shards *shards);
 void shards_release(struct shards *shards);

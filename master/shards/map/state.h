@@ -30,7 +30,8 @@ struct purged {
 struct shards {
     struct master *master;
     _Atomic bool active;
-    _Atomic bool unknown;    /* see shards_note_unknown() */
+    _Atomic bool unknown; /* see shards_note_unknown() */
+    _Atomic enum index_doubt doubt;
     _Atomic bool lacks_room; /* the disk of its index is nearly full */
     _Atomic uint64_t roll;   /* see struct shard_report */
     /* Set at the start: */
@@ -46,7 +47,7 @@ struct shards {
     struct peer *peers;          /* of map->shards, in their order */
     uint64_t advanced_ms;        /* loop_now_ms() of the last new list or batch given */
     bool unread;                 /* the index may have another one by now: no key is served */
-    bool restored;               /* index_restored(), as of the map */
+    _Atomic bool restored;       /* index_restored(), as of the map */
     char closed[SHARD_POSITION]; /* keys before it that are to leave get no lock */
     struct purged purged;
 

@@ -37,6 +37,9 @@ static bool wait_look(const struct wait *wait)
     (void)shards_hold(shards);
     bool in_vain = shards->restored || loop_now_ms() >= wait->until_ms;
     shards_release(shards);
+    enum index_doubt doubt = shards_doubt(shards);
+    if (doubt > DOUBT_ASKING || (doubt == DOUBT_ASKING && in_vain))
+        return wait->look(wait, ST_LAGGING);
     return wait->look(wait, in_vain ? ST_SHARD : ST_OK);
 }
 
@@ -96,6 +99,11 @@ static void submit(struct worker *worker, struct pool_job *job, shards_refused *
         refused(job->arg, ST_BUSY, NULL);
 }
 
+static bool is_alone(struct shards *shards)
+{
+    return !shards_active(shards) && !shards_are_unknown(shards);
+}
+
 /* Later batches are not waited for: their records were right when the list was asked for. */
 static bool look_for_batch(const struct wait *wait, enum status failure)
 {
@@ -105,6 +113,7 @@ static bool look_for_batch(const struct wait *wait, enum status failure)
     bool landed = shards_serves(shards) &&
                   (map->number != wait->number || strcmp(map->given, wait->sent) >= 0);
     shards_release(shards);
+    landed = (landed || is_alone(shards)) && shards_doubt(shards) < DOUBT_ASKING;
     if (landed)
         submit(wait->worker, wait->job, wait->refused);
     else if (failure)
@@ -115,7 +124,7 @@ static bool look_for_batch(const struct wait *wait, enum status failure)
 void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused)
 {
     struct shards *shards = worker->master->shards;
-    if (!shards_active(shards) && !shards_are_unknown(shards)) {
+    if (is_alone(shards) && shards_doubt(shards) < DOUBT_ASKING) {
         submit(worker, job, refused);
         return;
     }

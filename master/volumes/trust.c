@@ -1,0 +1,176 @@
+/*
+ * A volume that was offline while a newer copy of the index ran cannot tell an older copy from the
+ * right one. If the older copy claimed that volume, the right index would be locked out of it. So a
+ * master claims nothing until it has a quorum: it has asked every volume once, and more than half
+ * of them have responded. The newer copy had a quorum too, and two majorities share a volume.
+ *
+ * Exactly half is accepted after a short wait, so that a store of two volumes starts when one is
+ * dead. Volumes that are lost (--down-after) or removed are not counted, so that any store starts
+ * in the end. The quorum is needed only once after each start.
+ */
+#include "master/volumes/trust.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/loop.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/index/index_cursor.h"
+#include "master/shards/map/shards.h"
+#include "master/volumes/volumes.h"
+
+enum { TIE_MS = 3000 };
+
+struct trust {
+    struct master *master;
+    enum vote *votes; /* by position in the table of volumes */
+    size_t count;
+    uint64_t started_ms;
+    bool has_quorum;
+    bool has_keys; /* the index was seen to have a key */
+    char hold[256];
+};
+
+struct tally {
+    size_t votes[VOTES]; /* of all volumes of the store */
+    size_t claimed;      /* volumes that this index has claimed before */
+    /* Of the volumes that count for the quorum: */
+    size_t voters, unasked, responded;
+};
+
+static bool has_keys(struct trust *trust)
+{
+    struct index_cursor cursor;
+    if (trust->has_keys)
+        return true;
+    index_cursor_begin(&cursor, trust->master->index, "/", 1, NULL);
+    trust->has_keys = index_cursor_next(&cursor);
+    return index_cursor_end(&cursor) || trust->has_keys;
+}
+
+/* A new store does not wait for volumes that it has never used. A WebDAV server without an identity
+ * stays `fresh` for ever, so every volume counts if the index has keys. */
+static struct tally count_votes(struct trust *trust)
+{
+    struct volumes *volumes = trust->master->volumes;
+    struct tally tally = {.voters = 0};
+    bool all_count = !trust->has_quorum && has_keys(trust);
+    for (size_t i = 0, count = volumes_count(volumes); i < count; i++) {
+        struct volume_facts facts;
+        const char *name = volumes_name(volumes, i);
+        enum vote vote = i < trust->count ? trust->votes[i] : VOTE_UNASKED;
+        if (!volumes_facts(volumes, name, &facts) || facts.removed)
+            continue;
+        tally.votes[vote]++;
+        tally.claimed += !facts.fresh;
+        bool lost = vote == VOTE_SILENT && !volumes_keeps(volumes, name);
+        if (lost || (facts.fresh && !all_count))
+            continue;
+        tally.voters++;
+        tally.unasked += vote == VOTE_UNASKED;
+        tally.responded += vote > VOTE_SILENT;
+    }
+    return tally;
+}
+
+/* The index is about to be marked as outdated (health.c), and must do nothing until then. */
+static bool is_exposed(const struct master *master, const struct tally *tally)
+{
+    return tally->votes[VOTE_NEWER_INDEX] && !master->vouched && !index_restored(master->index);
+}
+
+/* A restored index claims nothing before it is repaired, and the repair reads every volume that the
+ * operator has not left out. */
+static bool reaches_quorum(const struct trust *trust, const struct tally *tally)
+{
+    if (index_restored(trust->master->index))
+        return true;
+    if (tally->unasked || is_exposed(trust->master, tally))
+        return false;
+    if (2 * tally->responded == tally->voters)
+        return !tally->voters || loop_now_ms() - trust->started_ms >= TIE_MS;
+    return 2 * tally->responded > tally->voters;
+}
+
+/* Reads need not wait for the last volume, or for the end of a tie. */
+static enum index_doubt find_doubt(struct trust *trust, const struct tally *tally)
+{
+    const size_t *votes = tally->votes;
+    size_t accepts = votes[VOTE_ACCEPTS] + votes[VOTE_NEWER_INDEX];
+    bool undecided = votes[VOTE_UNASKED] || votes[VOTE_UNCLAIMED];
+    if (votes[VOTE_SHARD_GONE] > accepts)
+        return DOUBT_SHARD_GONE;
+    if (votes[VOTE_OTHER_STORE] >= accepts && !shards_active(trust->master->shards) &&
+        !has_keys(trust)) {
+        if (undecided && (!accepts || votes[VOTE_OTHER_STORE]) && !tally->claimed)
+            return DOUBT_ASKING;
+        if (votes[VOTE_OTHER_STORE] > accepts)
+            return DOUBT_OTHER_STORE;
+        if (!accepts && !tally->claimed)
+            return DOUBT_NO_VOLUME;
+    }
+    if (is_exposed(trust->master, tally))
+        return DOUBT_ASKING;
+    if (trust->has_quorum || 2 * tally->responded > tally->voters)
+        return DOUBT_NONE;
+    if (tally->unasked)
+        return DOUBT_ASKING;
+    return 2 * tally->responded == tally->voters ? DOUBT_NONE : DOUBT_NO_QUORUM;
+}
+
+void trust_update(struct trust *trust)
+{
+    struct tally tally = count_votes(trust);
+    trust->has_quorum = trust->has_quorum || reaches_quorum(trust, &tally);
+    enum index_doubt doubt = find_doubt(trust, &tally);
+    trust->hold[0] = '\0';
+    if (doubt == DOUBT_NO_QUORUM)
+        (void)snprintf(trust->hold, sizeof trust->hold,
+                       "the master does not write to it yet, because only %zu of %zu volumes have "
+                       "responded since the start, and the others may know of a newer index",
+                       tally.responded, tally.voters);
+    shards_set_doubt(trust->master->shards, doubt);
+}
+
+/* Without memory the volume counts as not asked until its next check. */
+bool trust_note(struct trust *trust, size_t volume, enum vote vote)
+{
+    if (volume >= trust->count) {
+        enum vote *more = realloc(trust->votes, (volume + 1) * sizeof *more);
+        if (!more)
+            return false;
+        trust->votes = more;
+        while (trust->count <= volume)
+            more[trust->count++] = VOTE_UNASKED;
+    }
+    if (trust->votes[volume] == vote)
+        return false;
+    bool had_quorum = trust->has_quorum;
+    trust->votes[volume] = vote;
+    trust_update(trust);
+    return trust->has_quorum && !had_quorum;
+}
+
+const char *trust_hold(const struct trust *trust)
+{
+    return trust->has_quorum ? NULL : trust->hold;
+}
+
+struct trust *trust_new(struct master *master)
+{
+    struct trust *trust = calloc(1, sizeof *trust);
+    if (!trust)
+        return NULL;
+    trust->master = master;
+    trust->started_ms = loop_now_ms();
+    trust_update(trust);
+    return trust;
+}
+
+void trust_free(struct trust *trust)
+{
+    if (trust)
+        free(trust->votes);
+    free(trust);
+}
