@@ -24,7 +24,7 @@
 #include "common/http/http_client.h"
 #include "master/context.h"
 #include "master/index/index.h"
-#include "master/shards/start.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/claims.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/plain_owner.h"
@@ -125,6 +125,17 @@ static void note_identity(struct check *check, const char *name, const char *id)
     note(check, name, decide_identity);
 }
 
+/* Also returns true in a store without shards. */
+static bool is_first_shard(struct shards *shards)
+{
+    if (!shards_active(shards))
+        return true;
+    const struct shard_map *map = shards_hold(shards);
+    bool first = shard_map_first(map) == map->self;
+    shards_release(shards);
+    return first;
+}
+
 /* Stores what has changed about the volume's disks. `facts` is a copy, and is changed. */
 static void note_disks(struct check *check, const char *name, struct volume_facts *facts)
 {
@@ -132,7 +143,7 @@ static void note_disks(struct check *check, const char *name, struct volume_fact
     if (check->noting || facts->removed || (facts->fresh && facts->id[0]) ||
         !master_may_write(master) || index_restored(master->index) || index_health(master->index))
         return;
-    check->decides = !shards_active(master->shards) || shards_keep_volumes(master->shards);
+    check->decides = is_first_shard(master->shards);
     if (disks_update(master->volumes, name, check->decides, facts))
         note(check, name, decide_disks);
 }
