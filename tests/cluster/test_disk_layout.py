@@ -40,11 +40,13 @@ class LayoutTest(ClusterTest):
 
     def test_fewer_disks_than_subvolumes(self):
         c = self.store(["sv00", "sv01", "sv02", "sv03"], 10)
-        self.warns(c, "only 4 of its 10 subvolumes (--subvolumes 10), so 60% of its objects go to the root disk")
+        self.warns(c, "only 4 of its 10 subvolumes (--subvolumes 10), so 60% of its objects "
+                      "go to the root disk")
 
     def test_decimal_names(self):
         c = self.store(["sv%02d" % n for n in range(12)], 12)
-        self.warns(c, "disks that get no objects (sv10, sv11), because --subvolumes 12 uses only sv00 to sv0B")
+        self.warns(c, "disks that get no objects (sv10, sv11), because --subvolumes 12 "
+                      "uses only sv00 to sv0B")
         self.warns(c, "names are hexadecimal")
 
 

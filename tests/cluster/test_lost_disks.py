@@ -100,7 +100,8 @@ class DownTest(ClusterTest):
             self.assertNotIn("--lost HOST:PORT'", text)
         self.assertIn(b"unmount it first", refused.stderr)
         self.assertIn(b"--lost", c.larder("remove-volume", volume.address + "/sv01").stderr)
-        self.assertIn(b"or add a volume", c.larder("remove-volume", "--lost", volume.address + "/sv01").stdout)
+        self.assertIn(b"or add a volume",
+                      c.larder("remove-volume", "--lost", volume.address + "/sv01").stdout)
 
 
 class RemovedTest(ClusterTest):

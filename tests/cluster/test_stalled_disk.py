@@ -65,7 +65,8 @@ class StalledTest(ClusterTest):
                 self.assertEqual({write.result() for write in writes}, {201})
                 status = c.larder("status")
                 self.assertEqual(status.returncode, 1)
-                self.assertIn("stalled because syncs do not complete (%s)" % hung.address, status.stdout.decode())
+                self.assertIn("stalled because syncs do not complete (%s)" % hung.address,
+                              status.stdout.decode())
                 key, began = next(keys), time.monotonic()
                 self.assertEqual(put(key), 201)
                 self.assertLess(time.monotonic() - began, 15 * SLOW)
