@@ -184,6 +184,16 @@ static void look_at_backup(struct master *master, struct verdict *verdict)
                     "the volumes have");
 }
 
+static void look_at_doubt(struct master *master, struct verdict *verdict)
+{
+    const char *advice;
+    enum index_doubt doubt = shards_doubt(master->shards);
+    const char *cause = shards_explain_doubt(doubt, &advice);
+    if (cause)
+        verdict_add(verdict, doubt == DOUBT_NO_QUORUM ? VERDICT_SOME_READS : VERDICT_ALL, advice,
+                    "%s", cause);
+}
+
 /* Another master may write where this one does not: then it is sent all changes. */
 static void look_at_cluster(struct master *master, struct verdict *verdict)
 {
@@ -616,6 +626,7 @@ void verdict_of_master(struct master *master, struct verdict *verdict)
     struct shard_view view;
     if (!shards_view(master->shards, &view) || !view.emptied)
         look_at_volumes(master, verdict);
+    look_at_doubt(master, verdict);
 }
 
 void verdict_look(struct master *master, struct verdict *verdict)

@@ -27,9 +27,11 @@
 #include "master/shards/map/shards.h"
 #include "master/volumes/claims.h"
 #include "master/volumes/disks.h"
+#include "master/volumes/members.h"
 #include "master/volumes/plain_owner.h"
 #include "master/volumes/registry.h"
 #include "master/volumes/sharing.h"
+#include "master/volumes/trust.h"
 #include "master/volumes/volumes.h"
 
 /* A silence must be noticed within about a second, --voltimeout included; a few small requests a
@@ -65,6 +67,8 @@ struct health {
     struct check **checks; /* one a volume */
     size_t count;
     unsigned periods;
+    struct trust *trust;
+    struct member_list *members;
     struct index_change restored;    /* that the index is an older copy */
     bool leaving;                    /* disks are let go of; nobody is asked any more */
     struct index_change turn;        /* of several masters: that this one begins */
@@ -252,11 +256,14 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
     char id[IDENTITY_SIZE + 1];
     memcpy(id, report.id, sizeof id);
     bool removed = volumes_is_removed(volumes, name); /* meanwhile */
+    claims_hold(check->claims, trust_hold(check->health->trust));
     bool ours = !removed && claims_look(check->claims, name, &report, !master->vouched);
     if (ours && report.owners)
         master->vouched = true;
     if (claims_found_newer(check->claims))
         count_as_restored(check->health, report.unknown_shards ? report.why : NULL);
+    if (!removed && trust_note(check->health->trust, check->volume, claims_vote(check->claims)))
+        loop_timer_set(check->health->timer, 0); /* the disks may be claimed now */
     sharing_free(&sharing);
     note_if_open(check, name, &report);
     if (volumes_checked(volumes, check->volume, &report))
@@ -364,11 +371,15 @@ static void period_over(void *arg)
         return;
     begin_turn(health);
     grow(health, volumes_count(health->worker->master->volumes));
+    trust_update(health->trust);
+    member_list_update(health->members);
     bool all = health->periods++ % UP_PERIODS == 0;
     struct volumes *volumes = health->worker->master->volumes;
     for (size_t i = 0; i < health->count; i++) {
         bool up = volumes_state(volumes, volumes_name(volumes, i)) == VOLUME_UP;
         bool removed = volumes_is_removed(volumes, volumes_name(volumes, i));
+        if (!removed && claims_owns(health->checks[i]->claims))
+            member_list_send(health->members, i);
         if (removed && health->checks[i]->call) /* it may be writing an owner */
             continue;
         if (removed) /* does nothing where none of its disks is ours */
@@ -387,8 +398,10 @@ struct health *health_new(struct worker *worker)
         return NULL;
     health->worker = worker;
     health->timer = loop_timer_new(worker->loop, period_over, health);
-    if (!health->timer) {
-        free(health);
+    health->trust = trust_new(worker->master);
+    health->members = member_list_new(worker);
+    if (!health->timer || !health->trust || !health->members) {
+        health_free(health);
         return NULL;
     }
     loop_timer_set(health->timer, 0);
@@ -412,6 +425,8 @@ void health_free(struct health *health)
         registry_change_free(&health->checks[i]->note);
         free(health->checks[i]);
     }
+    member_list_free(health->members);
+    trust_free(health->trust);
     index_change_free(&health->turn);
     index_change_free(&health->restored);
     free(health->checks);
