@@ -13,6 +13,7 @@
 #include "common/access/secret.h"
 #include "common/base/text.h"
 #include "common/format/address.h"
+#include "common/format/origin.h"
 #include "common/format/placement.h"
 
 enum { ABANDON_AFTER_MS = 7 * 86400000 };
@@ -237,6 +238,35 @@ static bool read_fallback(struct config *config)
     return true;
 }
 
+/* Normalizes an origin of --cors in place. */
+static bool read_origin(char *text)
+{
+    char origin[ORIGIN_SIZE];
+    if (!strcmp(text, "*"))
+        return true;
+    if (!check_address("cors", text, origin_normalize(text, origin),
+                       "origins with their scheme, such as https://app.example, or '*'"))
+        return false;
+    (void)snprintf(text, strlen(text) + 1, "%s", origin);
+    return true;
+}
+
+/* Reduces --s3-domain to a plain domain name. An empty option counts as not given. */
+static bool read_s3_domain(struct config *config)
+{
+    char domain[ORIGIN_SIZE], *text = config->s3_domain;
+    if (!*text) {
+        free(text);
+        config->s3_domain = NULL;
+        return true;
+    }
+    if (!check_address("s3-domain", text, origin_domain(text, domain),
+                       "one domain name, such as s3.example for the host BUCKET.s3.example"))
+        return false;
+    (void)snprintf(text, strlen(text) + 1, "%s", domain);
+    return true;
+}
+
 static bool complete_settings(struct config *config)
 {
     config->overwrite = overwrite == OPTION_ON;
@@ -266,9 +296,10 @@ static bool complete(struct config *config)
         if (!read_etcd_address(config->cluster.items[i]))
             return false;
     for (size_t i = 0; i < config->cors.count; i++)
-        if (strcmp(config->cors.items[i], "*") != 0 && !strstr(config->cors.items[i], "://"))
-            return complain(
-                "--cors takes origins with their scheme, as https://app.example, or '*'");
+        if (!read_origin(config->cors.items[i]))
+            return false;
+    if (config->s3_domain && !read_s3_domain(config))
+        return false;
     char fault[SECRET_WHY];
     if (!secret_setup(config->secret, fault))
         return complain(fault);

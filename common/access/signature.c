@@ -157,15 +157,16 @@ static bool matches(const struct signer *s, const char *given)
     return crypto_unhex(given, bytes) && crypto_equal(bytes, s->last, sizeof bytes);
 }
 
-static bool signs_enough(const struct http_head *head, const char *names)
+/* Returns the name of a header that must be signed but is not among `names`, or NULL. */
+static const char *find_unsigned(const struct http_head *head, const char *names)
 {
     for (size_t i = 0; i < head->field_count; i++) {
         const char *name = head->fields[i].name;
         if (strncasecmp(name, "x-amz-", 6) == 0 && strcasecmp(name, HASH_FIELD) != 0 &&
             !canonical_lists(names, name))
-            return false;
+            return name;
     }
-    return canonical_lists(names, "host");
+    return canonical_lists(names, "host") ? NULL : "Host";
 }
 
 static enum status check_v4(struct check *c, const struct claim *claim)
@@ -176,7 +177,7 @@ static enum status check_v4(struct check *c, const struct claim *claim)
     if (!scope || !claim->names || !claim->signature || !set_date(s, claim->when) ||
         !set_scope(s, scope))
         return ST_AUTHORIZATION;
-    if (!signs_enough(c->head, claim->names))
+    if (find_unsigned(c->head, claim->names))
         return ST_FIELD_UNSIGNED;
     if (!derive_key(s, find_secret(c, access_key)))
         return ST_NO_MEMORY;
@@ -379,4 +380,45 @@ enum status signature_check(struct credentials *credentials, const struct http_h
         *signer = (struct signer){0};
     }
     return st;
+}
+
+/* --- Explanations --- */
+
+/* Copies the list of signed headers. Returns false if there is no version 4 signature. */
+static bool read_signed_names(const struct http_head *head, char *names, size_t size)
+{
+    if (key_query_has(head->query, head->query_len, "X-Amz-Credential"))
+        return key_query(head->query, head->query_len, "X-Amz-SignedHeaders", names, size) > 0;
+    const char *field = http_head_field(head, "Authorization");
+    const char *list = field ? strstr(field, "SignedHeaders=") : NULL;
+    if (!list)
+        return false;
+    list += strlen("SignedHeaders=");
+    snprintf(names, size, "%.*s", (int)strcspn(list, ", "), list);
+    return true;
+}
+
+const char *signature_explain(const struct http_head *head, enum status st, char why[SIGNATURE_WHY])
+{
+    char names[HTTP_HEAD_MAX];
+    if ((st != ST_SIGNATURE && st != ST_BODY_SIGNED && st != ST_FIELD_UNSIGNED) ||
+        !read_signed_names(head, names, sizeof names))
+        return NULL;
+    const char *name = find_unsigned(head, names);
+    if (name) {
+        snprintf(why, SIGNATURE_WHY,
+                 "the header '%.64s' is not signed, but Host and all x-amz- headers of the request "
+                 "must be signed. Sign it, or check whether a proxy adds it",
+                 name);
+        return why;
+    }
+    for (char *rest = names; (name = strsep(&rest, ";"));)
+        if (*name && !http_head_field(head, name)) {
+            snprintf(why, SIGNATURE_WHY,
+                     "the signature does not match, because the signed header '%.64s' is missing "
+                     "from the request. Send it, or check whether a proxy removes it",
+                     name);
+            return why;
+        }
+    return NULL;
 }

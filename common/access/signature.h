@@ -35,6 +35,13 @@ enum status signature_check(struct credentials *credentials, const struct http_h
                             const struct signature_context *context,
                             struct signer *signer) MUST_CHECK;
 
+enum { SIGNATURE_WHY = 320 };
+
+/* Explains a failure `st` of signature_check() by naming a header that is signed but missing, or
+ * present but not signed. Returns `why`, or NULL if no header is to blame. */
+const char *signature_explain(const struct http_head *head, enum status st,
+                              char why[SIGNATURE_WHY]);
+
 /* Checks the signature `given` to the next chunk, or to the trailer, whose bytes have that digest.
  * ST_SIGNATURE, ST_NO_MEMORY. */
 enum status signature_check_chunk(struct signer *signer, bool trailer,

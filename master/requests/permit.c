@@ -92,6 +92,7 @@ bool permit_request(struct credentials *credentials, struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
     const char *why = NULL;
+    char explanation[SIGNATURE_WHY];
     enum status st;
     if (is_open(head))
         return true;
@@ -100,6 +101,8 @@ bool permit_request(struct credentials *credentials, struct http_request *req)
         st = why ? ST_SIGNATURE : ST_OK;
     } else {
         st = check_account(credentials, req, &why);
+        if (!why)
+            why = signature_explain(head, st, explanation);
     }
     if (st == ST_UNSIGNED) {
         why = advice_to_unsigned(head);

@@ -24,61 +24,9 @@
 #include "master/requests/input.h"
 #include "master/requests/permit.h"
 #include "master/requests/relay.h"
+#include "master/requests/supported.h"
 #include "master/requests/welcome.h"
 #include "master/shards/route.h"
-
-/* --- what larder does not do ---
- *
- * Ignored, it would be taken for a plain PUT or DELETE of the whole value: writing a part of a
- * value, requests of S3 about a key that are not for its value, and bodies in a framing of S3's
- * own. Such a request is answered before its body is read. */
-
-#define IN_PARTS                                                                                   \
-    "uploads in parts are not known on this port: PUT the value whole, or give S3's clients the "  \
-    "port of --s3"
-#define NOT_THE_VALUE "a key has nothing but its value here: what S3 keeps beside it is not known"
-
-/* In the query of S3's requests. Other parameters mean nothing, and are ignored. */
-static const struct {
-    const char *name, *why;
-} unsupported[] = {
-    {"partNumber", IN_PARTS},   {"uploadId", IN_PARTS},        {"uploads", IN_PARTS},
-    {"acl", NOT_THE_VALUE},     {"legal-hold", NOT_THE_VALUE}, {"retention", NOT_THE_VALUE},
-    {"tagging", NOT_THE_VALUE},
-};
-
-/* S3 clients say it in one of two places, or in both. */
-static bool has_own_chunks(const struct http_request *req)
-{
-    const char *digest = http_request_field(req, "x-amz-content-sha256");
-    const char *encoding = http_request_field(req, "Content-Encoding");
-    return (digest && strncmp(digest, "STREAMING-", strlen("STREAMING-")) == 0) ||
-           (encoding && strcasestr(encoding, "aws-chunked"));
-}
-
-static bool refuse_unsupported(struct http_request *req)
-{
-    size_t query_len;
-    const char *why = NULL;
-    enum status st = ST_NOT_IMPLEMENTED;
-    (void)http_request_query(req, &query_len);
-    for (size_t i = 0; query_len && !why && i < sizeof unsupported / sizeof unsupported[0]; i++)
-        if (http_request_has(req, unsupported[i].name))
-            why = unsupported[i].why;
-    if (!why && http_request_field(req, "Content-Range")) {
-        st = ST_BAD_REQUEST; /* RFC 9110, 14.5 */
-        why = "a value can only be written whole, and this is a part of one (Content-Range): send "
-              "all of it (curl: without -C and -r)";
-    } else if (!why && has_own_chunks(req)) {
-        why = "the body has a framing of its own (aws-chunked), which is not known here: send the "
-              "value as it is (S3 clients: x-amz-content-sha256: UNSIGNED-PAYLOAD)";
-    }
-    if (why)
-        http_reply_status(req, st, why);
-    return why != NULL;
-}
-
-/* --- where it goes --- */
 
 static void route_copy(struct worker *worker, struct http_request *req, const struct key *key)
 {
@@ -92,11 +40,9 @@ static void route_copy(struct worker *worker, struct http_request *req, const st
 static void route_change(struct worker *worker, struct http_request *req, const struct key *key)
 {
     const struct edit_flow *flow = NULL;
-    if (refuse_unsupported(req)) /* also where S3 would POST */
-        return;
     switch (http_request_method(req)) {
     case HTTP_PUT:
-        if (!http_request_has_body(req) && http_request_has(req, "from")) {
+        if (http_request_has(req, "from")) {
             route_copy(worker, req, key);
             return;
         }
@@ -148,7 +94,7 @@ static void route(struct worker *worker, struct http_request *req)
     if (len >= 7 && memcmp(path, "/admin/", 7) == 0 && !tends_own) {
         if (!strncmp(path, FOREIGN_PATH "/", strlen(FOREIGN_PATH "/")))
             anywhere_asked(worker, req);
-        else
+        else if (supported_on_admin(req))
             admin_start(worker, req);
         return;
     }
@@ -167,6 +113,8 @@ static void route(struct worker *worker, struct http_request *req)
     /* "/%61dmin/x" is the same key as "/admin/x", so it is reserved as well. */
     if (!st && key.len >= 7 && memcmp(key.bytes, "/admin/", 7) == 0 && !tends_own)
         st = ST_NOT_FOUND;
+    if (!st && !supported_on_key(req))
+        return;
     if (st)
         http_reply_status(req, st,
                           st == ST_BAD_REQUEST

@@ -9,114 +9,21 @@
  */
 #include "master/s3/door.h"
 
-#include <stdlib.h>
+#include <stdatomic.h>
 #include <string.h>
-#include <strings.h>
 
+#include "common/access/query_headers.h"
+#include "common/base/log.h"
 #include "common/http/http_latency.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/stored.h"
 #include "master/requests/cors.h"
+#include "master/s3/dispatch.h"
+#include "master/s3/host.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
-
-enum target { STORE, BUCKET, OBJECT };
-enum needs {
-    READS = 1,     /* the right to read its key; without either, some right in the bucket: */
-    WRITES = 2,    /* … the operation looks closer */
-    NO_BUCKET = 4, /* it sees to that itself */
-    VALUE = 8,     /* its key has one */
-    AT_KEY = 16,   /* it runs at the shard of its key, */
-    AT_PART = 32   /* … of its part */
-};
-
-/* The first that fits is meant. Parameters that are not named here or in settings.c mean nothing.
- */
-static const struct s3_operation {
-    enum target target;
-    enum http_method method; /* GET stands for HEAD, too */
-    const char *parameter;
-    unsigned needs;
-    void (*start)(struct s3 *s3);
-} operations[] = {
-    {OBJECT, HTTP_GET, "uploadId", WRITES, s3_list_parts},
-    {OBJECT, HTTP_GET, "acl", READS | VALUE, s3_get_setting},
-    {OBJECT, HTTP_GET, "tagging", READS | VALUE, s3_get_setting},
-    {OBJECT, HTTP_GET, "attributes", READS | NO_BUCKET, s3_get_attributes},
-    {OBJECT, HTTP_GET, NULL, READS | NO_BUCKET, s3_get_object},
-    {OBJECT, HTTP_PUT, "uploadId", WRITES | AT_PART, s3_upload_part},
-    {OBJECT, HTTP_PUT, "partNumber", WRITES, s3_upload_part},
-    {OBJECT, HTTP_PUT, "acl", WRITES | VALUE, s3_put_acl},
-    {OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY, s3_put_object},
-    {OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload},
-    {OBJECT, HTTP_POST, "uploadId", WRITES | AT_KEY, s3_complete_upload},
-    {OBJECT, HTTP_DELETE, "uploadId", WRITES, s3_abort_upload},
-    {OBJECT, HTTP_DELETE, NULL, WRITES | AT_KEY, s3_delete_object},
-    {BUCKET, HTTP_HEAD, NULL, 0, s3_head_bucket},
-    {BUCKET, HTTP_GET, "uploads", 0, s3_list_uploads},
-    {BUCKET, HTTP_GET, "versions", 0, s3_list_versions},
-    {BUCKET, HTTP_GET, NULL, 0, s3_list_objects},
-    {BUCKET, HTTP_PUT, "acl", WRITES, s3_put_acl},
-    {BUCKET, HTTP_PUT, NULL, NO_BUCKET, s3_create_bucket},
-    {BUCKET, HTTP_POST, "delete", 0, s3_delete_objects},
-    {BUCKET, HTTP_DELETE, NULL, WRITES, s3_delete_bucket},
-    {STORE, HTTP_GET, NULL, NO_BUCKET, s3_list_buckets},
-};
-
-static bool reads(const struct s3 *s3)
-{
-    return s3->head->method == HTTP_GET || s3->head->method == HTTP_HEAD;
-}
-
-/* `DELETE /bucket?policy` must not be taken for `DELETE /bucket`. */
-static const struct s3_operation *choose(const struct s3 *s3)
-{
-    static const struct s3_operation get_setting = {.start = s3_get_setting};
-    enum target target = !s3->bucket_len ? STORE : s3->key.len == s3->bucket_len ? BUCKET : OBJECT;
-    for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++) {
-        const struct s3_operation *op = &operations[i];
-        if (op->target != target ||
-            (op->method == HTTP_GET ? !reads(s3) : op->method != s3->head->method))
-            continue;
-        if (!op->parameter && s3_names_setting(s3))
-            return reads(s3) && target == BUCKET ? &get_setting : NULL;
-        if (!op->parameter || s3_has(s3, op->parameter))
-            return op;
-    }
-    return NULL;
-}
-
-/* Fields are ignored where they are not known. Who sends one of these relies on it. */
-static bool asks_too_much(const struct s3 *s3)
-{
-    static const char *const fields[] = {"x-amz-server-side-encryption-customer-algorithm",
-                                         "x-amz-object-lock-mode",
-                                         "x-amz-write-offset-bytes",
-                                         "x-amz-if-match-size",
-                                         "x-amz-if-match-last-modified-time",
-                                         "Content-Range"};
-    for (size_t i = 0; !reads(s3) && i < sizeof fields / sizeof fields[0]; i++)
-        if (s3_field(s3, fields[i]))
-            return true;
-    /* In a signed URL: ignored, it would make an empty value of the copy. */
-    return !reads(s3) && s3_has(s3, "x-amz-copy-source") && !s3_field(s3, "x-amz-copy-source");
-}
-
-/* BUCKET of BUCKET.DOMAIN[:PORT]; "" for any other host. */
-static void bucket_of_host(const struct worker *worker, const struct http_head *head,
-                           char bucket[KEY_BUCKET_MAX + 1])
-{
-    const char *domain = worker->master->config->s3_domain;
-    const char *host = domain ? http_head_field(head, "Host") : NULL;
-    size_t len = host ? strcspn(host, ":") : 0;
-    size_t tail = host ? strcspn(domain, ":") + 1 : 0;
-    bucket[0] = 0;
-    if (len > tail && len - tail <= KEY_BUCKET_MAX && host[len - tail] == '.' &&
-        !strncasecmp(host + len - tail + 1, domain, tail - 1))
-        *(char *)mempcpy(bucket, host, len - tail) = 0;
-}
 
 static enum s3_error read_target(struct s3 *s3, const char *host_bucket)
 {
@@ -163,7 +70,7 @@ static void door_passed(void *arg, enum status st)
     if (st || s3->operation->needs & NO_BUCKET)
         door_entered(s3, st);
     else
-        s3_find_bucket(s3, &s3->key, !reads(s3), door_entered);
+        s3_find_bucket(s3, &s3->key, !s3_reads(s3), door_entered);
 }
 
 /* 0: it runs at this one. */
@@ -181,11 +88,11 @@ static void pass_gate(struct s3 *s3)
     const struct master *master = s3->worker->master;
     struct cluster *cluster = master->cluster;
     unsigned shard = other_shard(s3);
-    if (shard || (cluster && !reads(s3) && !cluster_may_write(cluster))) {
+    if (shard || (cluster && !s3_reads(s3) && !cluster_may_write(cluster))) {
         s3_forward(s3, shard);
     } else if (cluster && cluster_why_void(cluster)) {
         s3_fail(s3, ST_LAGGING, cluster_why_void(cluster));
-    } else if (!cluster || !reads(s3) || master->config->stale_reads) {
+    } else if (!cluster || !s3_reads(s3) || master->config->stale_reads) {
         door_passed(s3, ST_OK);
     } else if (cluster_is_attaching(cluster)) {
         s3_fail(s3, ST_LAGGING, NULL);
@@ -196,34 +103,73 @@ static void pass_gate(struct s3 *s3)
     }
 }
 
+/* Returns false if the request was refused. */
+static bool authenticate(struct s3 *s3)
+{
+    char why[SIGNATURE_WHY];
+    const struct signature_context context = {
+        .now_ms = loop_wall_ms(),
+        .host_bucket = s3->host_bucket[0] ? s3->host_bucket : NULL,
+        .basic = s3->hops || http_request_is_private(s3->req)};
+    enum status st =
+        signature_check(s3->worker->master->credentials, s3->sent, &context, &s3->signer);
+    if (st)
+        s3_fail(s3, st, signature_explain(s3->sent, st, why));
+    return !st;
+}
+
+/* Returns false if the request was refused. */
+static bool merge_query_headers(struct s3 *s3)
+{
+    enum status st = query_headers_merge(s3->sent, &s3->merged);
+    if (st == ST_BAD_REQUEST)
+        s3_refuse(s3, S3_InvalidArgument,
+                  "An x-amz- query parameter is not valid as a header, or is given twice with "
+                  "different values. Send each one once, without control characters");
+    else if (st)
+        s3_fail(s3, st, NULL);
+    else if (s3->merged)
+        s3->head = s3->merged;
+    return !st;
+}
+
+/* The allow list has refused every algorithm except AES256. */
+static void warn_of_encryption(const struct s3 *s3)
+{
+    static atomic_flag warned = ATOMIC_FLAG_INIT;
+    const char *algorithm = s3_reads(s3) ? NULL : s3_field(s3, "x-amz-server-side-encryption");
+    if (algorithm && *algorithm && !atomic_flag_test_and_set(&warned))
+        log_event(LOG_WARN, "s3",
+                  "request=%s warning=\"A client asked for server-side encryption (AES256), but "
+                  "nothing is encrypted: larder stores objects as they are sent. Use encrypted "
+                  "disks, or encrypt in the client. This is logged only once.\"",
+                  http_request_id(s3->req));
+}
+
 static void door_open(struct s3 *s3)
 {
-    struct credentials *credentials = s3->worker->master->credentials;
-    char *bucket = s3->host_bucket;
     char version[8];
     if (!s3->hops) /* else the first master has seen to the host, and to the connection */
-        bucket_of_host(s3->worker, s3->head, bucket);
-    const struct signature_context context = {.now_ms = loop_wall_ms(),
-                                              .host_bucket = bucket[0] ? bucket : NULL,
-                                              .basic =
-                                                  s3->hops || http_request_is_private(s3->req)};
-    enum status st =
-        credentials ? signature_check(credentials, s3->head, &context, &s3->signer) : ST_OK;
-    enum s3_error error = read_target(s3, bucket);
+        s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
+    if (!authenticate(s3) || !merge_query_headers(s3))
+        return;
+    enum s3_error error = read_target(s3, s3->host_bucket);
+    if (error) {
+        s3_refuse(s3, error, NULL);
+        return;
+    }
+    if (!s3_dispatch(s3))
+        return;
     long version_len =
         key_query(s3->head->query, s3->head->query_len, "versionId", version, sizeof version);
-    if (st)
-        s3_fail(s3, st, NULL);
-    else if (error)
-        s3_refuse(s3, error, NULL);
-    else if (!(s3->operation = choose(s3)) || asks_too_much(s3))
-        s3_refuse(s3, S3_NotImplemented, NULL);
-    else if (!is_allowed(s3))
+    if (!is_allowed(s3)) {
         s3_fail(s3, ST_DENIED, NULL);
-    else if (version_len < -1 || (version_len > 0 && strcmp(version, "null") != 0))
+    } else if (version_len < -1 || (version_len > 0 && strcmp(version, "null") != 0)) {
         s3_refuse(s3, S3_NoSuchVersion, NULL);
-    else
+    } else {
+        warn_of_encryption(s3);
         pass_gate(s3);
+    }
 }
 
 void s3_handle(struct http_request *req, void *arg)
@@ -241,7 +187,7 @@ static bool names_object(const struct worker *worker, const struct http_head *he
         return false;
     if (memchr(head->path + 1, '/', head->path_len - 2))
         return true;
-    bucket_of_host(worker, head, bucket);
+    s3_bucket_of_host(worker->master->config->s3_domain, head, bucket);
     return bucket[0] != 0;
 }
 

@@ -44,6 +44,11 @@ const char *s3_why(enum status st)
 {
     if (st == ST_NOT_FOUND || st == ST_FIELDS_TOO_LARGE || st == ST_LENGTH_REQUIRED)
         return s3_errors[s3_error_of(st)].text;
+    if (st == ST_UNSIGNED)
+        return "The request is not signed, and anonymous clients are not allowed to do this. Give "
+               "the S3 client an access key and its secret key, or use a presigned URL";
+    if (st == ST_LAGGING)
+        return "This master is not up to date. Try again, or use another master";
     return st == ST_EXISTS ? "the key exists, and this master runs with --no-overwrite"
                            : status_text(st);
 }

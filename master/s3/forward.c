@@ -172,7 +172,7 @@ static void watched(void *arg)
 static struct http_call *call_writer(struct forward *forward)
 {
     const struct s3 *s3 = forward->s3;
-    const struct http_head *head = s3->head;
+    const struct http_head *head = s3->sent;
     struct buf url = BUF_INIT, lines = BUF_INIT;
     buf_addf(&url, "%s%s" S3_FORWARDED "%.*s?%.*s", url_scheme(), forward->writer,
              (int)head->path_len, head->path, (int)head->query_len, head->query);
@@ -298,6 +298,6 @@ bool s3_unwrap(struct s3 *s3)
             head->fields[head->field_count++] =
                 (struct http_field){field->name + strlen(WRAP), field->value};
     }
-    s3->head = s3->unwrapped = head;
+    s3->head = s3->sent = s3->unwrapped = head;
     return true;
 }

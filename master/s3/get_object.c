@@ -5,7 +5,9 @@
 
 #include "common/format/kept_fields.h"
 #include "common/http/conditions.h"
+#include "master/context.h"
 #include "master/copies/stored.h"
+#include "master/requests/cors.h"
 #include "master/requests/input.h"
 #include "master/requests/relay.h"
 #include "master/s3/joined.h"
@@ -74,6 +76,8 @@ static void describe(void *arg, const struct stored *value, char *lines, int sta
             http_reply_field(s3->req, name, text);
         if (is_checksum && checksum)
             http_reply_field(s3->req, "x-amz-checksum-type", "FULL_OBJECT");
+        if (kept_fields_is_users(name))
+            cors_expose(s3->worker->master->config, s3->req, name);
     }
     for (size_t i = 0; s3->head->query_len && i < OVERRIDES; i++) {
         struct buf text = BUF_INIT;
@@ -96,9 +100,27 @@ static void over(void *arg, enum status st)
         s3_fail_reading(s3, &s3->key, st);
 }
 
+/* Without a signature, anyone could make a link that serves a public image as HTML. Basic
+ * authentication does not count, because a browser adds it to any link. */
+static bool has_unsigned_override(const struct s3 *s3)
+{
+    if (!s3->worker->master->credentials || s3->signer.has_key || s3->signer.version2)
+        return false;
+    for (size_t i = 0; i < OVERRIDES; i++)
+        if (s3_has(s3, overrides[i].parameter))
+            return true;
+    return false;
+}
+
 void s3_get_object(struct s3 *s3)
 {
     static const struct relay_door door = {narrow, describe, over};
+    if (has_unsigned_override(s3)) {
+        s3_refuse(s3, S3_InvalidRequest,
+                  "Only a signed request can override response headers. Remove the response- "
+                  "parameters, or use a presigned URL");
+        return;
+    }
     if (s3_has(s3, "partNumber")) {
         struct part *part = s3_state(s3, sizeof *part, NULL);
         if (!part)

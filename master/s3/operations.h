@@ -25,8 +25,9 @@ void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st);
 /* settings.c */
 void s3_get_setting(struct s3 *s3);
 void s3_put_acl(struct s3 *s3);
-/* True where the query says that neither the value nor the bucket itself is meant. */
-bool s3_names_setting(const struct s3 *s3);
+void s3_delete_setting(struct s3 *s3);
+/* Returns the name of the bucket setting that the query names, or NULL. */
+const char *s3_named_setting(const struct s3 *s3);
 
 /* lists.c */
 void s3_list_objects(struct s3 *s3);

@@ -21,7 +21,7 @@ struct s3 *s3_new(struct worker *worker, struct http_request *req)
     }
     s3->worker = worker;
     s3->req = req;
-    s3->head = http_request_head(req);
+    s3->head = s3->sent = http_request_head(req);
     http_reply_field(req, "x-amz-request-id", http_request_id(req));
     return s3;
 }
@@ -55,6 +55,7 @@ void s3_free(struct s3 *s3)
     account_release(s3->signer.account);
     loop_timer_free(s3->timer);
     buf_free(&s3->xml);
+    free(s3->merged);
     free(s3->unwrapped);
     free(s3);
 }
@@ -73,6 +74,11 @@ enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path
     if (key->len < *bucket_len)
         memcpy(key->bytes + key->len++, "/", 2);
     return strncmp(key->bytes, "/admin/", 7) ? S3_OK : S3_InvalidBucketName;
+}
+
+bool s3_reads(const struct s3 *s3)
+{
+    return s3->head->method == HTTP_GET || s3->head->method == HTTP_HEAD;
 }
 
 const char *s3_field(const struct s3 *s3, const char *name)
@@ -259,21 +265,4 @@ void s3_answer(struct s3 *s3, int status)
         http_reply(s3->req, buf_ok(xml) ? status : 500, NULL, 0);
     }
     s3_free(s3);
-}
-
-void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
-{
-    buf_clear(&s3->xml);
-    s3->root = "Error";
-    buf_adds(&s3->xml, "<Error>");
-    s3_xml(s3, "Code", s3_errors[error].code);
-    s3_xml(s3, "Message", why ? why : s3_errors[error].text);
-    s3_xml_bytes(s3, "Resource", s3->head->path, s3->head->path_len, false);
-    s3_xml(s3, "RequestId", http_request_id(s3->req));
-    s3_answer(s3, s3_errors[error].http);
-}
-
-void s3_fail(struct s3 *s3, enum status st, const char *why)
-{
-    s3_refuse(s3, s3_error_of(st), why ? why : s3_why(st));
 }

@@ -19,8 +19,10 @@
 struct s3 {
     struct worker *worker;
     struct http_request *req;
-    const struct http_head *head; /* as the client sent it: path and fields are taken from here */
-    struct http_head *unwrapped;  /* the same, where another master has passed it on; else NULL */
+    const struct http_head *sent; /* the request as the client sent and signed it */
+    const struct http_head *head; /* the same with the headers from its query, for operations */
+    struct http_head *unwrapped;  /* owns `sent` if another master has forwarded the request */
+    struct http_head *merged;     /* owns `head` if it differs from `sent` */
     unsigned hops;                /* masters of a store with shards that have passed it on */
     char host_bucket[KEY_BUCKET_MAX + 1]; /* where the host names it; else "" */
     struct signer signer;
@@ -55,6 +57,8 @@ void s3_free(struct s3 *s3);
 /* Reads "/BUCKET[/NAME]", percent-encoded. */
 enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path,
                            size_t len) MUST_CHECK;
+/* Returns whether the method is GET or HEAD. */
+bool s3_reads(const struct s3 *s3);
 const char *s3_field(const struct s3 *s3, const char *name);
 /* Whether the query has a parameter. Appends its value; false: that is malformed. */
 bool s3_has(const struct s3 *s3, const char *name);

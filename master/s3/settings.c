@@ -4,6 +4,8 @@
  */
 #include <string.h>
 
+#include "master/config.h"
+#include "master/context.h"
 #include "master/s3/document.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -32,30 +34,18 @@ static const struct setting {
     {"encryption", .error = S3_ServerSideEncryptionConfigurationNotFoundError},
 };
 
-/* They make another operation of a request, too. */
-static const char *const others[] = {"abac",          "analytics",  "append",
-                                     "attributes",    "delete",     "intelligent-tiering",
-                                     "inventory",     "legal-hold", "metadataConfiguration",
-                                     "metadataTable", "metrics",    "policyStatus",
-                                     "renameObject",  "restore",    "retention",
-                                     "session",       "torrent",    "uploadId",
-                                     "uploads"};
-
 static const struct setting *find(const struct s3 *s3)
 {
-    static const struct setting other = {.error = S3_NotImplemented};
-    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++)
+    for (size_t i = 0; s3->head->query_len && i < sizeof settings / sizeof settings[0]; i++)
         if (s3_has(s3, settings[i].parameter))
             return &settings[i];
-    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
-        if (s3_has(s3, others[i]))
-            return &other;
     return NULL;
 }
 
-bool s3_names_setting(const struct s3 *s3)
+const char *s3_named_setting(const struct s3 *s3)
 {
-    return s3->head->query_len && find(s3);
+    const struct setting *setting = find(s3);
+    return setting ? setting->parameter : NULL;
 }
 
 void s3_get_setting(struct s3 *s3)
@@ -79,6 +69,37 @@ void s3_get_setting(struct s3 *s3)
                  "</Grantee><Permission>FULL_CONTROL</Permission></Grant></AccessControlList>");
     }
     s3_answer(s3, 200);
+}
+
+/* Returns whether the credentials file gives anonymous clients access to a part of the bucket. */
+static bool is_public(const struct s3 *s3)
+{
+    struct credentials *credentials = s3->worker->master->credentials;
+    struct account *anonymous;
+    if (!credentials || !credentials_find(credentials, NULL, &anonymous))
+        return false;
+    bool sees = account_sees(anonymous, s3->key.bytes, s3->bucket_len);
+    account_release(anonymous);
+    return sees;
+}
+
+/* Deleting a setting that is not set succeeds, unless the client would conclude that it has revoked
+ * access which the master's own configuration still grants. */
+void s3_delete_setting(struct s3 *s3)
+{
+    enum s3_error unset = find(s3)->error;
+    if (!unset || unset == S3_ObjectLockConfigurationNotFoundError)
+        s3_refuse(s3, S3_NotImplemented, NULL);
+    else if (unset == S3_NoSuchCORSConfiguration && s3->worker->master->config->cors.count)
+        s3_refuse(s3, S3_NotImplemented,
+                  "CORS cannot be turned off for one bucket, because --cors enables it for the "
+                  "whole store. Change that option on the master");
+    else if (unset == S3_NoSuchBucketPolicy && is_public(s3))
+        s3_refuse(s3, S3_NotImplemented,
+                  "The bucket has no policy, but it would stay public. To make it private, change "
+                  "the 'anonymous' line in the master's --credentials file");
+    else
+        s3_answer(s3, 204);
 }
 
 /* --- an access list may be set to what it is --- */

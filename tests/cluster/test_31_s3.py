@@ -69,9 +69,10 @@ class BucketTest(S3Test):
         for name in ("tagging", "policy", "cors", "versioning", "retention", "attributes"):
             for path in (b, key):
                 self.refused(s3.put(path, b"<x/>", **{name: ""}), 501, "NotImplemented")
-                self.refused(s3.delete(path, **{name: ""}), 501, "NotImplemented")
+                unset = name == "tagging" or (path == b and name in ("policy", "cors"))
+                self.expect(s3.delete(path, **{name: ""}), 204 if unset else 501)
         self.refused(s3.put(key, b"w", {"Content-Range": "bytes 1-1/2"}), 501, "NotImplemented")
-        self.refused(s3.put(key, b"", x_amz_copy_source="a/b"), 501, "NotImplemented")
+        self.refused(s3.put(key, b"", x_amz_copy_source="a/b"), 404, "NoSuchBucket")
         self.refused(s3.put(key, b"w", partNumber=1), 404, "NoSuchUpload")
         self.refused(s3.delete(key, uploadId=""), 404, "NoSuchUpload")
         self.refused(s3.delete(key, versionId="3"), 404, "NoSuchVersion")

@@ -1,0 +1,123 @@
+#include "common/access/query_headers.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/format/key.h"
+#include "common/http/allow_list.h"
+
+/* Content-Type is in this list because a version 2 signature covers the header but not the
+ * parameter. S3 requires the header, so clients send it. */
+static const char signature_parameters[] =
+    "X-Amz-Algorithm X-Amz-Credential X-Amz-Date X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature "
+    "X-Amz-Security-Token AWSAccessKeyId Expires Signature Content-Type content-type "
+    "Content-Length content-length ";
+
+/* Some presigners copy these into the query. A real header takes precedence. */
+static const char defaults[] = "X-Amz-Content-Sha256 Content-MD5 content-md5 Cache-Control "
+                               "Content-Disposition Content-Encoding Content-Language ";
+
+/* The JavaScript SDK adds the CRC32 of an empty body to every presigned upload, because it does not
+ * know the body yet. */
+static const char placeholder[] =
+    "x-amz-checksum-crc32=AAAAAA%3D%3D x-amz-checksum-crc32=AAAAAA== ";
+static const char placeholder_algorithm[] = "x-amz-sdk-checksum-algorithm=CRC32 ";
+
+struct merged {
+    struct http_head head;
+    char text[]; /* the decoded names and values */
+};
+
+static bool is_header(const struct parameter *parameter)
+{
+    if (allow_is_amz(parameter->name, parameter->name_len))
+        return !allow_list_has(signature_parameters, parameter);
+    return allow_list_has(defaults, parameter);
+}
+
+bool query_headers_covers(const struct parameter *parameter)
+{
+    return is_header(parameter) || allow_list_has(signature_parameters, parameter);
+}
+
+/* Decodes a name or a value to `*space`, and advances that. Returns NULL if the text has a broken
+ * escape or a control character. */
+static char *decode(char **space, const char *from, size_t len)
+{
+    char *text = *space;
+    for (size_t i = 0; i < len; i++)
+        text[i] = (char)(from[i] == '+' ? ' ' : from[i]);
+    long decoded = key_decode(text, len, text, len);
+    if (decoded < 0)
+        return NULL;
+    for (long i = 0; i < decoded; i++)
+        if (((unsigned char)text[i] < ' ' && text[i] != '\t') || text[i] == 0x7f)
+            return NULL;
+    text[decoded] = 0;
+    *space += decoded + 1;
+    return text;
+}
+
+static bool is_header_name(const char *name)
+{
+    return !name[strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                              "0123456789-!#$%&'*+.^_`|~")];
+}
+
+static const char *trim(char *value)
+{
+    size_t len = strlen(value);
+    while (len && (value[len - 1] == ' ' || value[len - 1] == '\t'))
+        value[--len] = 0;
+    return value + strspn(value, " \t");
+}
+
+/* A version 2 signature covers only one of several values with the same name. Refusing different
+ * values ensures that the one which takes effect is the one that was signed. */
+static enum status add_header(struct http_head *head, char **space,
+                              const struct parameter *parameter)
+{
+    const char *name = decode(space, parameter->name, parameter->name_len);
+    char *decoded = decode(space, parameter->value, parameter->value_len);
+    if (!name || !decoded || !is_header_name(name))
+        return ST_BAD_REQUEST;
+    const char *value = trim(decoded), *existing = http_head_field(head, name);
+    if (existing)
+        return !strcmp(existing, value) || allow_list_has(defaults, parameter) ? ST_OK
+                                                                               : ST_BAD_REQUEST;
+    if (head->field_count == HTTP_FIELDS_MAX)
+        return ST_FIELDS_TOO_LARGE;
+    head->fields[head->field_count++] = (struct http_field){name, value};
+    return ST_OK;
+}
+
+enum status query_headers_merge(const struct http_head *head, struct http_head **merged)
+{
+    struct parameter parameter;
+    size_t size = 0;
+    bool has_placeholder = false;
+    *merged = NULL;
+    for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
+        if (is_header(&parameter)) {
+            size += parameter.name_len + parameter.value_len + 2;
+            has_placeholder |= allow_list_has(placeholder, &parameter);
+        }
+    if (!size)
+        return ST_OK;
+    struct merged *copy = malloc(sizeof *copy + size);
+    if (!copy)
+        return ST_NO_MEMORY;
+    copy->head = *head;
+    char *space = copy->text;
+    enum status st = ST_OK;
+    for (size_t at = 0; !st && query_next(head->query, head->query_len, &at, &parameter);)
+        if (is_header(&parameter) && !allow_list_has(placeholder, &parameter) &&
+            !(has_placeholder && allow_list_has(placeholder_algorithm, &parameter)))
+            st = add_header(&copy->head, &space, &parameter);
+    if (st)
+        free(copy);
+    else
+        *merged = &copy->head;
+    return st;
+}

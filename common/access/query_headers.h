@@ -1,0 +1,26 @@
+/*
+ * A presigned URL carries headers such as x-amz-meta-owner as query parameters, because whoever
+ * uses the URL sends no special headers. This module turns them back into headers.
+ */
+#ifndef LARDER_COMMON_QUERY_HEADERS_H
+#define LARDER_COMMON_QUERY_HEADERS_H
+
+#include <stdbool.h>
+
+#include "common/format/query.h"
+#include "common/http/http_head.h"
+
+/* Returns whether the parameter stands for a header or is a part of a signature, so that it is not
+ * one of the operation's own parameters. */
+bool query_headers_covers(const struct parameter *parameter) MUST_CHECK;
+
+/*
+ * Sets `*merged` to a copy of `head` that also has the headers from the query, or to NULL if the
+ * query has none. The caller frees the copy, which points into the same bytes as `head`.
+ *
+ * Returns ST_BAD_REQUEST if a name or a value is not valid in a header, or if an x-amz- name has
+ * two different values; ST_FIELDS_TOO_LARGE if there are too many headers; or ST_NO_MEMORY.
+ */
+enum status query_headers_merge(const struct http_head *head, struct http_head **merged) MUST_CHECK;
+
+#endif

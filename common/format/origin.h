@@ -1,0 +1,20 @@
+/*
+ * Normalizes web origins and domain names, so that different spellings compare equal. The functions
+ * return NULL on success, and otherwise a constant clause that names the cause. The result is never
+ * longer than the input.
+ */
+#ifndef LARDER_COMMON_ORIGIN_H
+#define LARDER_COMMON_ORIGIN_H
+
+#include "common/base/attr.h"
+
+enum { ORIGIN_SIZE = 320 };
+
+/* Converts "SCHEME://HOST[:PORT][/]" to lower case, without a default port, a final dot or a final
+ * slash. */
+const char *origin_normalize(const char *text, char origin[ORIGIN_SIZE]) MUST_CHECK;
+
+/* Converts "[http[s]://][*.]DOMAIN[.][:PORT][/]" to DOMAIN in lower case. */
+const char *origin_domain(const char *text, char domain[ORIGIN_SIZE]) MUST_CHECK;
+
+#endif

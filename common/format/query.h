@@ -1,0 +1,20 @@
+/* Walks through the parameters of a query string. key_query() looks up a single one. */
+#ifndef LARDER_COMMON_QUERY_H
+#define LARDER_COMMON_QUERY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+
+/* The name and the value point into the query. They are not decoded and not NUL-terminated. */
+struct parameter {
+    const char *name, *value;
+    size_t name_len, value_len;
+};
+
+/* Reads the parameter at offset `*at`, which starts at 0, and advances the offset. Empty parameters
+ * ("a&&b") are skipped. Returns false at the end of the query. */
+bool query_next(const char *query, size_t len, size_t *at, struct parameter *parameter) MUST_CHECK;
+
+#endif

@@ -1,0 +1,86 @@
+#include "common/http/allow_list.h"
+
+#include <string.h>
+#include <strings.h>
+
+/* Names of a single character, such as "v" and "_", count as cache busters too. */
+static const char cache_busters[] =
+    "cb ts rand random timestamp nocache no-cache cachebust cachebuster cacheBust cacheBuster ";
+
+static const char harmless_headers[] =
+    /* These belong to the signature, or describe the client. */
+    "x-amz-date x-amz-content-sha256 x-amz-decoded-content-length x-amz-security-token "
+    "x-amz-user-agent x-amz-api-version x-amz-sdk-invocation-id x-amz-sdk-request x-amz-sdk-retry "
+    /* CloudFront adds the first. Some clients repeat the others from an earlier response. */
+    "x-amz-cf-id x-amz-request-id x-amz-id-2 "
+    /* These ask for extras that a response may omit. */
+    "x-amz-te x-amz-checksum-mode x-amz-optional-object-attributes "
+    /* These concern billing, AWS accounts and protections that are never enabled here. */
+    "x-amz-request-payer x-amz-expected-bucket-owner x-amz-source-expected-bucket-owner x-amz-mfa "
+    "x-amz-bypass-governance-retention x-amz-server-side-encryption-bucket-key-enabled "
+    /* These turn a feature off. */
+    "x-amz-object-lock-legal-hold=OFF x-amz-object-lock-event-hold=OFF "
+    "x-amz-bucket-object-lock-enabled=false "
+    /* larder-s3(7) documents that these are accepted and have no effect. */
+    "x-amz-acl x-amz-tagging x-amz-storage-class x-amz-server-side-encryption=AES256 ";
+
+static bool value_is(const struct parameter *item, const char *value, size_t len)
+{
+    return item->value_len == len && !strncasecmp(item->value, value, len);
+}
+
+static bool turns_off(const struct parameter *flag)
+{
+    return value_is(flag, "false", 5) || value_is(flag, "no", 2) || value_is(flag, "off", 3) ||
+           value_is(flag, "0", 1);
+}
+
+static bool find(const char *list, const struct parameter *item,
+                 int (*compare)(const char *, const char *, size_t))
+{
+    for (const char *end; (end = strchr(list, ' ')); list = end + 1) {
+        size_t len = strcspn(list, " *=?");
+        const char *mark = list + len;
+        if ((*mark == '*' ? item->name_len < len : item->name_len != len) ||
+            compare(list, item->name, len) != 0)
+            continue;
+        if (*mark == '?' ? !turns_off(item)
+                         : *mark != '=' || value_is(item, mark + 1, (size_t)(end - mark) - 1))
+            return true;
+    }
+    return false;
+}
+
+bool allow_list_has(const char *list, const struct parameter *parameter)
+{
+    return find(list, parameter, strncmp);
+}
+
+bool allow_is_amz(const char *name, size_t len)
+{
+    return len >= strlen("x-amz-") && !strncasecmp(name, "x-amz-", strlen("x-amz-"));
+}
+
+/* S3 reserves such names for its users' logs, and the AWS SDKs add "x-id". A name with an escape
+ * could be an x-amz- name in disguise. */
+static bool is_label(const char *name, size_t len)
+{
+    return len > 2 && !strncasecmp(name, "x-", 2) && !allow_is_amz(name, len) &&
+           !memchr(name, '%', len);
+}
+
+bool allow_parameter(const char *list, const struct parameter *parameter)
+{
+    return parameter->name_len <= 1 || is_label(parameter->name, parameter->name_len) ||
+           allow_list_has(list, parameter) || allow_list_has(cache_busters, parameter);
+}
+
+bool allow_header(const char *list, const struct http_field *header)
+{
+    const struct parameter item = {.name = header->name,
+                                   .name_len = strlen(header->name),
+                                   .value = header->value,
+                                   .value_len = strlen(header->value)};
+    return !item.value_len || find(harmless_headers, &item, strncasecmp) ||
+           find(list, &item, strncasecmp);
+}

@@ -1,0 +1,223 @@
+/*
+ * S3 selects an operation with a query parameter, and falls back to reading, writing or deleting
+ * the object. A server that ignores what it does not know would therefore take an operation that
+ * was added to S3 later for a plain PUT or DELETE. So every operation lists what it accepts.
+ */
+#include "master/s3/dispatch.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/access/query_headers.h"
+#include "common/http/allow_list.h"
+#include "master/s3/host.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+
+/* The door refuses every version except "null". */
+#define VERSION "versionId "
+/* "metadata" (MinIO) and "allow-unordered" (Ceph) permit responses that are not required. */
+#define LISTING                                                                                    \
+    "prefix delimiter encoding-type max-keys marker continuation-token start-after fetch-owner "   \
+    "key-marker version-id-marker upload-id-marker max-uploads metadata allow-unordered "          \
+    "format=xml "
+
+#define CONDITIONS "If-Match If-None-Match If-Unmodified-Since "
+/* The operation verifies the checksum, or refuses its algorithm. */
+#define CHECKSUMS "x-amz-checksum-* x-amz-trailer "
+#define COPYING                                                                                    \
+    "x-amz-copy-source x-amz-copy-source-if-match x-amz-copy-source-if-none-match "                \
+    "x-amz-copy-source-if-modified-since x-amz-copy-source-if-unmodified-since "
+
+/* Clients send these with every request of an upload or a copy, although only some use them. */
+static const char repeated_headers[] =
+    "x-amz-meta-* x-amz-metadata-directive=COPY x-amz-metadata-directive=REPLACE "
+    "x-amz-tagging-directive x-amz-object-annotation-directive x-amz-sdk-checksum-algorithm "
+    "x-amz-checksum-algorithm x-amz-checksum-type ";
+
+/* These ordinary HTTP headers restrict a change, so it must not be made without regard to them. */
+static const char *const restricting_headers[] = {"If-Match", "If-None-Match",
+                                                  "If-Unmodified-Since", "Content-Range", "Range"};
+
+/* The first row that matches is used. */
+static const struct s3_operation operations[] = {
+    {ON_OBJECT, HTTP_GET, "uploadId", WRITES, s3_list_parts,
+     "max-parts part-number-marker encoding-type ", ""},
+    {ON_OBJECT, HTTP_GET, "acl", READS | VALUE, s3_get_setting, VERSION, ""},
+    {ON_OBJECT, HTTP_GET, "tagging", READS | VALUE, s3_get_setting, VERSION, ""},
+    {ON_OBJECT, HTTP_GET, "attributes", READS | NO_BUCKET, s3_get_attributes, VERSION,
+     "x-amz-object-attributes x-amz-max-parts x-amz-part-number-marker "},
+    {ON_OBJECT, HTTP_GET, NULL, READS | NO_BUCKET, s3_get_object,
+     VERSION "partNumber response-* download dl raw inline relay redirect ", ""},
+    {ON_OBJECT, HTTP_PUT, "uploadId", WRITES | AT_PART, s3_upload_part, "partNumber ", CHECKSUMS},
+    {ON_OBJECT, HTTP_PUT, "partNumber", WRITES, s3_upload_part, "", CHECKSUMS},
+    {ON_OBJECT, HTTP_PUT, "acl", WRITES | VALUE, s3_put_acl, VERSION, CHECKSUMS},
+    {ON_OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY, s3_put_object, VERSION, CONDITIONS CHECKSUMS},
+    {ON_OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload, "", CHECKSUMS},
+    {ON_OBJECT, HTTP_POST, "uploadId", WRITES | AT_KEY, s3_complete_upload, "",
+     CONDITIONS CHECKSUMS "x-amz-mp-object-size "},
+    {ON_OBJECT, HTTP_DELETE, "uploadId", WRITES, s3_abort_upload, "", ""},
+    {ON_OBJECT, HTTP_DELETE, "tagging", WRITES | VALUE, s3_delete_setting, VERSION, ""},
+    {ON_OBJECT, HTTP_DELETE, NULL, WRITES | AT_KEY, s3_delete_object, VERSION, CONDITIONS},
+    {ON_BUCKET, HTTP_HEAD, NULL, 0, s3_head_bucket, "", ""},
+    {ON_BUCKET, HTTP_GET, "uploads", 0, s3_list_uploads, LISTING, ""},
+    {ON_BUCKET, HTTP_GET, "versions", 0, s3_list_versions, LISTING, ""},
+    {ON_BUCKET, HTTP_GET, NULL, 0, s3_list_objects, LISTING "list-type=1 list-type=2 ", ""},
+    {ON_BUCKET, HTTP_PUT, "acl", WRITES, s3_put_acl, "", CHECKSUMS},
+    {ON_BUCKET, HTTP_PUT, NULL, NO_BUCKET, s3_create_bucket, "",
+     CHECKSUMS "x-amz-object-ownership=BucketOwnerEnforced x-amz-bucket-namespace=global "},
+    {ON_BUCKET, HTTP_POST, "delete", 0, s3_delete_objects, "", CHECKSUMS},
+    {ON_BUCKET, HTTP_DELETE, NULL, WRITES, s3_delete_bucket, "", ""},
+    {ON_STORE, HTTP_GET, NULL, NO_BUCKET, s3_list_buckets,
+     "prefix continuation-token max-buckets bucket-region ", ""},
+};
+
+/* The header x-amz-copy-source selects these instead of PutObject and UploadPart. */
+static const struct s3_operation copy_object = {ON_OBJECT,
+                                                HTTP_PUT,
+                                                NULL,
+                                                WRITES | AT_KEY,
+                                                s3_put_object,
+                                                VERSION,
+                                                CONDITIONS CHECKSUMS COPYING};
+static const struct s3_operation copy_part = {ON_OBJECT,
+                                              HTTP_PUT,
+                                              "uploadId",
+                                              WRITES | AT_PART,
+                                              s3_upload_part,
+                                              "partNumber ",
+                                              CHECKSUMS COPYING "x-amz-copy-source-range "};
+
+/* The name of a bucket setting (settings.c) selects these. */
+static const struct s3_operation get_setting = {ON_BUCKET,      HTTP_GET, NULL, 0,
+                                                s3_get_setting, "",       ""};
+static const struct s3_operation delete_setting = {ON_BUCKET,         HTTP_DELETE, NULL, WRITES,
+                                                   s3_delete_setting, "",          ""};
+
+/* Sets `selector` to the parameter that selected the operation, or to NULL. */
+static const struct s3_operation *choose(const struct s3 *s3, const char **selector)
+{
+    enum s3_target target = !s3->bucket_len                 ? ON_STORE
+                            : s3->key.len == s3->bucket_len ? ON_BUCKET
+                                                            : ON_OBJECT;
+    if (target == ON_BUCKET && (s3_reads(s3) || s3->head->method == HTTP_DELETE) &&
+        (*selector = s3_named_setting(s3)))
+        return s3_reads(s3) ? &get_setting : &delete_setting;
+    for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++) {
+        const struct s3_operation *op = &operations[i];
+        if (op->target != target ||
+            (op->method == HTTP_GET ? !s3_reads(s3) : op->method != s3->head->method) ||
+            (op->selector && !s3_has(s3, op->selector)))
+            continue;
+        *selector = op->selector;
+        if (op->start == s3_put_object && s3_field(s3, "x-amz-copy-source"))
+            return &copy_object;
+        return op->needs & AT_PART && s3_field(s3, "x-amz-copy-source") ? &copy_part : op;
+    }
+    return NULL;
+}
+
+/* S3 selects its operations with words that have no value, such as "?annotation". A content hash
+ * such as "?3fa9c1" is not a word. */
+static bool could_select_operation(const struct parameter *parameter)
+{
+    size_t hex = 0;
+    for (size_t i = 0; i < parameter->name_len; i++) {
+        unsigned char c = (unsigned char)parameter->name[i];
+        if (!isalpha(c) && c != '-')
+            return false;
+        hex += isxdigit(c) != 0;
+    }
+    return !parameter->value_len && !(hex == parameter->name_len && hex >= 6);
+}
+
+/* Returns whether a browser is following a link, as opposed to running an S3 SDK. */
+static bool is_from_link(const struct s3 *s3)
+{
+    const char *agent = s3_field(s3, "User-Agent");
+    return agent && !strncmp(agent, "Mozilla/", strlen("Mozilla/")) &&
+           !s3_field(s3, "x-amz-user-agent") && !s3_field(s3, "Authorization") &&
+           !s3_has(s3, "X-Amz-Signature") && !s3_has(s3, "Signature");
+}
+
+/* Links to objects carry all kinds of parameters for caches, analytics and scripts. A download can
+ * ignore them, unless they could select a different operation. */
+static bool accepts_parameter(const struct s3 *s3, const char *selector,
+                              const struct parameter *parameter)
+{
+    const struct s3_operation *op = s3->operation;
+    if ((selector && strlen(selector) == parameter->name_len &&
+         !memcmp(selector, parameter->name, parameter->name_len)) ||
+        allow_parameter(op->parameters, parameter) || query_headers_covers(parameter))
+        return true;
+    return (op->start == s3_get_object || op->start == s3_head_bucket) &&
+           (!could_select_operation(parameter) || is_from_link(s3));
+}
+
+static bool accepts_header(const struct s3 *s3, const struct http_field *header)
+{
+    bool matters = allow_is_amz(header->name, strlen(header->name));
+    size_t count = s3_reads(s3) ? 0 : sizeof restricting_headers / sizeof restricting_headers[0];
+    for (size_t i = 0; !matters && i < count; i++)
+        matters = !strcasecmp(header->name, restricting_headers[i]);
+    return !matters || allow_header(s3->operation->headers, header) ||
+           allow_header(repeated_headers, header);
+}
+
+/* A copy would discard its body. An empty body in aws-chunked framing has a length too. */
+static bool is_copy_with_body(const struct s3 *s3)
+{
+    const char *decoded = s3_field(s3, "x-amz-decoded-content-length");
+    return (s3->operation == &copy_object || s3->operation == &copy_part) &&
+           (decoded ? strcmp(decoded, "0") != 0 : http_request_body_length(s3->req) > 0);
+}
+
+/* Every operation on a bucket looks like an unknown one on the store if the bucket is in a host
+ * name that --s3-domain does not cover. */
+static bool refuse(struct s3 *s3, const char *why)
+{
+    if (!s3->bucket_len && s3_host_may_name_bucket(s3))
+        s3_refuse(s3, S3_InvalidRequest, "The path names no bucket. " S3_HOST_ADVICE);
+    else
+        s3_refuse(s3, S3_NotImplemented, why);
+    return false;
+}
+
+static bool refuse_name(struct s3 *s3, const char *kind, const char *name, size_t len)
+{
+    char why[320];
+    (void)snprintf(why, sizeof why,
+                   "The %s '%.*s' asks for something that larder does not implement for this "
+                   "request, so nothing was done. See larder-s3(7) for what is supported",
+                   kind, len < ALLOW_NAME_SHOWN ? (int)len : ALLOW_NAME_SHOWN, name);
+    return refuse(s3, why);
+}
+
+bool s3_dispatch(struct s3 *s3)
+{
+    const struct http_head *head = s3->head;
+    const char *selector = NULL;
+    struct parameter parameter;
+    if (s3_is_misaddressed(s3)) {
+        s3_refuse(
+            s3, S3_InvalidRequest,
+            "The request is for an object, but its path names only a bucket. " S3_HOST_ADVICE);
+        return false;
+    }
+    if (!(s3->operation = choose(s3, &selector)))
+        return refuse(s3, NULL);
+    for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
+        if (!accepts_parameter(s3, selector, &parameter))
+            return refuse_name(s3, "query parameter", parameter.name, parameter.name_len);
+    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++)
+        if (!accepts_header(s3, at))
+            return refuse_name(s3, "header", at->name, strlen(at->name));
+    if (is_copy_with_body(s3)) {
+        s3_refuse(s3, S3_InvalidRequest,
+                  "A request with x-amz-copy-source cannot have a body. Send only one of the two");
+        return false;
+    }
+    return true;
+}

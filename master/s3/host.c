@@ -1,0 +1,81 @@
+#include "master/s3/host.h"
+
+#include <ctype.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/format/kept_fields.h"
+#include "common/http/allow_list.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/s3/s3.h"
+
+/* Returns the length of a host without its port and its final dot. */
+static size_t name_length(const char *host)
+{
+    size_t len = host ? strcspn(host, ":") : 0;
+    return len && host[len - 1] == '.' ? len - 1 : len;
+}
+
+void s3_bucket_of_host(const char *domain, const struct http_head *head,
+                       char bucket[KEY_BUCKET_MAX + 1])
+{
+    const char *host = domain ? http_head_field(head, "Host") : NULL;
+    bucket[0] = 0;
+    if (!host)
+        return;
+    size_t len = name_length(host), tail = strlen(domain) + 1;
+    if (len <= tail || len - tail > KEY_BUCKET_MAX || host[len - tail] != '.' ||
+        strncasecmp(host + len - tail + 1, domain, tail - 1) != 0)
+        return;
+    for (size_t i = 0; i < len - tail; i++)
+        bucket[i] = (char)tolower((unsigned char)host[i]);
+    bucket[len - tail] = 0;
+}
+
+bool s3_host_may_name_bucket(const struct s3 *s3)
+{
+    const char *domain = s3->worker->master->config->s3_domain;
+    const char *host = s3_field(s3, "Host");
+    size_t len = name_length(host);
+    if (!len || s3->host_bucket[0] ||
+        (domain && strlen(domain) == len && !strncasecmp(host, domain, len)))
+        return false;
+    return host[0] != '[' && memchr(host, '.', len) && strspn(host, "0123456789.") < len;
+}
+
+/* The JavaScript and Go SDKs name the operation in the parameter x-id. */
+static bool names_object_operation(const struct http_head *head)
+{
+    static const char operations[] =
+        "x-id=PutObject x-id=GetObject x-id=DeleteObject x-id=CopyObject x-id=UploadPart "
+        "x-id=UploadPartCopy x-id=ListParts x-id=CreateMultipartUpload "
+        "x-id=CompleteMultipartUpload x-id=AbortMultipartUpload ";
+    struct parameter parameter;
+    for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
+        if (allow_list_has(operations, &parameter))
+            return true;
+    return false;
+}
+
+/* CreateBucket recognizes an upload by its body. The headers give away an empty upload. */
+static bool has_object_header(const struct http_head *head)
+{
+    for (size_t i = 0; i < head->field_count; i++)
+        if (kept_fields_is_users(head->fields[i].name) ||
+            !strcasecmp(head->fields[i].name, "x-amz-copy-source") ||
+            !strcasecmp(head->fields[i].name, "x-amz-sdk-checksum-algorithm"))
+            return true;
+    return false;
+}
+
+bool s3_is_misaddressed(const struct s3 *s3)
+{
+    if (s3->key.len > s3->bucket_len)
+        return false;
+    if (names_object_operation(s3->head))
+        return true;
+    return s3_host_may_name_bucket(s3) &&
+           (s3_has(s3, "uploadId") || (s3->head->method == HTTP_POST && s3_has(s3, "uploads")) ||
+            (s3->head->method == HTTP_PUT && !s3_has(s3, "acl") && has_object_header(s3->head)));
+}

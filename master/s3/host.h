@@ -1,0 +1,28 @@
+/* Virtual-hosted-style requests, which name their bucket in the Host header. */
+#ifndef LARDER_MASTER_S3_HOST_H
+#define LARDER_MASTER_S3_HOST_H
+
+#include <stdbool.h>
+
+#include "common/format/key.h"
+#include "common/http/http_head.h"
+
+struct s3;
+
+#define S3_HOST_ADVICE                                                                             \
+    "If the host name contains the bucket, set the client to use path style, or start the master " \
+    "with --s3-domain and the rest of the host name"
+
+/* Sets `bucket` to BUCKET in lower case if the host is BUCKET.DOMAIN[.][:PORT], and otherwise to
+ * "". `domain` is that of --s3-domain, or NULL. */
+void s3_bucket_of_host(const char *domain, const struct http_head *head,
+                       char bucket[KEY_BUCKET_MAX + 1]);
+
+/* Returns whether the request was read as path style although its host could contain a bucket. */
+bool s3_host_may_name_bucket(const struct s3 *s3) MUST_CHECK;
+
+/* Returns whether the request was evidently meant for an object although its path names only a
+ * bucket. This happens if the real bucket is in a host name that --s3-domain does not cover. */
+bool s3_is_misaddressed(const struct s3 *s3) MUST_CHECK;
+
+#endif

@@ -1,0 +1,103 @@
+/* Error responses of the S3 endpoint, and the log lines about them. */
+#include <inttypes.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/log.h"
+#include "master/s3/host.h"
+#include "master/s3/s3.h"
+
+enum { LOG_PERIOD_MS = 10000, LOG_LINES_PER_PERIOD = 20, LOG_PATH_MAX = 256, MESSAGE_SIZE = 1024 };
+
+/* Returns false if the log has had enough lines for now. Otherwise sets `skipped` to the number of
+ * lines that were left out since the last one. */
+static bool may_log(uint64_t *skipped)
+{
+    static _Atomic uint64_t period, lines, left_out;
+    uint64_t now = loop_now_ms() / LOG_PERIOD_MS;
+    if (atomic_exchange(&period, now) != now)
+        atomic_store(&lines, 0);
+    if (atomic_fetch_add(&lines, 1) >= LOG_LINES_PER_PERIOD) {
+        atomic_fetch_add(&left_out, 1);
+        return false;
+    }
+    *skipped = atomic_exchange(&left_out, 0);
+    return true;
+}
+
+/* Clients provoke these errors in their normal work, to find out what exists. */
+static bool is_routine(const struct s3 *s3, enum s3_error error)
+{
+    int status = s3_errors[error].http;
+    return status == 412 || status == 416 || (status == 404 && s3_reads(s3));
+}
+
+/* The query and the headers are left out, because they can contain a signature or a secret. */
+static void log_refusal(const struct s3 *s3, enum s3_error error, const char *message)
+{
+    const struct http_head *head = s3->head;
+    char text[MESSAGE_SIZE];
+    uint64_t skipped;
+    if (is_routine(s3, error) || !may_log(&skipped))
+        return;
+    (void)snprintf(text, sizeof text, "%s", message);
+    for (char *quote = text; (quote = strchr(quote, '"'));)
+        *quote = '\'';
+    log_event(LOG_INFO, "s3",
+              "request=%s peer=%s event=refused account=%s method=%s path=%.*s status=%d code=%s "
+              "skipped=%" PRIu64 " error=\"%s\"",
+              http_request_id(s3->req), http_request_peer(s3->req),
+              s3->signer.account ? account_name(s3->signer.account) : "-", head->method_name,
+              head->path_len < LOG_PATH_MAX ? (int)head->path_len : LOG_PATH_MAX, head->path,
+              s3_errors[error].http, s3_errors[error].code, skipped, text);
+}
+
+/* Names the condition that failed. If the request has several that could have failed, it names all
+ * of them. A read fails only If-Match or, without that, If-Unmodified-Since. */
+static void add_condition(struct s3 *s3)
+{
+    static const char *const conditions[] = {"If-Match",
+                                             "If-Unmodified-Since",
+                                             "If-None-Match",
+                                             "x-amz-copy-source-If-Match",
+                                             "x-amz-copy-source-If-Unmodified-Since",
+                                             "x-amz-copy-source-If-None-Match",
+                                             "x-amz-copy-source-If-Modified-Since"};
+    struct buf names = BUF_INIT;
+    for (size_t i = 0; i < sizeof conditions / sizeof conditions[0]; i++)
+        if (s3_field(s3, conditions[i]) && !(names.len && s3_reads(s3)))
+            buf_addf(&names, "%s%s", names.len ? ", " : "", conditions[i]);
+    if (names.len)
+        s3_xml(s3, "Condition", names.data);
+    buf_free(&names);
+}
+
+void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
+{
+    char advised[MESSAGE_SIZE];
+    const char *message = why ? why : s3_errors[error].text;
+    if ((error == S3_NoSuchBucket || error == S3_InvalidBucketName) &&
+        s3_host_may_name_bucket(s3)) {
+        (void)snprintf(advised, sizeof advised, "%s. " S3_HOST_ADVICE, message);
+        message = advised;
+    }
+    log_refusal(s3, error, message);
+    buf_clear(&s3->xml);
+    s3->root = "Error";
+    buf_adds(&s3->xml, "<Error>");
+    s3_xml(s3, "Code", s3_errors[error].code);
+    s3_xml(s3, "Message", message);
+    if (error == S3_PreconditionFailed)
+        add_condition(s3);
+    s3_xml_bytes(s3, "Resource", s3->head->path, s3->head->path_len, false);
+    s3_xml(s3, "RequestId", http_request_id(s3->req)); /* forward.c expects it to come last. */
+    s3_answer(s3, s3_errors[error].http);
+}
+
+void s3_fail(struct s3 *s3, enum status st, const char *why)
+{
+    if (st == ST_DENIED && account_is_anonymous(s3->signer.account))
+        st = ST_UNSIGNED;
+    s3_refuse(s3, s3_error_of(st), why ? why : s3_why(st));
+}
