@@ -1,0 +1,114 @@
+"""A request is carried out as asked or refused, on the S3 endpoint and on the native API."""
+from harness import SLOW, md5, poll
+from masters import MastersTest
+from s3 import S3Test, text
+from test_31_s3_rights import ROOT, Doors, credentials
+
+LOCK = {"x_amz_object_lock_mode": "COMPLIANCE", "x_amz_object_lock_retain_until_date": "2099-01-01T00:00:00Z"}
+PLACEHOLDER = {"x_amz_checksum_crc32": "AAAAAA==", "x_amz_sdk_checksum_algorithm": "CRC32"}
+
+
+class AllowListTest(S3Test):
+    SHARED = True
+
+    def setUp(self):
+        super().setUp()
+        self.k = self.b + "/photo"
+        self.ok(self.s3.put(self.k, b"photo"))
+
+    def unsupported(self, answer, name):
+        self.refused(answer, 501, "NotImplemented")
+        self.assertIn(name, text(answer, "Message"))
+        self.has(self.k, b"photo")
+
+    def test_unknown_operations(self):
+        s3, k = self.s3, self.k
+        for name in ("annotation", "inventedNextYear"):
+            for answer in (s3.put(k, b"label", **{name: ""}), s3.delete(k, **{name: ""}),
+                           s3.get(k, **{name: ""}), s3.get(self.b, **{name: ""}),
+                           s3.put(self.b + "-new", **{name: ""}), s3.delete(self.b, **{name: "1"})):
+                self.unsupported(answer, name)
+        self.unsupported(s3.delete(k, partNumber=1), "partNumber")
+        self.expect(s3.head(self.b + "-new"), 404)
+
+    def test_headers_that_would_be_ignored(self):
+        s3, k = self.s3, self.k
+        for name, value in (("x-amz-object-lock-legal-hold", "ON"), ("x-amz-invented", "1"),
+                            ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-grant-read", "id=1"),
+                            ("x-amz-copy-source-range", "bytes=0-1"), ("range", "bytes=0-1"),
+                            ("x-amz-metadata-directive", "MERGE")):
+            self.unsupported(s3.put(k, b"other", {name: value}), name)
+            self.unsupported(s3.post(k, None, {name: value}, uploads=""), name)
+            self.unsupported(s3.copy(k, self.b + "/copy", {name: value}), name)
+        self.unsupported(s3.put(self.b + "-new", None, {"x-amz-bucket-object-lock-enabled": "true"}), "lock")
+        self.unsupported(s3.post(k, None, {"If-None-Match": "*"}, uploads=""), "if-none-match")
+        self.unsupported(s3.get(k, {"x-amz-server-side-encryption-customer-key": "k"}), "customer-key")
+        self.refused(s3.put(self.b + "/copy", b"body", {"x-amz-copy-source": k}), 400, "InvalidRequest")
+        self.expect(s3.head(self.b + "/copy"), 404)
+
+    def test_harmless_additions(self):
+        s3, k = self.s3, self.k
+        headers = {"x-amz-user-agent": "sdk", "x-amz-security-token": "t", "x-amz-te": "append-md5",
+                   "x-amz-request-payer": "requester", "x-amz-expected-bucket-owner": "1",
+                   "x-amz-api-version": "2006-03-01", "x-amzn-trace-id": "Root=1", "x-amz-acl": "public-read",
+                   "x-amz-tagging": "a=b", "x-amz-storage-class": "GLACIER", "x-amz-grant-read": "",
+                   "x-amz-object-lock-legal-hold": "OFF", "x-amz-bucket-object-lock-enabled": "False"}
+        self.ok(s3.put(self.b, None, headers))
+        self.ok(s3.put(k, b"new", headers, x_id="PutObject", x_customer="7"))
+        self.ok(s3.get(self.b, headers, list_type=2, metadata="true"))
+        for query in ({"v": "2"}, {"utm": "mail"}, {"1699999999": ""}, {"3fa9c1": ""}, {"download": ""}):
+            self.assertEqual(self.ok(s3.get(k, headers, **query)).body, b"new")
+        self.ok(s3.get(k, {"User-Agent": "Mozilla/5.0"}, debug=""))
+        self.expect(s3.delete(k, headers, versionId="null"), 204)
+
+    def test_aes256_is_not_confirmed_and_is_logged_once(self):
+        for _ in range(3):
+            answer = self.ok(self.s3.put(self.k, b"v", {"x-amz-server-side-encryption": "AES256"}))
+            for headers in (answer.headers, self.s3.head(self.k).headers):
+                self.assertNotIn("x-amz-server-side-encryption", headers)
+        self.logged("nothing is encrypted")
+        self.assertEqual(self.cluster.master.log_text().count("nothing is encrypted"), 1)
+
+    def logged(self, words):
+        poll("the log has the line", 10 * SLOW, every=0.05,
+             condition=lambda: words in self.cluster.master.log_text())
+
+    def test_native_changes(self):
+        c, k = self.cluster, self.k
+        for method, query, status in (
+                ("DELETE", "versionId=12345", 501), ("GET", "versionId=12345", 501),
+                ("DELETE", "annotation", 501), ("DELETE", "unlnk", 400), ("DELETE", "unlink=false", 400),
+                ("UNLINK", "dry-run", 400), ("REBALANCE", "to=volume", 400)):
+            self.expect(c.request(method, k, query=query), status)
+        for headers, query, status in (
+                ({}, "append", 400), ({}, "from=" + k, 400), ({"x-amz-meta-owner": "ann"}, "", 501),
+                ({"x-amz-object-lock-legal-hold": "ON"}, "", 501),
+                ({"x-amz-checksum-crc32": "AAAAAA=="}, "", 501)):
+            self.expect(c.request("PUT", k + "2", b"v", headers, query), status)
+        self.expect(c.get(k + "2"), 404)
+        self.assertEqual(md5(self.ok(c.request("GET", k, query="anything&v=2")).body), md5(b"photo"))
+        self.expect(c.request("DELETE", k, query="versionId=null&x-id=DeleteObject"), 204)
+
+    def test_admin_changes(self):
+        c = self.cluster
+        for path, query in (("repair", "dry-run"), ("remove-volume", "lost=false"), ("drain", "stpo")):
+            self.expect(c.request("POST", "/admin/" + path, b"127.0.0.1:1", query=query), 400)
+
+
+class PresignedTest(S3Test, MastersTest):
+    cluster_class = Doors
+
+    def test_query_values_count_as_headers_on_every_master(self):
+        c = self.new_masters(masters=2, volumes=1, master_options=credentials(self))
+        for master in c.masters:
+            self.enter(master, account=ROOT)
+            s3, k = self.s3, self.b + "/k"
+            self.ok(s3.put(k, b"v", expires=600, x_amz_meta_owner="ann b", **PLACEHOLDER))
+            self.has(k, b"v", {"x-amz-meta-owner": "ann b"})
+            self.refused(s3.put(k, b"w", expires=600, **LOCK), 501, "NotImplemented")
+            self.refused(s3.put(k, b"w", expires=600, x_amz_checksum_crc32="AAAAAQ=="), 400, "BadDigest")
+            self.refused(s3.put(k, b"w", expires=600, x_amz_meta_a="1\r\nb: 2"), 400, "InvalidArgument")
+            self.refused(s3.put(k, b"w", {"x-amz-meta-a": "1"}, expires=600, x_amz_meta_a="2"), 400,
+                         "InvalidArgument")
+            self.ok(s3.put(k + "2", b"", expires=600, x_amz_copy_source=k))
+            self.has(k + "2", b"v", {"x-amz-meta-owner": "ann b"})

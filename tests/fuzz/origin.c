@@ -1,0 +1,20 @@
+/* Origins and domains: the normal form fits into the place of the text, and is stable. */
+#include "common/format/origin.h"
+
+#include <string.h>
+
+#include "tests/fuzz/fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    char normal[ORIGIN_SIZE], again[ORIGIN_SIZE];
+    char *text = len ? strndup((const char *)bytes, len) : NULL;
+    if (text && !origin_normalize(text, normal)) {
+        check(strlen(normal) <= strlen(text), "an origin does not grow");
+        check(!origin_normalize(normal, again) && !strcmp(normal, again), "an origin is stable");
+    }
+    if (text && !origin_domain(text, normal))
+        check(strlen(normal) <= strlen(text), "a domain does not grow");
+    free(text);
+    return 0;
+}

@@ -1,0 +1,25 @@
+/* Queries: whatever becomes a header is valid as one. */
+#include <string.h>
+
+#include "common/access/query_headers.h"
+#include "common/http/allow_list.h"
+#include "tests/fuzz/fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    const struct http_head head = {.query = (const char *)bytes, .query_len = len};
+    struct http_head *merged;
+    struct parameter parameter;
+    for (size_t at = 0; query_next(head.query, len, &at, &parameter);)
+        if (allow_is_amz(parameter.name, parameter.name_len))
+            check(!allow_parameter("flag? prefix* name=value ", &parameter),
+                  "an x-amz- parameter is not taken for a harmless one");
+    if (query_headers_merge(&head, &merged) || !merged)
+        return 0;
+    for (size_t i = 0; i < merged->field_count; i++)
+        check(!strpbrk(merged->fields[i].name, ": \r\n") &&
+                  !strpbrk(merged->fields[i].value, "\r\n"),
+              "a parameter cannot add further headers");
+    free(merged);
+    return 0;
+}
