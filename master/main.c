@@ -237,7 +237,7 @@ int main(int argc, char **argv)
         else
             (void)fprintf(stderr,
                           "larder-master: '%s' is no command: server, rebuild or rebalance\n",
-                          command);
+                          options_redact(command));
     }
     config_free(&config);
     return result;

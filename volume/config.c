@@ -111,7 +111,7 @@ static bool normalize(const char *option, char **text)
     const char *why = address_volume_name(*text, strlen(*text), host);
     if (why) {
         (void)fprintf(stderr, "%s: --%s: '%s' is not a valid address: %s. Use HOST:PORT[/PATH].\n",
-                      name, option, *text, why);
+                      name, option, options_redact(*text), why);
         return false;
     }
     char *copy = strdup(host);
@@ -181,7 +181,8 @@ enum options_result config_parse(struct config *config, int argc, char **argv)
     struct option_program program = make_program(table);
     enum options_result result = options_parse(&program, argc, argv, &rest);
     if (result == OPTIONS_OK && rest < argc) {
-        (void)fprintf(stderr, "%s: '%s' is no option; see --help\n", name, argv[rest]);
+        (void)fprintf(stderr, "%s: '%s' is no option; see --help\n", name,
+                      options_redact(argv[rest]));
         result = OPTIONS_BAD;
     }
     if (result == OPTIONS_OK && !check(config))

@@ -11,6 +11,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/durable.h"
+#include "common/base/file_advice.h"
 #include "common/base/text.h"
 #include "common/format/key.h"
 
@@ -216,7 +217,8 @@ enum status credentials_reload(struct credentials *c, struct buf *why)
         st = ST_NO_MEMORY;
     if (st)
         buf_addf(why, "cannot read %s: %s", c->path,
-                 st == ST_CORRUPT ? "it is larger than 1 MiB" : strerror(errno));
+                 st == ST_CORRUPT ? "it is larger than 1 MiB"
+                                  : file_advice_unreadable(c->path, errno));
     else
         st = parse(&accounts, &text, c->path, why);
     if (!st) {

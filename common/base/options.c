@@ -20,6 +20,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/durable.h"
+#include "common/base/file_advice.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "common/base/version.h"
@@ -37,12 +38,33 @@ static bool is_flag(const struct option_spec *option)
  * in the table is added, so there may be a thousand. */
 enum { CODE_CONFIG = 1000, CODE_HELP, CODE_VERSION, CODE_NEGATED = 2000, CODE_OPTION = 3000 };
 
+/* A password may contain '@' and '/', so everything up to the last '@' is hidden. */
+const char *options_redact(const char *text)
+{
+    static _Thread_local char shown[512];
+    size_t name = *text == '-' ? strcspn(text, "=:@") : 0;
+    const char *at = strrchr(text, '@');
+    const char *scheme = strstr(text, "://");
+    if (name && text[name] == '=')
+        (void)snprintf(shown, sizeof shown, "%.*s=***", (int)name, text);
+    else if (at)
+        (void)snprintf(shown, sizeof shown, "%.*s***%s",
+                       (int)(scheme && scheme == strchr(text, ':') && scheme < at
+                                 ? (size_t)(scheme - text) + strlen("://")
+                                 : name),
+                       text, at);
+    else
+        return text;
+    return shown;
+}
+
 /* Says what is wrong with a value, in plain words on standard error: whoever has just typed it
  * reads this. `where` is "--port" or "FILE:3: port". Always false. */
 static bool bad_value(const struct option_program *program, const char *where, const char *value,
                       const char *wanted)
 {
-    (void)fprintf(stderr, "%s: %s: '%s' is not %s\n", program->name, where, value, wanted);
+    (void)fprintf(stderr, "%s: %s: '%s' is not %s\n", program->name, where, options_redact(value),
+                  wanted);
     return false;
 }
 
@@ -354,7 +376,8 @@ static bool read_config(const struct option_program *program, const char *path)
     bool good = st == ST_OK;
     if (st)
         (void)fprintf(stderr, "%s: cannot read the config file %s: %s\n", program->name, path,
-                      status_text(st));
+                      st == ST_CORRUPT ? "it is larger than 1 MiB"
+                                       : file_advice_unreadable(path, errno));
     else
         good = options_config(program, buf_text(&text), text.len, path);
     buf_free(&text);
@@ -451,6 +474,25 @@ static void clear_list(struct option_list *list)
     *list = (struct option_list){NULL, 0};
 }
 
+/* getopt's messages quote the whole argument, which may contain a password. So it is kept silent at
+ * first, and then reports the same mistake in a redacted copy of the command line. */
+static void report_mistake(const struct option_program *program, const struct tables *tables,
+                           int argc, char **argv)
+{
+    char **copy = calloc((size_t)argc + 1, sizeof *copy);
+    int count = 0;
+    while (copy && count < argc && (copy[count] = strdup(options_redact(argv[count]))))
+        count++;
+    optind = 0;
+    opterr = 1;
+    for (int code = 0; count == argc && code != -1 && code != '?';)
+        code = getopt_long_only(argc, copy, tables->letters, tables->longs, NULL);
+    (void)fprintf(stderr, "Try '%s --help'.\n", program->name);
+    while (count > 0)
+        free(copy[--count]);
+    free(copy);
+}
+
 /* One pass over the command line. The first only looks for the config files, so that what stands in
  * them can be overruled by what stands beside them. */
 static enum options_result pass(const struct option_program *program, struct tables *tables,
@@ -458,12 +500,10 @@ static enum options_result pass(const struct option_program *program, struct tab
 {
     optind = 0; /* glibc: begin anew */
     int code;
-    /* What getopt has to say it says in the first pass only. */
-    opterr = first;
+    opterr = 0;
     while ((code = getopt_long_only(argc, argv, tables->letters, tables->longs, NULL)) != -1) {
         if (code == '?') {
-            if (first)
-                (void)fprintf(stderr, "Try '%s --help'.\n", program->name);
+            report_mistake(program, tables, argc, argv);
             return OPTIONS_BAD;
         }
         if (code == CODE_HELP || code == CODE_VERSION) {

@@ -79,6 +79,11 @@ bool options_config(const struct option_program *program, const char *text, size
  */
 bool options_said(const struct option_program *program, const char *name) MUST_CHECK;
 
+/* Returns an argument as a message may quote it: the user name and password of a URL are replaced
+ * by "***", and so is the value in "-NAME=VALUE". The result remains valid until this thread calls
+ * the function again. */
+const char *options_redact(const char *text);
+
 /* Frees texts and lists. */
 void options_free(const struct option_program *program);
 

@@ -202,6 +202,22 @@ void address_trim_host(char *host)
     (void)stpcpy(host, address.host);
 }
 
+/* Returns the length of the host without a final dot, and points `rest` at what follows it. */
+static size_t host_length(const char *text, const char **rest)
+{
+    size_t len = strcspn(text, *text == '[' ? "]" : ":/");
+    *rest = text + len;
+    return len - (len > 1 && text[len - 1] == '.');
+}
+
+bool address_same(const char *a, const char *b)
+{
+    const char *rest_a, *rest_b;
+    size_t len = host_length(a, &rest_a);
+    return len == host_length(b, &rest_b) && strncasecmp(a, b, len) == 0 &&
+           strcmp(rest_a, rest_b) == 0;
+}
+
 int address_format(char *out, size_t size, const char *host, unsigned port)
 {
     return snprintf(out, size, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);

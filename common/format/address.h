@@ -12,6 +12,7 @@
 #ifndef LARDER_COMMON_ADDRESS_H
 #define LARDER_COMMON_ADDRESS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"
@@ -57,6 +58,10 @@ const char *address_parse_listener(struct address *address, const char *text) MU
 
 /* Removes surrounding spaces and brackets from the host in --listen, in place. */
 void address_trim_host(char *host);
+
+/* Returns whether two "HOST:PORT[/PATH]" differ at most in the letter case and the final dot of the
+ * host name. Such names reach the same server, but are different names for placement. */
+bool address_same(const char *a, const char *b) MUST_CHECK;
 
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */
 int address_format(char *out, size_t size, const char *host, unsigned port);

@@ -177,11 +177,11 @@ static enum status lock(struct ldb *db, const char *path, char **error)
     char *name = NULL;
     if (asprintf(&name, "%s/LOCK", path) < 0)
         return ST_NO_MEMORY;
-    (void)mkdir(path, 0755); /* as LevelDB does, which would be next */
-    db->lock = open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    bool exists = mkdir(path, 0755) == 0 || errno == EEXIST; /* LevelDB would create it, too. */
+    db->lock = exists ? open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0644) : -1;
     enum status st = db->lock < 0 ? status_of_errno(errno) : ldb_lock(db->lock);
     const char *why =
-        st == ST_LOCKED ? "another process has it, larder's or minikeyvalue's" : status_text(st);
+        st == ST_LOCKED ? "another process has it, larder's or minikeyvalue's" : strerror(errno);
     if (st && error && asprintf(error, "IO error: lock %s: %s", name, why) < 0)
         *error = NULL;
     free(name);

@@ -70,6 +70,39 @@ static uint16_t bound_port(int fd)
     return ntohs(address.sin6_port); /* that of IPv4 is in the same place */
 }
 
+const char *http_listen_advice(int err)
+{
+    switch (err) {
+    case EADDRINUSE:
+        return "another program listens on this port; stop it ('ss -ltnp' shows which one it is), "
+               "or choose another port";
+    case EACCES:
+        return "ports below 1024 need root or the capability CAP_NET_BIND_SERVICE; choose a higher "
+               "port, or grant the capability";
+    case EADDRNOTAVAIL:
+        return "this machine does not have that address; choose one that 'ip address' shows, or "
+               "0.0.0.0 for all of them";
+    case EAFNOSUPPORT:
+        return "IPv6 is disabled on this machine; choose an IPv4 address";
+    case EMFILE:
+    case ENFILE:
+        return "raise the limit with 'ulimit -n', or with LimitNOFILE= under systemd";
+    default:
+        return "choose another address or port";
+    }
+}
+
+static void log_failure(const char *address, uint16_t port, int code, int err)
+{
+    bool unresolved = code && code != EAI_SYSTEM;
+    log_event(
+        LOG_ERROR, "http", "address=%s port=%u error=\"cannot listen there: %s\" advice=\"%s\"",
+        address, port, unresolved ? gai_strerror(code) : strerror(err),
+        unresolved ? "use an IP address or a host name of this machine, without a scheme or a "
+                     "port, or 0.0.0.0 for all addresses"
+                   : http_listen_advice(err));
+}
+
 /* The addresses in the order of getaddrinfo(), which puts the one first that is likeliest to work
  * (RFC 6724). Only the error of the last is told; there is seldom more than one. */
 int http_listen(const char *address, uint16_t port, bool exclusive, uint16_t *bound)
@@ -83,8 +116,7 @@ int http_listen(const char *address, uint16_t port, bool exclusive, uint16_t *bo
     for (struct addrinfo *info = list; !code && info && fd < 0; info = info->ai_next)
         fd = open_socket(info, exclusive);
     if (fd < 0)
-        log_event(LOG_ERROR, "http", "address=%s port=%u error=\"cannot listen there: %s\"",
-                  address, port, code && code != EAI_SYSTEM ? gai_strerror(code) : strerror(errno));
+        log_failure(address, port, code, errno);
     if (list)
         freeaddrinfo(list);
     *bound = fd < 0 ? 0 : bound_port(fd);

@@ -18,6 +18,7 @@
 #include <sys/statvfs.h>
 
 #include "common/base/durable.h"
+#include "common/base/file_advice.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "common/base/thread.h"
@@ -419,20 +420,32 @@ void index_commit(struct index *index, struct index_change *change)
 
 /* --- open, close --- */
 
+static const char *advice_for(enum status st)
+{
+    if (st == ST_LOCKED)
+        return "another process has this index open, a master of larder's or of minikeyvalue's: "
+               "stop it first";
+    if (st == ST_CORRUPT)
+        return "make a new index from the volumes with 'larder rebuild'; this one is left as it is";
+    if (st == ST_NO_MEMORY)
+        return "free some memory, or lower --cache";
+    return "check the index disk (dmesg shows disk errors); if files of the index are lost, see "
+           "larder-recovery(7)";
+}
+
+/* LevelDB may report a file that it cannot read as corrupt, so the directory is examined first. */
 static void explain(enum status st, const char *path, const char *error)
 {
-    const char *advice = "see the error";
-    if (st == ST_LOCKED)
-        advice = "another process has this index open, a master of larder's or of minikeyvalue's: "
-                 "stop it first";
-    else if (st == ST_CORRUPT)
-        advice =
-            "make a new index from the volumes with 'larder rebuild'; this one is left as it is";
-    else if (st == ST_NO_SPACE)
-        advice = "make room on the disk of the index";
-    log_event(LOG_ERROR, "index",
-              "event=open-failed path=\"%s\" status=\"%s\" error=\"%s\" advice=\"%s\"", path,
-              status_text(st), error ? error : "", advice);
+    struct buf cause = BUF_INIT, remedy = BUF_INIT;
+    if (file_advice_directory(path, NULL, st, &cause, &remedy))
+        log_event(LOG_ERROR, "index", "event=open-failed path=\"%s\" error=\"%s\" advice=\"%s\"",
+                  path, buf_text(&cause), buf_text(&remedy));
+    else
+        log_event(LOG_ERROR, "index",
+                  "event=open-failed path=\"%s\" status=\"%s\" error=\"%s\" advice=\"%s\"", path,
+                  status_text(st), error ? error : "", advice_for(st));
+    buf_free(&cause);
+    buf_free(&remedy);
 }
 
 enum status index_open_db(struct index *index)

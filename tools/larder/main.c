@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/options.h"
 #include "common/base/version.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/say.h"
@@ -81,7 +82,11 @@ static int help(void)
 /* Not the whole help: the message would scroll away. */
 static int unknown(const char *name)
 {
-    say_error("there is no command '%s'; see 'larder help'", name);
+    if (*name == '-')
+        say_error("'%s' is not an option that can precede the command; see 'larder help'",
+                  options_redact(name));
+    else
+        say_error("there is no command '%s'; see 'larder help'", options_redact(name));
     return EXIT_TROUBLE;
 }
 

@@ -24,6 +24,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/base/options.h"
 #include "common/format/address.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
@@ -80,8 +81,10 @@ static bool add_master(struct client *client, const char *text, size_t len)
     const char *why = client->count == MASTERS_MAX ? "at most 16 masters can be listed"
                                                    : address_parse(&address, text, len, 0);
     if (why) {
-        say_error("'%.*s' is not a valid master address: %s. Use %sHOST:PORT", (int)len, text, why,
-                  url_scheme());
+        /* A password may contain a comma, so the rest of the list is redacted as a whole. */
+        const char *shown = options_redact(text);
+        say_error("'%.*s' is not a valid master address: %s. Use %sHOST:PORT",
+                  (int)(shown == text ? len : strlen(shown)), shown, why, url_scheme());
         return false;
     }
     if (asprintf(&client->masters[client->count], "%s%.*s", url_scheme(), address.len,

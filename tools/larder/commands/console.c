@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/http/http_listen.h"
 #include "tools/larder/console/routes.h"
 #include "tools/larder/console/store.h"
 #include "tools/larder/terminal/arguments.h"
@@ -54,8 +55,10 @@ static int serve(struct console *console, struct console_options *options)
     char url[32];
     struct web *web = web_new(&options->port, routes_answer, console);
     if (!web) {
-        say_error("could not listen at 127.0.0.1:%u: %s; give another port with --port",
-                  options->port, strerror(errno));
+        say_error("could not listen at 127.0.0.1:%u (--port): %s: %s", options->port,
+                  strerror(errno),
+                  errno == EADDRNOTAVAIL ? "the loopback interface is down; run 'ip link set lo up'"
+                                         : http_listen_advice(errno));
         return EXIT_FAILED;
     }
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/", options->port);

@@ -166,7 +166,10 @@ static bool is_loopback(const char *host)
     static const char *const names[] = {"127.0.0.1", "localhost", "[::1]"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         size_t len = strlen(names[i]);
-        if (strncasecmp(host, names[i], len) == 0 && (!host[len] || host[len] == ':'))
+        if (strncasecmp(host, names[i], len) != 0)
+            continue;
+        len += host[len] == '.';
+        if (!host[len] || host[len] == ':')
             return true;
     }
     return false;

@@ -9,6 +9,7 @@
 #include "common/access/signature.h"
 #include "common/base/buf.h"
 #include "common/base/durable.h"
+#include "common/base/file_advice.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/http/http_signing.h"
@@ -45,8 +46,8 @@ static bool read_file(const char *path)
 {
     struct buf raw = BUF_INIT, text = BUF_INIT;
     enum status st = durable_read(AT_FDCWD, path, &raw);
-    const char *fault =
-        st && st != ST_CORRUPT ? strerror(errno) : "expected a line ACCESS-KEY SECRET";
+    const char *fault = st && st != ST_CORRUPT ? file_advice_unreadable(path, errno)
+                                               : "expected a line ACCESS-KEY SECRET";
     char *rest = !st && text_decode(&text, buf_text(&raw), raw.len) ? text.data : NULL;
     bool found = false;
     while (rest && !found) {

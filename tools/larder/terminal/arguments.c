@@ -148,7 +148,8 @@ bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1])
 {
     const char *why = address_volume_name(text, strlen(text), name);
     if (why)
-        say_error("'%s' is not a valid volume address: %s. Use HOST:PORT[/PATH]", text, why);
+        say_error("'%s' is not a valid volume address: %s. Use HOST:PORT[/PATH]",
+                  options_redact(text), why);
     return !why;
 }
 

@@ -1,0 +1,193 @@
+/*
+ * A directory is examined only after the program has failed to use it. Checking it in advance could
+ * refuse a setup that works, such as a directory that is read-only except for its subdirectories.
+ */
+#include "common/base/file_advice.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+
+enum { USER_SIZE = 64, SEARCH_DEPTH = 2 };
+
+static const char *user_name(uid_t uid, char name[USER_SIZE])
+{
+    char strings[4096];
+    struct passwd entry, *found = NULL;
+    if (getpwuid_r(uid, &entry, strings, sizeof strings, &found) == 0 && found)
+        (void)snprintf(name, USER_SIZE, "%s", found->pw_name);
+    else
+        (void)snprintf(name, USER_SIZE, "%u", (unsigned)uid);
+    return name;
+}
+
+/* Shortens `path` to its longest beginning that this process can examine. */
+static void find_visible(char path[PATH_MAX], struct stat *is)
+{
+    while (stat(path, is) != 0 && strcmp(path, ".") != 0 && strcmp(path, "/") != 0) {
+        const char *parent = dirname(path);
+        memmove(path, parent, strlen(parent) + 1);
+    }
+}
+
+static void add_denial(struct buf *cause, const char *verb, const char *path, const struct stat *is)
+{
+    char user[USER_SIZE], owner[USER_SIZE];
+    buf_addf(cause, "%s: user %s may not %s %s, which is owned by %s and has mode %03o",
+             strerror(EACCES), user_name(geteuid(), user), verb, path, user_name(is->st_uid, owner),
+             (unsigned)is->st_mode & 0777);
+}
+
+const char *file_advice_unreadable(const char *path, int err)
+{
+    static _Thread_local char text[768];
+    char visible[PATH_MAX];
+    struct stat is = {0};
+    struct buf out = BUF_INIT;
+    if (err == EACCES) {
+        (void)snprintf(visible, sizeof visible, "%s", path);
+        find_visible(visible, &is);
+        add_denial(&out, strcmp(visible, path) == 0 ? "read" : "enter", visible, &is);
+        buf_adds(&out, ". Give this user access with chown, chgrp or chmod, or run the command as "
+                       "a user who has access");
+    } else {
+        bool wrong_path = err == ENOENT || err == ENOTDIR || err == EISDIR;
+        buf_addf(&out, "%s%s", strerror(err), wrong_path ? ". Check the path" : "");
+    }
+    (void)snprintf(text, sizeof text, "%s", buf_ok(&out) ? buf_text(&out) : strerror(err));
+    buf_free(&out);
+    return text;
+}
+
+/* --- Data directories --- */
+
+struct diagnosis {
+    const char *dir;
+    struct buf *cause, *remedy;
+};
+
+static bool explain_read_only(const struct diagnosis *d, const char *path)
+{
+    buf_addf(d->cause, "%s is on a file system that is mounted read-only", path);
+    buf_adds(d->remedy, "mount it read-write (dmesg shows whether a disk error has made it "
+                        "read-only); under systemd, add the directory to ReadWritePaths=, as "
+                        "larder-install(7) describes");
+    return true;
+}
+
+/* `visible` is the last part of the path that can be examined, and `err` is the error of stat(). */
+static bool explain_absent(const struct diagnosis *d, int err)
+{
+    char visible[PATH_MAX], copy[PATH_MAX], user[USER_SIZE];
+    struct stat is = {0}, link;
+    (void)snprintf(visible, sizeof visible, "%s", d->dir);
+    (void)snprintf(copy, sizeof copy, "%s", d->dir);
+    find_visible(visible, &is);
+    const char *parent = dirname(copy);
+    if (err == ENOTDIR) {
+        buf_addf(d->cause, "%s is not a directory", visible);
+        buf_adds(d->remedy, "correct the path");
+    } else if (err == EACCES) {
+        add_denial(d->cause, "enter", visible, &is);
+        buf_adds(d->remedy, "give this user access to it with chmod, or choose another directory");
+    } else if (err != ENOENT) {
+        buf_addf(d->cause, "%s cannot be examined: %s", d->dir, strerror(err));
+        buf_adds(d->remedy, err == ELOOP || err == ENAMETOOLONG
+                                ? "correct the path"
+                                : "check the disk and its mount; dmesg shows disk errors");
+    } else if (lstat(d->dir, &link) == 0) {
+        buf_addf(d->cause, "%s is a symbolic link whose target does not exist", d->dir);
+        buf_adds(d->remedy, "mount the disk that it points to, or correct the link");
+    } else if (strcmp(visible, parent) != 0) {
+        buf_addf(d->cause, "the parent directory %s does not exist", parent);
+        buf_addf(d->remedy,
+                 "check the path and that its disk is mounted, or create it with 'mkdir -p %s'",
+                 parent);
+    } else if (eaccess(parent, W_OK | X_OK) == 0) {
+        return false;
+    } else if (errno == EROFS) {
+        return explain_read_only(d, parent);
+    } else {
+        add_denial(d->cause, "create a directory in", parent, &is);
+        buf_addf(d->remedy, "create it as root with 'install -d -o %s %s'",
+                 user_name(geteuid(), user), d->dir);
+    }
+    return true;
+}
+
+/* Files are replaced by renaming, so only directories and lock files have to be writable. */
+static bool explain_access(const struct diagnosis *d, const char *path, unsigned depth)
+{
+    char user[USER_SIZE];
+    struct stat is;
+    if (stat(path, &is) != 0)
+        return false;
+    const char *name = strrchr(path, '/');
+    bool writes = S_ISDIR(is.st_mode) || (name && strcasecmp(name, "/lock") == 0);
+    if (eaccess(path, R_OK | (writes ? W_OK : 0) | (S_ISDIR(is.st_mode) ? X_OK : 0)) != 0) {
+        if (errno != EACCES)
+            return errno == EROFS && explain_read_only(d, path);
+        add_denial(d->cause, eaccess(path, R_OK) == 0 ? "write to" : "read", path, &is);
+        if (is.st_uid == geteuid())
+            buf_addf(d->remedy, "run 'chmod -R u+rwX %s'", d->dir);
+        else
+            buf_addf(d->remedy, "run 'chown -R %s %s' as root, or run the program as the owner",
+                     user_name(geteuid(), user), d->dir);
+        return true;
+    }
+    DIR *dir = depth ? opendir(path) : NULL;
+    bool found = false;
+    for (const struct dirent *entry; dir && !found && (entry = readdir(dir));) {
+        char child[PATH_MAX];
+        if (entry->d_name[0] != '.' && strcmp(entry->d_name, "lost+found") != 0 &&
+            snprintf(child, sizeof child, "%s/%s", path, entry->d_name) < (int)sizeof child)
+            found = explain_access(d, child, depth - 1);
+    }
+    if (dir)
+        (void)closedir(dir);
+    return found;
+}
+
+static bool explain_present(const struct diagnosis *d, const char *own)
+{
+    char path[PATH_MAX];
+    struct stat is;
+    bool has_own = own && snprintf(path, sizeof path, "%s/%s", d->dir, own) < (int)sizeof path &&
+                   stat(path, &is) == 0 && eaccess(d->dir, R_OK) == 0;
+    const char *top = has_own ? path : d->dir;
+    if (stat(top, &is) != 0 || S_ISDIR(is.st_mode))
+        return explain_access(d, top, own && !has_own ? 0 : SEARCH_DEPTH);
+    buf_addf(d->cause, "%s is not a directory", top);
+    buf_adds(d->remedy, "correct the path, or move that file away");
+    return true;
+}
+
+bool file_advice_directory(const char *dir, const char *own, enum status st, struct buf *cause,
+                           struct buf *remedy)
+{
+    const struct diagnosis diagnosis = {dir, cause, remedy};
+    struct stat is;
+    if (st == ST_LOCKED || st == ST_FOREIGN || st == ST_NO_MEMORY)
+        return false;
+    if (st == ST_BUSY) {
+        buf_adds(cause, strerror(EMFILE));
+        buf_adds(remedy, "raise the limit with 'ulimit -n', or with LimitNOFILE= under systemd");
+        return true;
+    }
+    if (st == ST_NO_SPACE) {
+        buf_addf(cause, "the file system of %s has no space left", dir);
+        buf_adds(remedy, "free some space there; check 'df', 'df -i' and any disk quota");
+        return true;
+    }
+    return stat(dir, &is) == 0 ? explain_present(&diagnosis, own)
+                               : explain_absent(&diagnosis, errno);
+}
