@@ -151,7 +151,7 @@ static bool check_address(const char *option, const char *text, const char *why,
 {
     if (why)
         (void)fprintf(stderr, "larder-master: --%s: '%s' is not a valid address: %s. Use %s.\n",
-                      option, text, why, form);
+                      option, options_redact(text), why, form);
     return !why;
 }
 
