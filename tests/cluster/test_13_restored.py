@@ -160,7 +160,10 @@ class WholeTest(BackupTest):
         c.wait_idle()
         self.assertTrue(c.files(new))
         self.lose_index(c)
-        # The backup does not know the new volume: its keys are missed, but not lost for ever.
+        # Without the volumes' list of members, as after an older master, the new volume's keys are
+        # missed, but not lost for ever.
+        for volume in c.volumes:
+            os.remove(os.path.join(volume.dir, ".larder", "members"))
         self.start_restored(c, path)
         told = self.repair(c)
         self.assertIn("of which no volume has a file", told)

@@ -1,0 +1,154 @@
+"""An empty, outdated or restored index never says that a key does not exist, and loses no key."""
+import json
+import os
+import shutil
+import unittest
+
+from harness import SLOW, fetch, free_port, poll
+from shards import Shards, ShardsTest
+from test_13_backup import BackupTest
+
+
+class WrongIndexTest(BackupTest):
+    def assert_reads_refused(self, c, s3):
+        for url in c.url + "/b/k", c.url + "/?list", c.url + "/b/k?relay", s3 + "/b/k", s3 + "/b", s3 + "/":
+            self.expect(fetch("GET", url), 503)
+        self.expect(fetch("HEAD", c.url + "/b/k"), 503)
+        self.expect(fetch("DELETE", c.url + "/b/k"), 503)
+        self.assertNotEqual(c.larder("ls").returncode, 0)
+        self.assertIn(b"reads are refused", c.larder("status").stdout)
+
+    def test_empty_index(self):
+        """From the first moment on, whether or not the volumes are on the command line."""
+        port = free_port()
+        c = self.new_cluster(volumes=2, master_options=["--s3", str(port)])
+        self.expect(c.put("/b/k", "x"), 201)
+        for volumes in c.names(), []:
+            self.lose_index(c)
+            c.master = c.new_master(volumes=volumes)
+            c.start_master(ready=False)
+            self.assert_reads_refused(c, "http://127.0.0.1:%d" % port)
+
+    def test_a_new_store_has_no_keys(self):
+        c = self.new_cluster(volumes=1, start=False)
+        c.volumes[0].start()
+        c.start_master(ready=False)
+        self.expect(c.get("/k"), 404)
+
+    def test_an_older_index_claims_no_minority(self):
+        c = self.new_cluster(volumes=3, replicas=2)
+        self.expect(c.put("/before", "x"), 201)
+        c.master.stop()
+        shutil.copytree(c.path("index"), c.path("older"))
+        behind, *others = c.volumes
+        behind.stop()
+        c.client.close()
+        c.start_master()
+        self.expect(c.put("/after", "x"), 201)
+        for server in c.master, *others:
+            server.stop()
+        behind.start()
+        owner = fetch("GET", behind.url + "/admin/owner").body
+        os.rename(c.path("index"), c.path("newer"))
+        os.rename(c.path("older"), c.path("index"))
+        c.start_master(ready=False)
+        poll("the master waits for the others", 10 * SLOW,
+             lambda: "only 1 of 3" in json.dumps(c.admin("/admin/volumes")))
+        self.expect(fetch("GET", c.url + "/after"), 503)
+        c.master.stop()
+        self.assertEqual(fetch("GET", behind.url + "/admin/owner").body, owner)
+        shutil.rmtree(c.path("index"))
+        os.rename(c.path("newer"), c.path("index"))
+        for volume in others:
+            volume.start()
+        c.client.close()
+        c.start_master()
+        self.expect(c.put("/later", "x"), 201)
+
+
+class LeftoverShardTest(ShardsTest):
+    def test_after_a_rebuild_of_the_whole_store(self):
+        store = self.new_store(Shards, shards=2, volumes=1, subvolumes=1)
+        leftover = store.shards[1]
+        key = store.key_of(leftover)
+        self.expect(store.at(leftover, "PUT", key, b"x"), 201)
+        for server in store.shards:
+            server.stop()
+        done = store.larder("rebuild", "--db", store.path("index"), "-v", store.names()[0], "-r1", "-s1")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        store.client.close()
+        store.start_master()
+        self.expect(store.delete(key), 204)
+        leftover.start()
+        for method, path in ("GET", key), ("GET", "/?list&own"), ("DELETE", key):
+            self.expect(fetch(method, leftover.url + path), 503)
+
+
+class RestoredIndexTest(BackupTest):
+    def grown_store(self):
+        """Returns a store that got a volume after its backup and then lost its index."""
+        c = self.new_cluster(volumes=1, replicas=1)
+        self.keys = ["/k%02d" % i for i in range(20)]
+        for key in self.keys:
+            self.expect(c.put(key, key), 201)
+        self.backup(c)
+        self.run_tool(c, 0, "add-volume", c.new_volume().address)
+        self.run_tool(c, 0, "rebalance")
+        self.expect(c.put("/new", "x"), 201)
+        c.wait_idle()
+        self.lose_index(c)
+        return c
+
+    def test_a_volume_that_came_after_the_backup(self):
+        c = self.grown_store()
+        self.start_restored(c, c.path("backup"))
+        self.expect(c.get("/new"), 503)
+        c.volumes[1].stop()
+        self.assertIn(c.volumes[1].address.encode(), self.run_tool(c, 2, "verify", "--repair").stderr)
+        c.volumes[1].start()
+        self.repair(c)
+        for key in self.keys:
+            self.assertEqual(self.expect(c.get(key), 200).body, key.encode())
+        self.expect(c.get("/new"), 200)
+        self.expect(c.get("/never"), 404)
+
+    def test_rebuild_with_a_forgotten_volume(self):
+        c = self.grown_store()
+        known, added = c.names()
+        rebuild = ["rebuild", "--db", c.path("index"), "--volumes", known]
+        self.assertIn(added.encode(), self.run_tool(c, 2, *rebuild).stderr)
+        self.run_tool(c, 0, *rebuild, "--without", added)
+
+    def test_the_same_bytes_with_other_metadata(self):
+        port = free_port()
+        c = self.new_cluster(volumes=1, master_options=["--s3", str(port), "--grace", "0s"])
+        url = "http://127.0.0.1:%d/bucket" % port
+        self.expect(fetch("PUT", url), 200)
+        self.expect(fetch("PUT", url + "/k", b"same", {"Content-Type": "a/old", "x-amz-meta-v": "1"}), 200)
+        path, _ = self.backup(c)
+        self.expect(fetch("DELETE", url + "/k"), 204)
+        c.wait_idle()
+        self.expect(fetch("PUT", url + "/k", b"same", {"Content-Type": "a/new", "x-amz-meta-v": "2"}), 200)
+        self.lose_index(c)
+        self.start_restored(c, path)
+        self.repair(c)
+        answer = self.expect(fetch("HEAD", url + "/k"), 200)
+        self.assertEqual((answer.headers["content-type"], answer.headers["x-amz-meta-v"]), ("a/new", "2"))
+
+
+class MessagesTest(BackupTest):
+    def test_lost_and_found_is_not_reported(self):
+        c = self.new_cluster(volumes=1)
+        os.mkdir(os.path.join(c.volumes[0].dir, "lost+found"))
+        self.assertEqual(self.verify(c)["strays"], 0)
+
+    @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx")
+    def test_rebuild_while_the_master_uses_nginx(self):
+        c = self.new_cluster(volumes=1, nginx=True)
+        done = self.run_tool(c, 1, "rebuild", "--db", c.path("other"), "--volumes", c.names()[0])
+        self.assertIn(b"is in use by the master", done.stderr)
+        self.assertEqual(len(done.stderr.splitlines()), 1, done.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
