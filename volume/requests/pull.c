@@ -33,6 +33,7 @@
 #include "volume/masters/access_list.h"
 #include "volume/requests/flow.h"
 #include "volume/requests/requests.h"
+#include "volume/scrub/scrub.h"
 #include "volume/service.h"
 #include "volume/values/join.h"
 #include "volume/values/writing.h"
@@ -406,21 +407,40 @@ static void fetch(struct pull *pull)
     (void)pthread_mutex_unlock(&pulls->lock);
 }
 
+/* Other writers may use up the free space while the parts are copied. */
 static enum status join_goes_on(void *arg, size_t added)
 {
     struct pull *pull = arg;
-    unsigned long long most = pull->flow.service->config->max_value;
     pull->length += added;
-    enum status st = most && pull->length > most ? ST_TOO_LARGE
-                                                 : flow_admit(&pull->flow, SUBVOLUME_WRITE, added);
+    enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, added);
     return st ? st : go_on(pull, PULL_RUNS);
 }
 
+static void part_is_suspect(void *arg, const char *path)
+{
+    const struct pull *pull = arg;
+    scrub_suspect(pull->flow.service->scrub, pull->flow.at.subvolume, path);
+}
+
+/* An object that cannot fit is refused before its first byte is written. */
 static enum status join_here(struct pull *pull)
 {
-    enum status st = writing_begin(&pull->value, &pull->flow.at);
-    struct join join = {&pull->flow.at, pull->value, pull->chunk, CHUNK_BYTES, join_goes_on, pull};
-    return st ? st : join_parts(&join, buf_text(&pull->parts));
+    unsigned long long most = pull->flow.service->config->max_value;
+    const char *parts = buf_text(&pull->parts);
+    struct join join = {.at = &pull->flow.at,
+                        .chunk = pull->chunk,
+                        .chunk_bytes = CHUNK_BYTES,
+                        .goes_on = join_goes_on,
+                        .suspect = part_is_suspect,
+                        .arg = pull};
+    enum status st = join_measure(&join, parts);
+    if (!st)
+        st = most && join.size > most ? ST_TOO_LARGE
+                                      : flow_admit(&pull->flow, SUBVOLUME_WRITE, join.size);
+    if (!st)
+        st = writing_begin(&pull->value, &pull->flow.at);
+    join.value = pull->value;
+    return st ? st : join_parts(&join, parts);
 }
 
 static void pull_work(void *arg)

@@ -50,7 +50,17 @@ static enum status add_bytes(struct join *join, const struct store_at *at,
     return strncmp(hex, expected, MD5_HEX) ? ST_DIGEST : ST_OK;
 }
 
-static enum status add_part(struct join *join, const char *line, size_t len)
+static enum status add_size(struct join *join, UNUSED const struct store_at *at,
+                            const struct store_value *part, UNUSED const char *expected)
+{
+    join->size += part->size;
+    return ST_OK;
+}
+
+typedef enum status part_action(struct join *join, const struct store_at *at,
+                                const struct store_value *part, const char *expected);
+
+static enum status with_part(struct join *join, const char *line, size_t len, part_action *action)
 {
     struct store_at at = *join->at;
     struct store_value part;
@@ -60,20 +70,33 @@ static enum status add_part(struct join *join, const char *line, size_t len)
         return ST_BAD_REQUEST;
     at.file = path.file;
     enum status st = store_open(&at, &part);
-    if (st)
-        return st;
-    st = add_bytes(join, &at, &part, line);
-    (void)subvolume_disk(subvolumes_find(at.all, at.subvolume))->close(part.fd);
+    if (!st) {
+        st = action(join, &at, &part, line);
+        (void)subvolume_disk(subvolumes_find(at.all, at.subvolume))->close(part.fd);
+    }
+    if (st == ST_DIGEST || part.damaged)
+        join->suspect(join->arg, at.file);
     return st;
 }
 
-enum status join_parts(struct join *join, const char *list)
+static enum status with_each_part(struct join *join, const char *list, part_action *action)
 {
     enum status st = *list ? ST_OK : ST_BAD_REQUEST;
     while (*list && !st) {
         size_t len = strcspn(list, "\n");
-        st = add_part(join, list, len);
+        st = with_part(join, list, len, action);
         list += len + (list[len] == '\n');
     }
     return st;
+}
+
+enum status join_measure(struct join *join, const char *list)
+{
+    join->size = 0;
+    return with_each_part(join, list, add_size);
+}
+
+enum status join_parts(struct join *join, const char *list)
+{
+    return with_each_part(join, list, add_bytes);
 }
