@@ -2,9 +2,9 @@
  * The path: reader_read → turned → ask_next (a GET to a volume) → arrived: its bytes go to the sink
  * → answered → turned: the next value, or the end.
  *
- * Another copy is tried only until the first byte was passed on. A volume says that a large value
- * is damaged by breaking off before its end: to fetch the rest elsewhere would pass damage off as
- * whole.
+ * If a replica fails in the middle of an object, the rest is read from another one, provided that
+ * both volume servers verify every block before they send it (Larder-Verified). Older ones report a
+ * corrupt object only by closing the connection, after they have sent the corrupt bytes.
  */
 #include "master/requests/reader.h"
 
@@ -24,7 +24,14 @@
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
-enum { WATCH_MS = 250, STALL_MS = 30000 };
+enum {
+    WATCH_MS = 250,
+    STALL_MS = 30000,
+    /* A volume server reads all of an object that has no block checksums before it responds. */
+    VERIFIED_BYTES_PER_MS = 50 * 1000,
+    VERIFY_IN_BATCH_MS = 1000, /* a longer wait would hold up the connection of a batch */
+    VERIFY_MAX_MS = 5 * 60 * 1000
+};
 
 struct reader {
     struct http_source source;
@@ -42,6 +49,8 @@ struct reader {
     struct buf rest;   /* what came in while the sink was full */
     size_t rest_used;
     enum status md5_error; /* set if the MD5 could not be computed; the copy is not to blame */
+    bool responded;        /* the current call has delivered bytes */
+    bool resumable;        /* all bytes received so far are known to be intact */
     bool in_sink, freed;   /* from within the sink: it is to go when that has returned */
 };
 
@@ -71,14 +80,14 @@ static size_t pass_on(struct reader *reader, const char *data, size_t len)
 
 static bool is_whole(const struct reader *reader)
 {
-    return reader->spec.length == reader->spec.value->meta.size;
+    return !reader->received && reader->spec.length == reader->spec.value->meta.size;
 }
 
 static bool is_wanted(const struct reader *reader, const struct http_call *call)
 {
     const char *length = http_call_field(call, "Content-Length");
     return http_call_status(call) == (is_whole(reader) ? 200 : 206) && length &&
-           strtoull(length, NULL, 10) == reader->spec.length &&
+           strtoull(length, NULL, 10) == reader->spec.length - reader->received &&
            stored_is_answered(reader->spec.value, call);
 }
 
@@ -110,10 +119,17 @@ static bool is_sound(struct reader *reader, const char *data, size_t len)
 static bool arrived(void *arg, const char *data, size_t len)
 {
     struct reader *reader = arg;
-    if (!reader->received && !is_wanted(reader, reader->call))
+    if (!reader->responded) {
+        bool verified = http_call_field(reader->call, "Larder-Verified") != NULL;
+        if (!is_wanted(reader, reader->call) || (reader->received && !verified))
+            return false;
+        reader->responded = true;
+        reader->resumable = verified && reader->spec.value->rec.md5[0];
+    }
+    if (reader->spec.next && !is_sound(reader, data, len)) {
+        reader->resumable = false;
         return false;
-    if (reader->spec.next && !is_sound(reader, data, len))
-        return false;
+    }
     reader->received += len;
     reader->left -= len;
     size_t taken = reader->rest.len ? 0 : pass_on(reader, data, len);
@@ -160,18 +176,21 @@ static void answered(void *arg, struct http_call *call, enum status st)
 static enum status ask_next(struct reader *reader)
 {
     const struct reader_spec *of = &reader->spec;
+    uint64_t verify_ms = of->value->meta.size / VERIFIED_BYTES_PER_MS;
     char range[64];
     const char *const fields[] = {is_whole(reader) ? NULL : range, NULL};
-    const struct http_call_spec spec = {.method = "GET",
-                                        .fields = fields,
-                                        .small = of->length <= HTTP_BATCH_OBJECT_MAX,
-                                        .write = arrived,
-                                        .pause_after_write = true,
-                                        .done = answered,
-                                        .arg = reader,
-                                        .stall_ms = STALL_MS};
-    (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, of->offset,
-                   of->offset + of->length - 1);
+    const struct http_call_spec spec = {
+        .method = "GET",
+        .fields = fields,
+        .small = of->length <= HTTP_BATCH_OBJECT_MAX && verify_ms <= VERIFY_IN_BATCH_MS,
+        .write = arrived,
+        .pause_after_write = true,
+        .done = answered,
+        .arg = reader,
+        .stall_ms = STALL_MS + (verify_ms < VERIFY_MAX_MS ? (unsigned)verify_ms : VERIFY_MAX_MS)};
+    (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64,
+                   of->offset + reader->received, of->offset + of->length - 1);
+    reader->responded = false;
     reader->place = stored_next_place(of->worker, of->value, spec.small, &reader->tried);
     if (!reader->place)
         return ST_UNAVAILABLE;
@@ -189,7 +208,7 @@ static enum status go_on(struct reader *reader)
         spec->offset = reader->received = reader->tried = 0;
         spec->length = spec->value->meta.size;
     }
-    return reader->received ? ST_UNAVAILABLE : ask_next(reader);
+    return reader->received && !reader->resumable ? ST_UNAVAILABLE : ask_next(reader);
 }
 
 /* False where the sink is full, or has freed the reader. */
@@ -209,13 +228,18 @@ static bool pass_rest(struct reader *reader)
     return true;
 }
 
+static bool may_change_replica(const struct reader *reader)
+{
+    return !reader->received || reader->resumable;
+}
+
 static void turned(void *arg)
 {
     struct reader *reader = arg;
     loop_timer_clear(reader->timer);
     if (!pass_rest(reader))
         return;
-    if (reader->call && !reader->received &&
+    if (reader->call && may_change_replica(reader) &&
         volumes_lost(reader->spec.worker->master->volumes, reader->place)) {
         http_call_cancel(reader->call);
         reader->call = NULL;
@@ -229,7 +253,7 @@ static void turned(void *arg)
         const struct http_body_sink *sink = reader->sink;
         reader->sink = NULL;
         sink->end(reader->arg, st);
-    } else if (!reader->received) {
+    } else if (may_change_replica(reader)) {
         loop_timer_set(reader->timer, WATCH_MS);
     }
 }
