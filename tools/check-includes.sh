@@ -1,7 +1,7 @@
 #!/bin/sh
 # Each third-party header is used in exactly one .c file, and dependencies point one way.
 bad=0
-for header in $(grep -rhoE '#include <(curl|event2|leveldb|jansson|expat|zlib)[^>]*>' common master volume tools |
+for header in $(grep -rhoE '#include <(curl|event2|leveldb|jansson|expat|zlib|xxh)[^>]*>' common master volume tools |
     sed 's/.*<\(.*\)>/\1/' | sort -u); do
     users=$(grep -rlF "#include <$header>" common master volume tools)
     if [ "$(echo "$users" | wc -l)" -ne 1 ]; then

@@ -34,6 +34,7 @@
 #include "volume/requests/requests.h"
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
+#include "volume/values/backfill.h"
 #include "volume/values/memory_budget.h"
 #include "volume/values/verified_cache.h"
 
@@ -287,7 +288,10 @@ static enum status make_memory(struct service *service)
     service->trusted = trusted_new();
     service->room = memory_budget_new(MEMORY_BUDGET_BYTES);
     service->chunks = put_chunks_new();
-    return service->trusted && service->room && service->chunks ? ST_OK : ST_NO_MEMORY;
+    service->backfills = backfills_new();
+    return service->trusted && service->room && service->chunks && service->backfills
+               ? ST_OK
+               : ST_NO_MEMORY;
 }
 
 /* Prints what has not been printed yet. */
@@ -411,6 +415,7 @@ void server_free(struct server *server)
     shard_list_free(server->service.shards);
     access_list_free(server->service.masters);
     trusted_free(server->service.trusted);
+    backfills_free(server->service.backfills);
     memory_budget_free(server->service.room);
     buffer_pool_free(server->service.chunks);
     store_name_free(server->service.called);

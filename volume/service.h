@@ -11,6 +11,7 @@
 
 #include "volume/fence.h"
 
+struct backfills;
 struct store_name;
 struct config;
 struct disk_queues;
@@ -33,7 +34,7 @@ struct service_counters {
     atomic_uint_least64_t batches, batched_requests; /* batches accepted, and requests in them */
     atomic_uint_least64_t bytes_written;             /* of values that were acknowledged */
     atomic_uint_least64_t holes;                     /* readers sent back to a master */
-    atomic_uint_least64_t reads_verified; /* values compared with their MD5 for a reader */
+    atomic_uint_least64_t reads_verified; /* reads compared with an MD5 or block checksums */
     atomic_uint_least64_t reads_damaged;  /* that were not what they should be, or unreadable */
 };
 
@@ -56,6 +57,7 @@ struct service {
     struct shard_list *shards;
     struct scrub *scrub;
     struct trusted *trusted;          /* values that were verified lately: verified_cache.h */
+    struct backfills *backfills;      /* block checksums that are being computed for readers */
     struct memory_budget *room;       /* memory for answers that do not come from the page cache */
     struct buffer_pool *chunks;       /* for values that pass by the page cache */
     const struct service_lane *lanes; /* the first */

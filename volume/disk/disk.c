@@ -9,6 +9,7 @@
 #include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/syscall.h>
@@ -60,6 +61,27 @@ static void real_forget(int fd, uint64_t offset, uint64_t len)
 #define SYS_cachestat 451
 #endif
 
+/* The slower way, for kernels without cachestat(2). Mapping a file reads nothing from it. The
+ * kernel reports the truth only to a file's owner or to a process that may write to it. */
+static int cached_by_mincore(int fd, uint64_t offset, uint64_t len)
+{
+    unsigned char pages[256];
+    struct stat file;
+    uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE), start = offset - offset % page;
+    size_t bytes = (size_t)(offset + len - start), count = (size_t)((bytes + page - 1) / page);
+    uid_t user = geteuid();
+    if (count > sizeof pages || (user != 0 && (fstat(fd, &file) || file.st_uid != user)))
+        return -1;
+    void *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, (off_t)start);
+    if (map == MAP_FAILED)
+        return -1;
+    int cached = mincore(map, bytes, pages) ? -1 : 1;
+    (void)munmap(map, bytes);
+    for (size_t i = 0; i < count && cached == 1; i++)
+        cached = pages[i] & 1;
+    return cached;
+}
+
 static int real_cached(int fd, uint64_t offset, uint64_t len)
 {
     struct {
@@ -71,7 +93,7 @@ static int real_cached(int fd, uint64_t offset, uint64_t len)
     if (len == 0)
         return 1;
     if (syscall(SYS_cachestat, fd, &range, &pages, 0))
-        return -1;
+        return cached_by_mincore(fd, offset, len);
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
     return pages.cached >= (offset + len - 1) / page - offset / page + 1;
 }

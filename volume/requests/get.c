@@ -1,21 +1,22 @@
 /*
- * GET and HEAD /path: sends a value, but never a damaged one as if it were whole.
+ * GET and HEAD /path: sends an object, but no byte of it that has not been verified.
  *
- *   get_now        it was verified lately, and is in the page cache: answered at once
- *   get_open       (on the pool) else it is opened, and what is asked for is looked at. What has to
- *                  be verified is read and hashed from here on: all of a small value, or a chunk
- *   get_opened     304, 412, 416, or its bytes: 200, 206. They leave out of the page cache, where
- *                  it is not to be verified, or out of the memory that it was read into
- *   get_go_on      a large value: a chunk leaves, and the next is read meanwhile (get_read)
+ *   get_now      A small object that was verified recently and is still in the page cache is sent
+ *                without leaving the event loop.
+ *   get_open     (on the pool) Otherwise the object is opened, and the response is planned.
+ *   get_read     (on the pool) Reads and verifies a chunk: all of a small object, by its MD5, or
+ *                some blocks of a large one, by their block checksums.
+ *   get_next     Sends the chunk or an empty response, or calls get_read again while missing block
+ *                checksums are being computed.
+ *   get_send     Sends one of several chunks, and then has the next one read.
  *
- * The last chunk is only sent when the MD5 is known. So a damaged value never arrives whole: the
- * connection is cut before its end, or the reader of one that is small, or cannot be read from its
- * beginning, is sent to another copy (answer_elsewhere), or gets 404. The scrub examines it and
- * sets it aside. A directory: 301 to the same with a '/'.
+ * If the first chunk is corrupt or unreadable, the client is redirected to another replica
+ * (answer_elsewhere) or gets an error. If a later chunk is, the connection is closed. In both cases
+ * the scrub examines the object and moves it to the quarantine.
  *
- * Readers may pause for minutes, and hold what was read for them. Where others have all the memory
- * that there is for that, a small value that was just verified leaves out of the page cache, and a
- * large one in small chunks, which can always be had: more slowly, but it waits for nobody.
+ * A client may pause for minutes while it holds a chunk, so chunks share a memory budget. When that
+ * is used up, a small object is sent from the page cache right after it was verified, and a large
+ * one is sent a block at a time.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -30,46 +31,45 @@
 #include "volume/requests/flow.h"
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
+#include "volume/values/block_reader.h"
 #include "volume/values/check.h"
+#include "volume/values/checksums.h"
 #include "volume/values/memory_budget.h"
 #include "volume/values/verified_cache.h"
 
 enum {
-    WHOLE_MAX = 1024 * 1024,   /* values up to here are verified before anything of them leaves */
-    NOW_MAX = 4 * 1024 * 1024, /* to look whether larger ones are cached takes the loop too long */
-    COPY_MAX = 8 * 1024,       /* what is copied instead of being sent by sendfile */
+    COPY_MAX = 8 * 1024, /* up to this size, copying is faster than sendfile */
     CHUNK = 256 * 1024,
-    CHUNK_HELD =
-        3 * CHUNK + CHUNK / 4, /* with its copy in the connection's output, which doubles */
-    CHUNK_LEAST = 16 * 1024
+    /* While another request computes the block checksums: */
+    WAIT_STEP_MS = 20,
+    WAIT_MAX_MS = 5 * 60 * 1000
 };
 
 struct get {
     struct flow flow;
     struct store_value value; /* its file is ours until it is -1 */
-    bool suspect;             /* it is damaged, or could not be read */
     struct answer answer;
-    struct check
-        *check;       /* NULL: it is not verified. The job's while one is under way, and so are */
-    char *chunk;      /* this, */
-    size_t size, got; /* its size and the bytes in it, */
-    bool more;        /* whether others come after it, and the result */
-    size_t held;      /* of the memory for answers */
-    bool reading;     /* a job is under way */
-    bool leaving;     /* a chunk is in the connection's output */
-    bool started;     /* the head has left */
-    bool gone;        /* so has the reader */
+    struct block_reader *blocks; /* only for a large object that is verified */
+    struct loop_timer *retry;    /* only after CHECK_WAIT */
+    char *chunk;                 /* NULL if the response needs no verification */
+    size_t capacity;             /* of the chunk */
+    size_t held;                 /* bytes taken from the memory budget */
+    size_t from, to;             /* the part of the chunk that is still to be sent */
+    uint64_t sent;               /* bytes of the response body */
+    enum check_result check;     /* of the last read */
+    bool suspect;                /* the object is corrupt, or could not be read */
+    bool started;                /* the response headers have been sent */
 };
 
 static bool get_now(struct get *get);
 static void get_open(void *arg); /* on the pool */
-static void get_opened(void *arg);
+static void get_read(void *arg); /* on the pool */
+static void get_next(void *arg);
+static void get_wait(struct get *get);
+static void get_send_chunk(struct get *get);
 static void get_send_file(struct get *get);
 static void get_redirect_to_directory(struct get *get);
-static void get_read(void *arg); /* on the pool */
-static void get_was_read(void *arg);
-static void get_go_on(struct get *get);
-static void get_drained(void *arg, bool alive);
+static void get_send(void *arg, bool alive);
 static void get_left(void *arg, int err);
 static void get_fail(struct get *get);
 static void get_free(struct get *get);
@@ -83,7 +83,7 @@ void get_start(struct service *service, struct http_request *req, struct path *p
     atomic_fetch_add(&service->counters.gets, 1);
     enum status st = flow_admit(&get->flow, SUBVOLUME_READ, 0);
     if (st || !get_now(get))
-        flow_run(&get->flow, st, get_open, get_opened);
+        flow_run(&get->flow, st, get_open, get_next);
 }
 
 static const struct disk *get_disk(const struct get *get)
@@ -96,9 +96,18 @@ static void get_close(struct get *get)
     if (get->value.fd >= 0)
         (void)close(get->value.fd);
     get->value.fd = -1;
+    block_reader_free(get->blocks);
+    get->blocks = NULL;
 }
 
 /* --- Whether it has to be verified --- */
+
+/* Only small objects are ever trusted. Sending a large one takes so long that its pages could leave
+ * the page cache, and be read from the disk again, in the middle of the response. */
+static bool is_large(const struct get *get)
+{
+    return get->value.size > CHECKSUMS_ABOVE;
+}
 
 /* It was verified lately, and nothing of it has left the page cache since: that is what was
  * verified. (Nothing: reading one part has the kernel fetch others.) The cache is looked at before
@@ -107,12 +116,12 @@ static void get_close(struct get *get)
  * GET may have found it gone, removed the entry, and be reading it from the disk, unverified, just
  * now.
  */
-static bool is_trusted(const struct get *get, bool if_unknown)
+static bool is_trusted(const struct get *get)
 {
     struct trusted *trusted = get->flow.service->trusted;
     struct trusted_file file = store_identify(&get->value);
-    int cached = get_disk(get)->cached(get->value.fd, 0, get->value.size);
-    return (cached == 1 || (cached && if_unknown)) && trusted_has(trusted, &file);
+    return get_disk(get)->cached(get->value.fd, 0, get->value.size) == 1 &&
+           trusted_has(trusted, &file);
 }
 
 /* Without waiting for anything, and with half of the system calls. False: it takes the long way. */
@@ -128,7 +137,7 @@ static bool get_now(struct get *get)
     }
     answer_plan(&get->answer, get->flow.req, value);
     len = (size_t)answer->length;
-    if (answer->sends && (value->size > NOW_MAX || !is_trusted(get, false))) {
+    if (answer->sends && !is_trusted(get)) {
         get_close(get);
         return false;
     }
@@ -155,24 +164,46 @@ static bool has_to_be_verified(const struct get *get)
     if (!get->answer.sends || !(value->attributes.md5[0] || value->attributes.broken))
         return false;
     if (trusted_has(trusted, &file)) {
-        if (is_trusted(get, true)) {
+        if (is_trusted(get)) {
             trusted_describe(trusted, &file, &value->attributes);
             return false;
         }
         trusted_remove(trusted, &file);
     }
-    if (check && !strcmp(check, "none")) /* who compares digests himself need not wait for us */
-        return false;
-    /* Of a part of a large value nothing is known, and all of it is too much to be read for it. */
-    return value->size <= WHOLE_MAX || get->answer.length == value->size;
+    return !check || strcmp(check, "none") != 0; /* that client compares the MD5 itself */
 }
 
 /* --- On the pool --- */
 
+static uint64_t block_start(uint64_t offset)
+{
+    return offset - offset % CHECKSUM_BLOCK;
+}
+
+/* The number of bytes in all the blocks that the rest of the response touches. */
+static uint64_t blocks_left(const struct get *get)
+{
+    uint64_t end = block_start(get->answer.offset + get->answer.length + CHECKSUM_BLOCK - 1);
+    return (end < get->value.size ? end : get->value.size) -
+           block_start(get->answer.offset + get->sent);
+}
+
+static bool allocate_chunk(struct get *get)
+{
+    get->capacity = (size_t)get->value.size;
+    if (is_large(get))
+        get->capacity = blocks_left(get) < CHUNK ? (size_t)blocks_left(get) : CHUNK;
+    if (memory_budget_take(get->flow.service->room, get->capacity))
+        get->held = get->capacity;
+    else if (is_large(get))
+        get->capacity = CHECKSUM_BLOCK;
+    get->chunk = malloc(get->capacity + 1); /* the object may be empty */
+    return get->chunk != NULL;
+}
+
 static void get_open(void *arg)
 {
     struct get *get = arg;
-    struct memory_budget *room = get->flow.service->room;
     get->flow.result = store_open(&get->flow.at, &get->value);
     if (get->flow.result) {
         get->suspect = get->flow.result == ST_IO || get->value.damaged;
@@ -182,56 +213,132 @@ static void get_open(void *arg)
     answer_plan(&get->answer, get->flow.req, &get->value);
     if (!has_to_be_verified(get))
         return;
-    bool small = get->value.size <= WHOLE_MAX;
-    get->size = small ? (size_t)get->value.size : CHUNK;
-    get->held = small ? get->size : CHUNK_HELD;
-    if (!memory_budget_take(room, get->held)) {
-        get->held = 0;
-        get->size = small ? get->size : CHUNK_LEAST;
-    }
-    get->chunk = malloc(get->size + 1); /* of an empty value, too */
-    get->check = check_new(&get->flow.at, &get->value);
-    if (get->chunk && get->check)
+    if (is_large(get))
+        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.at, &get->value);
+    if ((get->blocks || !is_large(get)) && allocate_chunk(get))
         get_read(get);
     else
         get->flow.result = ST_NO_MEMORY;
 }
 
+static enum check_result read_small(struct get *get)
+{
+    struct trusted_file file = store_identify(&get->value);
+    enum check_result result = check_small(&get->flow.at, &get->value, get->chunk);
+    if (result == CHECK_GOOD)
+        trusted_add(get->flow.service->trusted, &file, &get->value.attributes);
+    get->from = (size_t)get->answer.offset;
+    get->to = get->from + (size_t)get->answer.length;
+    return result;
+}
+
+static enum check_result read_blocks(struct get *get)
+{
+    uint64_t next = get->answer.offset + get->sent, start = block_start(next);
+    uint64_t wanted = get->answer.offset + get->answer.length - start;
+    size_t len = blocks_left(get) < get->capacity ? (size_t)blocks_left(get) : get->capacity;
+    get->from = (size_t)(next - start);
+    get->to = wanted < len ? (size_t)wanted : len;
+    return block_reader_read(get->blocks, start, get->chunk, len);
+}
+
 static void get_read(void *arg)
 {
     struct get *get = arg;
-    struct service *service = get->flow.service;
-    struct trusted_file file = store_identify(&get->value);
-    enum check_result result = check_next(get->check, get->chunk, get->size, &get->got);
-    get->more = result == CHECK_MORE;
-    get->suspect = result == CHECK_DAMAGED || result == CHECK_UNREADABLE;
-    if (result == CHECK_GOOD) {
-        trusted_add(service->trusted, &file, &get->value.attributes);
-        atomic_fetch_add(&service->counters.reads_verified, 1);
-    } else if (result != CHECK_MORE) {
-        get->flow.result = result == CHECK_DAMAGED      ? ST_NOT_FOUND
-                           : result == CHECK_UNREADABLE ? ST_IO
-                                                        : ST_NO_MEMORY;
+    get->check = get->blocks ? read_blocks(get) : read_small(get);
+    get->suspect = get->check == CHECK_CORRUPT || get->check == CHECK_UNREADABLE;
+    if (get->check == CHECK_GOOD && !get->started)
+        atomic_fetch_add(&get->flow.service->counters.reads_verified, 1);
+    else if (get->check == CHECK_CORRUPT)
+        get->flow.result = ST_NOT_FOUND;
+    else if (get->check == CHECK_UNREADABLE)
+        get->flow.result = ST_IO;
+    else if (get->check == CHECK_FAILED)
+        get->flow.result = ST_NO_MEMORY;
+}
+
+/* --- The response --- */
+
+static void read_again(void *arg)
+{
+    struct get *get = arg;
+    flow_continue(&get->flow, get_read, get_next);
+}
+
+static void get_next(void *arg)
+{
+    struct get *get = arg;
+    if (get->flow.result)
+        get_fail(get);
+    else if (get->check == CHECK_AGAIN)
+        read_again(get);
+    else if (get->check == CHECK_WAIT)
+        get_wait(get);
+    else if (get->started)
+        get_send(get, true);
+    else if (get->blocks || get->held)
+        get_send_chunk(get);
+    else
+        get_send_file(get);
+}
+
+static void get_wait(struct get *get)
+{
+    struct http_request *req = get->flow.req;
+    if (!get->started && loop_now_ms() - http_request_started_ms(req) > WAIT_MAX_MS) {
+        http_reply_status(req, ST_UNAVAILABLE,
+                          "the object cannot be sent yet, because it has no block checksums and "
+                          "is still being verified against its MD5. Try again later");
+        get_free(get);
+        return;
+    }
+    if (!get->retry)
+        get->retry = loop_timer_new(http_request_loop(req), read_again, get);
+    if (get->retry) {
+        loop_timer_set(get->retry, WAIT_STEP_MS);
+    } else {
+        get->flow.result = ST_NO_MEMORY;
+        get_fail(get);
     }
 }
 
-/* --- The answer --- */
+/* Starts the response with the first chunk, which may be the only one. */
+static void get_send_chunk(struct get *get)
+{
+    struct http_request *req = get->flow.req;
+    const struct answer *answer = &get->answer;
+    answer_fields(answer, req, &get->value);
+    if (get->blocks) /* tells a master that it may continue with another replica after a failure */
+        http_reply_field(req, "Larder-Verified", "blocks");
+    if (get->to - get->from == answer->length) {
+        get_close(get);
+        http_reply_block(req, answer->status, get->chunk + get->from, get->to - get->from, get_left,
+                         get);
+        return;
+    }
+    http_reply_start_length(req, answer->status, answer->length);
+    get->started = true;
+    get_send(get, true);
+}
 
-static void get_opened(void *arg)
+/* Passes the rest of the chunk to the socket. This is called again if the socket was full. */
+static void get_send(void *arg, bool alive)
 {
     struct get *get = arg;
-    if (get->flow.result) {
-        get_fail(get);
-    } else if (get->more) {
-        get_go_on(get);
-    } else if (get->check && get->held) {
-        get_close(get);
-        answer_fields(&get->answer, get->flow.req, &get->value);
-        http_reply_block(get->flow.req, get->answer.status, get->chunk + get->answer.offset,
-                         (size_t)get->answer.length, get_left, get);
-    } else {
-        get_send_file(get); /* what was just read and found good is in the page cache */
+    if (alive && get->from < get->to) {
+        size_t sent = http_reply_piece_now(get->flow.req, get->chunk + get->from,
+                                           get->to - get->from, get_send, get);
+        get->from += sent;
+        get->sent += sent;
+        if (get->from < get->to)
+            return;
     }
+    if (alive && get->sent < get->answer.length) {
+        read_again(get);
+        return;
+    }
+    http_reply_end(get->flow.req, alive);
+    get_free(get);
 }
 
 /* By sendfile; or only its head. */
@@ -280,52 +387,6 @@ static void get_redirect_to_directory(struct get *get)
     buf_free(&location);
 }
 
-/* --- In chunks --- */
-
-static void get_was_read(void *arg)
-{
-    struct get *get = arg;
-    get->reading = false;
-    get_go_on(get);
-}
-
-static void get_drained(void *arg, bool alive)
-{
-    struct get *get = arg;
-    get->leaving = false;
-    get->gone = !alive;
-    get_go_on(get);
-}
-
-/* The chunk is copied into the output, so the next one can be read at once. */
-static void get_go_on(struct get *get)
-{
-    struct http_request *req = get->flow.req;
-    if (get->reading)
-        return;
-    if (get->gone || get->flow.result) {
-        get_fail(get);
-        return;
-    }
-    if (get->leaving)
-        return;
-    if (!get->got) {
-        http_reply_end(req, true);
-        get_free(get);
-        return;
-    }
-    if (!get->started) {
-        answer_fields(&get->answer, req, &get->value);
-        http_reply_start_length(req, get->answer.status, get->answer.length);
-    }
-    get->started = get->leaving = true;
-    http_reply_piece(req, get->chunk, get->got, get_drained, get);
-    get->got = 0;
-    get->reading = get->more;
-    if (get->more)
-        flow_continue(&get->flow, get_read, get_was_read);
-}
-
 /* --- The end --- */
 
 /* The answer breaks off, or becomes another. */
@@ -349,7 +410,7 @@ static void get_fail(struct get *get)
 static void get_free(struct get *get)
 {
     get_close(get);
-    check_free(get->check);
+    loop_timer_free(get->retry);
     free(get->chunk);
     if (get->held)
         memory_budget_give_back(get->flow.service->room, get->held);

@@ -34,6 +34,7 @@
 #include "volume/requests/flow.h"
 #include "volume/requests/requests.h"
 #include "volume/service.h"
+#include "volume/values/checksums.h"
 #include "volume/values/verified_cache.h"
 #include "volume/values/writing.h"
 
@@ -271,6 +272,10 @@ static enum status put_write_chunk(struct put *put)
         if (!st && is_direct(put))
             writing_bypass_cache(put->value);
     }
+    /* An upload of unknown length could not be refused at its start. */
+    if (!st && put->length < 0 &&
+        flow_admit(&put->flow, SUBVOLUME_WRITE, put->writing.len) == ST_NO_SPACE)
+        st = ST_NO_SPACE;
     if (!st && put->writing.len > 0)
         st = writing_add(put->value, put->writing.data, put->writing.len);
     if (st) {
@@ -282,10 +287,10 @@ static enum status put_write_chunk(struct put *put)
 }
 
 /* What was written was hashed, and is in the page cache, but for what went past it: that has never
- * been read. */
+ * been read. Large objects are verified on every read. */
 static void trust(struct put *put)
 {
-    if (!put->flow.result && !is_direct(put))
+    if (!put->flow.result && !is_direct(put) && put->end.stored.size <= CHECKSUMS_ABOVE)
         trusted_add(put->flow.service->trusted, &put->end.stored, NULL);
 }
 

@@ -7,6 +7,9 @@
  * The file is opened anew for every step, and closed before the pause, so that a disk can be
  * unmounted while its scrub waits. So each step makes sure that it still reads the file of the
  * first: a PUT renames another one to the same path, and half of each would be 'damage'.
+ *
+ * The MD5 decides whether an object is intact. A large object that matches it gets new block
+ * checksums, which costs less than finding out whether the old ones are still good.
  */
 #include "volume/scrub/examine.h"
 
@@ -19,6 +22,15 @@
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
+#include "volume/values/checksum_file.h"
+#include "volume/values/checksums.h"
+
+/* What one pass over an object computes. */
+struct pass {
+    struct md5 *md5;
+    struct checksums *sums;
+    struct checksum_draft sums_file;
+};
 
 static enum examine_result unreadable(struct examine *examine, int err)
 {
@@ -93,8 +105,8 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
 
 /* One reading, from the first byte to the comparison. A value of no bytes is one step, too: that
  * opens it. One that is shorter all of a sudden was changed by others; the next round sees. */
-static enum examine_result read_all(struct examine *examine, struct subvolume *sub, struct md5 *md5,
-                                    bool direct)
+static enum examine_result read_all(struct examine *examine, struct subvolume *sub,
+                                    struct pass *pass, bool direct)
 {
     const struct disk *disk = subvolume_disk(sub);
     struct store_value value;
@@ -116,12 +128,19 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
             return err == ENOMEM || err == EINTR ? EXAMINE_LATER : unreadable(examine, err);
         if (!same || (n == 0 && value.size > 0))
             return EXAMINE_GONE;
-        md5_update(md5, examine->buffer, (size_t)n);
+        md5_update(pass->md5, examine->buffer, (size_t)n);
+        checksums_add(pass->sums, examine->buffer, (size_t)n);
+        checksum_file_spill(&pass->sums_file, examine->at, checksums_output(pass->sums));
         offset += (uint64_t)n;
         if (!examine->pause(examine->arg, (uint64_t)n))
             return EXAMINE_STOPPED;
     } while (offset < value.size);
-    return compare(examine, md5, &value.attributes);
+    enum examine_result result = compare(examine, pass->md5, &value.attributes);
+    if (result == EXAMINE_GOOD && value.size > CHECKSUMS_ABOVE && value.attributes.md5[0]) {
+        checksums_finish(pass->sums, value.attributes.md5);
+        (void)checksum_file_commit(&pass->sums_file, examine->at, checksums_output(pass->sums));
+    }
+    return result;
 }
 
 /* `err` stays from the first reading also where the second is good: the disk has failed to read. */
@@ -135,9 +154,12 @@ enum examine_result examine_value(struct examine *examine)
     examine->err = 0;
     examine->reason[0] = '\0';
     for (int reading = 1; reading <= 2 && result == EXAMINE_DAMAGED; reading++) {
-        struct md5 *md5 = md5_new();
-        result = md5 ? read_all(examine, sub, md5, reading == 1) : EXAMINE_LATER;
-        md5_free(md5);
+        struct pass pass = {.md5 = md5_new(), .sums = checksums_new()};
+        result =
+            pass.md5 && pass.sums ? read_all(examine, sub, &pass, reading == 1) : EXAMINE_LATER;
+        checksum_file_discard(&pass.sums_file, examine->at);
+        checksums_free(pass.sums);
+        md5_free(pass.md5);
     }
     if (result == EXAMINE_GOOD && examine->reason[0])
         log_event(LOG_WARN, "scrub",

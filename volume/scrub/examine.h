@@ -1,6 +1,6 @@
 /*
  * Whether a value is what it was: read whole, and compared with its attributes. Blocks; any thread,
- * one buffer each. Nothing on the disk is changed.
+ * one buffer each. The only change on the disk is that a large object gets new block checksums.
  */
 #ifndef LARDER_VOLUME_EXAMINE_H
 #define LARDER_VOLUME_EXAMINE_H

@@ -26,6 +26,7 @@
 #include "volume/disk/parents.h"
 #include "volume/disk/subvolume.h"
 #include "volume/scrub/examine.h"
+#include "volume/values/checksum_file.h"
 
 #define DIRECTORY ".larder/quarantine" /* below the subvolume */
 #define UNTOLD    ".untold"
@@ -164,6 +165,8 @@ enum status quarantine_take(const struct store_at *at, const struct examine *exa
     (void)snprintf(id, QUARANTINE_ID, "%012" PRIx64 "-%x", loop_wall_ms(),
                    atomic_fetch_add(&count, 1));
     st = take(at, sub, root, examine, id);
+    if (!st)
+        checksum_file_remove(at, root);
     (void)subvolume_disk(sub)->close(root);
     return st;
 }

@@ -46,6 +46,7 @@
 #include "volume/scrub/scrub_pace.h"
 #include "volume/scrub/scrub_position.h"
 #include "volume/service.h"
+#include "volume/values/checksum_file.h"
 
 enum {
     LANES = 64,                /* threads at most: disks beyond share them */
@@ -645,6 +646,27 @@ static void start_round(struct part *part)
     part->wanted = false;
 }
 
+static bool may_clean_up(void *arg)
+{
+    struct lane *lane = arg;
+    (void)pthread_mutex_lock(&lane->scrub->lock);
+    attend(lane);
+    bool may = may_read(lane, lane->part);
+    (void)pthread_mutex_unlock(&lane->scrub->lock);
+    return may;
+}
+
+/* A complete round has rewritten the checksum file of every large object. Older files belong to
+ * objects that were removed by hand, by an earlier release, or just before a crash. The margin
+ * allows for coarse file timestamps. */
+static void remove_stale_checksums(struct lane *lane, const struct part *part, uint64_t started_ms)
+{
+    enum { MARGIN_MS = 2000 };
+    const struct store_at at = at_of(lane->scrub, part, "");
+    if (started_ms > MARGIN_MS)
+        checksum_files_remove_older(&at, started_ms - MARGIN_MS, may_clean_up, lane);
+}
+
 /* Goes on with the round, or begins one, until it is over or something else is to be done. */
 static void read_round(struct lane *lane, struct part *part)
 {
@@ -662,6 +684,8 @@ static void read_round(struct lane *lane, struct part *part)
     }
     bool over = read_directory(lane, part, &path, p.after[0] ? p.after : NULL, 0);
     buf_free(&path);
+    if (over)
+        remove_stale_checksums(lane, part, p.started);
     (void)pthread_mutex_lock(&scrub->lock);
     p = part->position;
     bool same_disk = part->present && part->loaded;

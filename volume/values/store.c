@@ -28,6 +28,7 @@
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/fence.h"
+#include "volume/values/checksum_file.h"
 #include "volume/values/verified_cache.h"
 
 /* The descriptor is the caller's, who closes it by the subvolume's disk. */
@@ -309,6 +310,8 @@ enum status store_delete(const struct store_at *at)
         if (closed)
             st = closed;
     }
+    if (!st)
+        checksum_file_remove(at, root);
     (void)subvolume_disk(sub)->close(root);
     return st;
 }

@@ -9,6 +9,7 @@
  *                        (store_begin_change()); the rename: from here on readers see it
  *     close_parents      the directories are durable, and so is the name: now it may be
  *                        acknowledged
+ *     save_checksums     a large object gets its block checksums
  *
  * A crash before the rename leaves a temp file, which the next start removes; one behind it the old
  * value or the new one, whole.
@@ -24,6 +25,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/planted.h"
@@ -32,6 +34,8 @@
 #include "volume/disk/owner.h"
 #include "volume/disk/parents.h"
 #include "volume/disk/subvolume.h"
+#include "volume/values/checksum_file.h"
+#include "volume/values/checksums.h"
 
 /* A big value goes to the disk while it arrives, so that the fsync at its end does not take long.
  */
@@ -49,9 +53,13 @@ struct writing {
     int fd;   /* the temp file; -1 once it is closed */
     char temp[SUBVOLUME_TEMP_NAME];
     bool has_temp; /* it is there, to be removed */
+    bool has_md5;  /* the file system has stored the attribute */
     bool direct;   /* past the page cache */
     struct md5 *md5;
+    struct checksums *sums;
+    struct checksum_draft sums_file;
     uint64_t written;
+    uint64_t counted;       /* bytes that were subtracted from the free space of the disk */
     uint64_t spread;        /* bytes that are on their way to the disk */
     struct stat is;         /* of the temp file, when it was complete; st_ino 0: not known */
     bool ready;             /* complete, synced and closed: may be put in its place */
@@ -74,7 +82,8 @@ enum status writing_begin(struct writing **writing, const struct store_at *at)
         return ST_NO_MEMORY;
     w->at = at;
     w->md5 = md5_new();
-    if (!w->md5)
+    w->sums = checksums_new();
+    if (!w->md5 || !w->sums)
         goto no_root;
     w->root = store_enter(at, SUBVOLUME_WRITE, &w->sub, &st);
     if (w->root < 0)
@@ -89,6 +98,7 @@ enum status writing_begin(struct writing **writing, const struct store_at *at)
     st = failed(w, "make a temp file", errno);
     (void)w->disk->close(w->root);
 no_root:
+    checksums_free(w->sums);
     md5_free(w->md5);
     free(w);
     return st;
@@ -146,13 +156,31 @@ static enum status spread(struct writing *w)
     return ST_OK;
 }
 
+static void hash(struct writing *w, const void *data, size_t len)
+{
+    md5_update(w->md5, data, len);
+    checksums_add(w->sums, data, len);
+    checksum_file_spill(&w->sums_file, w->at, checksums_output(w->sums));
+}
+
+/* Free space is measured only once per second. Counting a large object while it grows keeps a fast
+ * writer from running through the reserve in between. */
+static enum status wrote(struct writing *w)
+{
+    if (w->written - w->counted >= SPREAD_BYTES) {
+        subvolume_note_written(w->sub, w->written - w->counted);
+        w->counted = w->written;
+    }
+    return spread(w);
+}
+
 enum status writing_add(struct writing *w, const void *data, size_t len)
 {
     if (w->written + len > LARGE)
         disk_queue_large(subvolume_queue(w->sub));
-    md5_update(w->md5, data, len);
+    hash(w, data, len);
     enum status st = write_all(w, data, len);
-    return st ? st : spread(w);
+    return st ? st : wrote(w);
 }
 
 /* What the kernel does not copy, for whatever reason, is written: that tells of a bad disk. */
@@ -160,12 +188,12 @@ enum status writing_copy(struct writing *w, int fd, uint64_t offset, const void 
 {
     off_t from = (off_t)offset;
     disk_queue_large(subvolume_queue(w->sub));
-    md5_update(w->md5, data, len);
+    hash(w, data, len);
     ssize_t n = copy_file_range(fd, &from, w->fd, NULL, len, 0);
     size_t copied = n > 0 ? (size_t)n : 0;
     w->written += copied;
     enum status st = write_all(w, (const char *)data + copied, len - copied);
-    return st ? st : spread(w);
+    return st ? st : wrote(w);
 }
 
 /* --- Finishing --- */
@@ -219,6 +247,7 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     }
     if (!st)
         st = set_attribute(w, "user.larder.md5", end->md5, &supported);
+    w->has_md5 = supported;
     /* The usual type is what a value without one has: on ext4 the attribute is 5 of 90 us. */
     if (!st && end->type && strcmp(end->type, STORE_TYPE_USUAL) != 0 &&
         strlen(end->type) <= STORE_TYPE_MAX)
@@ -357,6 +386,16 @@ static void put_all_in_place(struct writing_last *list, unsigned count)
         }
 }
 
+static void save_checksums(struct writing *w, const struct writing_end *end)
+{
+    if (w->written > CHECKSUMS_ABOVE && w->has_md5) {
+        checksums_finish(w->sums, end->md5);
+        (void)checksum_file_commit(&w->sums_file, w->at, checksums_output(w->sums));
+    } else if (end->replaced) {
+        checksum_file_remove(w->at, w->root);
+    }
+}
+
 static void free_writing(struct writing *w)
 {
     if (w->fd >= 0)
@@ -364,6 +403,8 @@ static void free_writing(struct writing *w)
     if (w->has_temp && w->disk->unlink(w->root, w->temp))
         (void)failed(w, "remove the temp file", errno);
     (void)w->disk->close(w->root);
+    checksum_file_discard(&w->sums_file, w->at);
+    checksums_free(w->sums);
     md5_free(w->md5);
     free(w);
 }
@@ -380,9 +421,12 @@ void writing_finish_many(struct writing_last *list, unsigned count)
     sync_files(list, count);
     put_all_in_place(list, count);
     for (unsigned i = 0; i < count; i++) {
-        if (!list[i].result)
-            subvolume_note_written(list[i].value->sub, list[i].value->written);
-        free_writing(list[i].value);
+        struct writing *w = list[i].value;
+        if (!list[i].result) {
+            subvolume_note_written(w->sub, w->written - w->counted);
+            save_checksums(w, list[i].end);
+        }
+        free_writing(w);
         list[i].value = NULL;
     }
 }
