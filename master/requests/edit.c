@@ -131,6 +131,10 @@ static void edit_elsewhere(struct edit *edit)
 static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
+    if (shards_doubt(master->shards) > DOUBT_ASKING) { /* this is not the index of the volumes */
+        edit_end(edit, ST_UNAVAILABLE, NULL);
+        return;
+    }
     edit->locked = keylock_try(master->locks, &edit->key);
     if (!edit->locked && !shards_may_change(master->shards, &edit->key)) {
         edit_elsewhere(edit);
@@ -143,6 +147,8 @@ static void edit_lock(struct edit *edit)
         st = index_get_all(master->index, &edit->key, &edit->rec);
     if (!st)
         st = edit->flow->check(edit);
+    if (st == ST_NOT_FOUND)
+        st = shards_miss(master->shards);
     if (st)
         edit_end(edit, st, NULL);
     else
