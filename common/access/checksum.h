@@ -1,29 +1,87 @@
-/* The checksums of S3's x-amz-checksum- fields: CRC32, CRC32C, CRC64NVME, SHA1, SHA256. */
+/* The checksums of S3's x-amz-checksum- headers: CRC32, CRC32C, CRC64NVME, SHA1 and SHA256. */
 #ifndef LARDER_COMMON_CHECKSUM_H
 #define LARDER_COMMON_CHECKSUM_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/crypto.h"
 #include "common/base/status.h"
 #include "common/base/text.h"
 
-/* All zero: none, which takes any bytes. */
+struct http_head;
+
+#define CHECKSUM_HEADERS "x-amz-checksum-" /* followed by an algorithm */
+
+enum checksum_algorithm {
+    CHECKSUM_NONE,
+    CHECKSUM_CRC32,
+    CHECKSUM_CRC32C,
+    CHECKSUM_CRC64NVME,
+    CHECKSUM_SHA1,
+    CHECKSUM_SHA256,
+    CHECKSUM_ALGORITHMS
+};
+
+/* A multipart object has either the checksum of all its bytes, or a composite checksum: the
+ * checksum of its parts' checksums. */
+enum checksum_type { CHECKSUM_UNSTATED, CHECKSUM_FULL_OBJECT, CHECKSUM_COMPOSITE };
+
+enum { CHECKSUM_BASE64 = BASE64_LENGTH(SHA256_SIZE) + 1, CHECKSUM_TEXT = CHECKSUM_BASE64 + 11 };
+
+/* All zero means that there is no checksum. */
+struct checksum_value {
+    enum checksum_algorithm algorithm;
+    unsigned parts;               /* the number of parts if it is composite, otherwise 0 */
+    char base64[CHECKSUM_BASE64]; /* empty if only the algorithm is known */
+};
+
+const char *checksum_name(enum checksum_algorithm algorithm);   /* "CRC32" */
+const char *checksum_header(enum checksum_algorithm algorithm); /* "x-amz-checksum-crc32" */
+const char *checksum_type_name(enum checksum_type type);        /* "FULL_OBJECT" */
+/* Both ignore case, and return 0 for a name that they do not know. */
+enum checksum_algorithm checksum_named(const char *name, size_t len);
+enum checksum_type checksum_type_named(const char *name, size_t len);
+/* Returns `stated`, or S3's default for a multipart upload if no type was stated. */
+enum checksum_type checksum_type_for(enum checksum_algorithm algorithm, enum checksum_type stated);
+/* Only the CRCs of parts can be combined into a full-object checksum. */
+bool checksum_is_crc(enum checksum_algorithm algorithm);
+
+/* Reads "BASE64" or "BASE64-PARTS". Returns false, and changes nothing, if it is malformed. */
+bool checksum_parse(struct checksum_value *value, enum checksum_algorithm algorithm,
+                    const char *text, size_t len) MUST_CHECK;
+/* Writes that form, and returns `text`. */
+const char *checksum_format(const struct checksum_value *value, char text[CHECKSUM_TEXT]);
+/* Clients may leave out the number of parts, so it is compared only if `named` has one. */
+bool checksum_matches(const struct checksum_value *named, const struct checksum_value *actual);
+
+/* What the headers of a request say about checksums. */
+struct checksum_request {
+    struct checksum_value value; /* the request may name an algorithm without a checksum */
+    enum checksum_type type;
+    bool trailing; /* the checksum follows the body */
+};
+
+/* Returns ST_CHECKSUM for a malformed checksum or for more than one, and ST_BAD_REQUEST for an
+ * unknown algorithm, type or trailer. `*why` is then set to a static message for the client. */
+enum status checksum_read_request(struct checksum_request *request, const struct http_head *head,
+                                  const char **why) MUST_CHECK;
+
+/* A checksum that is being computed. If it is all zero, it ignores its input. */
 struct checksum {
-    const char *name;                              /* of the field, in lower case; static */
-    char expected[BASE64_LENGTH(SHA256_SIZE) + 1]; /* "" until it is known */
-    int kind;
+    enum checksum_algorithm algorithm;
+    unsigned parts;
     uint64_t crc;
     struct crypto_hash *hash;
 };
 
-/* ST_NOT_FOUND: that field is none of them. ST_CHECKSUM: another kind was begun. ST_NO_MEMORY. */
-enum status checksum_begin(struct checksum *sum, const char *field) MUST_CHECK;
-/* ST_CHECKSUM: it cannot be one of this kind, or another is expected. */
-enum status checksum_expect(struct checksum *sum, const char *base64) MUST_CHECK;
+/* These two fail only with ST_NO_MEMORY. Call checksum_free() in any case. */
+enum status checksum_begin(struct checksum *sum, enum checksum_algorithm algorithm) MUST_CHECK;
+enum status checksum_end(struct checksum *sum, struct checksum_value *result) MUST_CHECK;
 void checksum_add(struct checksum *sum, const void *data, size_t len);
-/* ST_CHECKSUM: it is not the expected one. ST_NO_MEMORY. */
-enum status checksum_end(struct checksum *sum) MUST_CHECK;
+/* Adds a part of `size` bytes by its checksum, which must have the same algorithm. */
+void checksum_add_part(struct checksum *sum, enum checksum_type type,
+                       const struct checksum_value *part, uint64_t size);
 void checksum_free(struct checksum *sum);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/access/aws_chunk.h"
 #include "common/access/checksum.h"
@@ -26,6 +27,7 @@ struct payload {
     struct crypto_hash *hash;
     unsigned char body_hash[SHA256_SIZE];
     struct signer signer;
+    struct checksum_request named; /* after the end, its value is the computed one */
     struct checksum checksum;
 };
 
@@ -35,6 +37,18 @@ static enum status check_signature(struct payload *p, bool trailer)
     if (!crypto_hash_end(p->hash, digest))
         return ST_NO_MEMORY;
     return signature_check_chunk(&p->signer, trailer, digest, p->chunk.value);
+}
+
+/* A checksum that was not announced has not been computed, so it cannot be verified. */
+static enum status take_checksum(struct payload *p, const char *name, const char *text)
+{
+    struct checksum_value *named = &p->named.value, value;
+    if (strcasecmp(name, checksum_header(named->algorithm)) != 0 ||
+        !checksum_parse(&value, named->algorithm, text, strlen(text)) ||
+        (named->base64[0] && !checksum_matches(&value, named)))
+        return ST_CHECKSUM;
+    *named = value;
+    return ST_OK;
 }
 
 static enum status take_trailer(struct payload *p)
@@ -52,8 +66,8 @@ static enum status take_trailer(struct payload *p)
         for (size_t i = 0; i < sizeof line / sizeof line[0]; i++)
             crypto_hash_add(p->hash, line[i], strlen(line[i]));
     }
-    if (p->checksum.name && strcasecmp(name, p->checksum.name) == 0)
-        return checksum_expect(&p->checksum, value);
+    if (!strncasecmp(name, CHECKSUM_HEADERS, strlen(CHECKSUM_HEADERS)))
+        return take_checksum(p, name, value);
     return ST_OK;
 }
 
@@ -77,7 +91,7 @@ static enum status check_whole(struct payload *p)
 {
     if ((p->framed && !aws_chunk_complete(&p->chunk)) ||
         (p->source.length >= 0 && p->given != (uint64_t)p->source.length) ||
-        (p->checksum.name && !*p->checksum.expected))
+        (p->named.trailing && !p->named.value.base64[0]))
         return ST_INCOMPLETE;
     if (p->proof == TRAILER_SIGNATURE)
         return ST_SIGNATURE;
@@ -88,7 +102,9 @@ static enum status check_whole(struct payload *p)
         if (!crypto_equal(digest, p->body_hash, sizeof digest))
             return ST_PAYLOAD_HASH;
     }
-    return checksum_end(&p->checksum);
+    const struct checksum_value named = p->named.value;
+    enum status st = checksum_end(&p->checksum, &p->named.value);
+    return st || !named.base64[0] || checksum_matches(&named, &p->named.value) ? st : ST_CHECKSUM;
 }
 
 static void on_end(void *arg, enum status st)
@@ -182,24 +198,41 @@ static enum status read_length(struct payload *p, const struct http_head *head)
     return ST_OK;
 }
 
-/* Checksums of unknown kinds are ignored, like all unknown fields. */
-static enum status read_checksum(struct payload *p, const struct http_head *head)
+/* Whether the client has framed the body although x-amz-content-sha256 does not say so. Some
+ * clients repeat a stored "aws-chunked" with a plain body, which they sign with its hash. */
+static bool has_unannounced_framing(const struct payload *p, const struct http_head *head)
 {
-    for (size_t i = 0; i < head->field_count; i++) {
-        const struct http_field *field = &head->fields[i];
-        bool trailing = p->framed && strcasecmp(field->name, "x-amz-trailer") == 0;
-        enum status st = checksum_begin(&p->checksum, trailing ? field->value : field->name);
-        if (!st && !trailing)
-            st = checksum_expect(&p->checksum, field->value);
-        if (st && st != ST_NOT_FOUND)
-            return st;
+    const char *decoded = http_head_field(head, "x-amz-decoded-content-length");
+    if (p->framed)
+        return false;
+    if (decoded && !head->chunked && strtoull(decoded, NULL, 10) != head->length)
+        return true;
+    for (size_t i = 0; i < head->field_count; i++)
+        if (!strcasecmp(head->fields[i].name, "Content-Encoding") &&
+            strcasestr(head->fields[i].value, "aws-chunked"))
+            return p->proof != BODY_HASH || decoded;
+    return false;
+}
+
+static enum status read_checksum(struct payload *p, const struct http_head *head, const char **why)
+{
+    enum status st = checksum_read_request(&p->named, head, why);
+    if (st)
+        return st;
+    if (p->named.trailing && !p->framed) {
+        *why = "a trailing checksum can only be verified in an aws-chunked body; set "
+               "x-amz-content-sha256 to STREAMING-UNSIGNED-PAYLOAD-TRAILER, or send it as a header";
+        return ST_BAD_REQUEST;
     }
-    return ST_OK;
+    return p->named.value.parts ? ST_CHECKSUM
+                                : checksum_begin(&p->checksum, p->named.value.algorithm);
 }
 
 enum status payload_new(struct payload **made, struct http_request *req,
-                        const struct http_head *head, const struct signer *signer, bool checksums)
+                        const struct http_head *head, const struct signer *signer, bool checksums,
+                        const char **why)
 {
+    *why = NULL;
     *made = NULL;
     struct payload *p = calloc(1, sizeof *p);
     if (!p)
@@ -210,8 +243,14 @@ enum status payload_new(struct payload **made, struct http_request *req,
     enum status st = read_proof(p, head);
     if (!st)
         st = read_length(p, head);
+    if (!st && has_unannounced_framing(p, head)) {
+        *why = "the body is announced as aws-chunked, but x-amz-content-sha256 is not a STREAMING- "
+               "value; set it to STREAMING-UNSIGNED-PAYLOAD-TRAILER, or send a plain body without "
+               "aws-chunked and x-amz-decoded-content-length";
+        st = ST_BAD_REQUEST;
+    }
     if (!st && checksums)
-        st = read_checksum(p, head);
+        st = read_checksum(p, head, why);
     if (st)
         payload_free(p);
     else
@@ -229,13 +268,9 @@ bool payload_is_begun(const struct payload *p)
     return p->begun;
 }
 
-bool payload_checksum(const struct payload *p, const char **name, const char **value)
+const struct checksum_value *payload_checksum(const struct payload *p)
 {
-    if (!*p->checksum.expected)
-        return false;
-    *name = p->checksum.name;
-    *value = p->checksum.expected;
-    return true;
+    return &p->named.value;
 }
 
 void payload_free(struct payload *p)

@@ -9,22 +9,24 @@
 
 #include "common/http/http_source.h"
 
+struct checksum_value;
 struct payload;
 struct signer;
 
 /* Keeps neither `head` nor `signer`. `checksums` false: x-amz-checksum- fields are not about this
  * body. ST_PAYLOAD_HASH, ST_CHECKSUM, ST_INCOMPLETE for fields that no body can match;
- * ST_NO_MEMORY. */
+ * ST_BAD_REQUEST if the headers contradict each other or name something unknown; ST_NO_MEMORY.
+ * `*why` is set to a static message for the client, or to NULL if the status says it all. */
 enum status payload_new(struct payload **made, struct http_request *req,
-                        const struct http_head *head, const struct signer *signer,
-                        bool checksums) MUST_CHECK;
+                        const struct http_head *head, const struct signer *signer, bool checksums,
+                        const char **why) MUST_CHECK;
 /* It never gives more bytes than its length. */
 struct http_source *payload_source(struct payload *p);
 /* Whether reading has begun. */
 bool payload_is_begun(const struct payload *p) MUST_CHECK;
-/* The checksum's field, in lower case, and its base64, which is the payload's: from the head at
- * once, from a trailer after the end. False: none. */
-bool payload_checksum(const struct payload *p, const char **name, const char **value) MUST_CHECK;
+/* The checksum of the body. If it is in a header it is known at once, although not yet verified;
+ * otherwise its base64 is empty until the end. It lives as long as the payload. */
+const struct checksum_value *payload_checksum(const struct payload *p);
 /* Once reading has begun, only together with the answer or after it. A sink that answers from
  * within `data` frees it there. NULL is fine. */
 void payload_free(struct payload *p);

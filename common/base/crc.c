@@ -56,3 +56,36 @@ uint64_t crc64nvme_update(uint64_t crc, const void *data, size_t len)
 {
     return ~update(CRC64NVME, ~crc, data, len);
 }
+
+/* Multiplies two polynomials modulo that of the CRC. In reflected order, the top bit is x^0. */
+static uint64_t multiply(int kind, uint64_t top_bit, uint64_t a, uint64_t b)
+{
+    uint64_t product = 0;
+    for (uint64_t bit = top_bit; bit; bit >>= 1) {
+        if (a & bit)
+            product ^= b;
+        b = b >> 1 ^ (b & 1 ? polynomials[kind] : 0);
+    }
+    return product;
+}
+
+/* Appending n bytes multiplies the first CRC by x^(8n), which is computed by repeated squaring. */
+static uint64_t combine(int kind, uint64_t top_bit, uint64_t first, uint64_t second, uint64_t len)
+{
+    for (uint64_t power = top_bit >> 8; len; len >>= 1) {
+        if (len & 1)
+            first = multiply(kind, top_bit, power, first);
+        power = multiply(kind, top_bit, power, power);
+    }
+    return first ^ second;
+}
+
+uint32_t crc32c_combine(uint32_t first, uint32_t second, uint64_t second_len)
+{
+    return (uint32_t)combine(CRC32C, (uint64_t)1 << 31, first, second, second_len);
+}
+
+uint64_t crc64nvme_combine(uint64_t first, uint64_t second, uint64_t second_len)
+{
+    return combine(CRC64NVME, (uint64_t)1 << 63, first, second, second_len);
+}

@@ -1,6 +1,6 @@
 /*
  * The two CRCs that zlib does not provide. Pass 0 as `crc` for the first piece of the data, and the
- * previous result for each further piece. Both functions are thread-safe.
+ * previous result for each further piece. All functions are thread-safe.
  */
 #ifndef LARDER_COMMON_CRC_H
 #define LARDER_COMMON_CRC_H
@@ -10,5 +10,9 @@
 
 uint32_t crc32c_update(uint32_t crc, const void *data, size_t len);
 uint64_t crc64nvme_update(uint64_t crc, const void *data, size_t len);
+
+/* Returns the CRC of two pieces of data, given the CRC of each and the length of the second. */
+uint32_t crc32c_combine(uint32_t first, uint32_t second, uint64_t second_len);
+uint64_t crc64nvme_combine(uint64_t first, uint64_t second, uint64_t second_len);
 
 #endif

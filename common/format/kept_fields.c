@@ -20,9 +20,22 @@ bool kept_fields_is_users(const char *name)
     return !strncasecmp(name, KEPT_USERS, strlen(KEPT_USERS));
 }
 
+/* Returns the name as it is written in a line, or NULL if it is not one of larder's own. */
+static const char *internal_name(const char *name)
+{
+    if (!strcasecmp(name, KEPT_JOINED))
+        return KEPT_JOINED;
+    return strcasecmp(name, KEPT_CHECKSUM) ? NULL : KEPT_CHECKSUM;
+}
+
+bool kept_fields_is_internal(const char *name)
+{
+    return internal_name(name) != NULL;
+}
+
 bool kept_fields_has(const char *name)
 {
-    return http_name(name) || kept_fields_is_users(name) || !strcasecmp(name, KEPT_JOINED);
+    return http_name(name) || kept_fields_is_users(name) || internal_name(name);
 }
 
 enum status kept_fields_add(struct buf *lines, const char *name, const char *value)
@@ -34,14 +47,14 @@ enum status kept_fields_add(struct buf *lines, const char *name, const char *val
     size_t len = strlen(name) + strlen(": \n") + strlen(value);
     size_t count = 0, of_http = 0;
     for (const char *at = buf_text(lines), *end; (end = strchr(at, '\n')); at = end + 1, count++)
-        if (!kept_fields_is_users(at) && strncmp(at, KEPT_JOINED, strlen(KEPT_JOINED)) != 0)
+        if (!kept_fields_is_users(at) && strncmp(at, "Larder-", strlen("Larder-")) != 0)
             of_http += (size_t)(end + 1 - at);
     if (count == KEPT_FIELDS || lines->len + len > KEPT_FIELDS_MAX ||
         (http && of_http + len > KEPT_HTTP_MAX))
         return ST_FIELDS_TOO_LARGE;
     for (const char *c = name; users && *c; c++)
         buf_addc(lines, (char)(*c >= 'A' && *c <= 'Z' ? *c - 'A' + 'a' : *c));
-    buf_addf(lines, "%s: %s\n", users ? "" : http ? http : KEPT_JOINED, value);
+    buf_addf(lines, "%s: %s\n", users ? "" : http ? http : internal_name(name), value);
     return ST_OK;
 }
 

@@ -11,8 +11,9 @@
 #include "common/base/buf.h"
 #include "common/base/status.h"
 
-#define KEPT_USERS  "x-amz-meta-"   /* and whatever follows: S3's metadata */
-#define KEPT_JOINED "Larder-Joined" /* "ETAG UPLOAD SIZES", of a value that came in parts */
+#define KEPT_USERS    "x-amz-meta-"     /* and whatever follows: S3's metadata */
+#define KEPT_JOINED   "Larder-Joined"   /* "ETAG UPLOAD SIZES", of a value that came in parts */
+#define KEPT_CHECKSUM "Larder-Checksum" /* an S3 checksum: see common/access/kept_checksum.h */
 
 enum {
     KEPT_HTTP = 5,         /* fields of HTTP's own, */
@@ -26,6 +27,8 @@ extern const char *const kept_fields[KEPT_HTTP]; /* their names */
 /* By a name, in any case of letters. */
 bool kept_fields_has(const char *name);
 bool kept_fields_is_users(const char *name);
+/* Whether larder writes this line itself, so that it must never be taken from a client. */
+bool kept_fields_is_internal(const char *name);
 
 /* Appends the line of a field; nothing for one that is not kept, or where `value` is NULL.
  * ST_FIELDS_TOO_LARGE: it is beyond a limit, and left out. Memory that is short is the buffer's to

@@ -42,6 +42,8 @@ static enum status send_order(struct ordering *ordering)
         buf_addf(&lines, "If-Match: %s\n", order->match);
     if (order->none_match)
         buf_addf(&lines, "If-None-Match: %s\n", order->none_match);
+    if (order->unmodified)
+        buf_addf(&lines, "If-Unmodified-Since: %s\n", order->unmodified);
     if (order->put) {
         meta_add_type(&lines, order->put->type);
         buf_adds(&lines, order->put->fields ? order->put->fields : "");

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/kept_checksum.h"
 #include "common/format/kept_fields.h"
 #include "common/http/http_request.h"
 #include "master/config.h"
@@ -19,7 +20,8 @@
 #include "master/requests/reader.h"
 #include "master/shards/route.h"
 
-enum status duplicate_fields(struct put_order *put, const struct stored *of, struct buf *text)
+enum status duplicate_fields(struct put_order *put, const struct stored *of,
+                             const struct checksum_value *checksum, struct buf *text)
 {
     size_t len = 0;
     const char *type = kept_fields_find(of->meta.fields, "Content-Type", &len);
@@ -27,8 +29,10 @@ enum status duplicate_fields(struct put_order *put, const struct stored *of, str
     char *at = lines;
     buf_clear(text);
     for (const char *name, *value; kept_fields_next(&at, &name, &value);)
-        if (strcmp(name, KEPT_JOINED) != 0) /* the copy comes in one piece */
+        if (!kept_fields_is_internal(name)) /* the copy comes in one piece */
             kept_fields_collect(text, name, value);
+    if (checksum)
+        kept_checksum_add(text, checksum, NULL);
     buf_addc(text, 0);
     buf_add(text, type ? type : "", len);
     enum status st = lines && buf_ok(text) ? ST_OK : ST_NO_MEMORY;
@@ -76,8 +80,11 @@ static void duplicate_found(void *arg, enum status st)
     memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
     copy->put.original = &copy->original;
     copy->put.overwrite = copy->worker->master->config->overwrite;
-    if (!st)
-        st = duplicate_fields(&copy->put, &copy->original, &copy->fields);
+    if (!st) { /* A composite checksum does not apply to the copy, which has no parts. */
+        const struct checksum_value checksum = kept_checksum_of(copy->original.meta.fields).value;
+        st = duplicate_fields(&copy->put, &copy->original, checksum.parts ? NULL : &checksum,
+                              &copy->fields);
+    }
     if (!st && !(copy->put.source = reader_new(&spec)))
         st = ST_NO_MEMORY;
     if (!st)

@@ -2,10 +2,11 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/format/kept_fields.h"
+#include "common/access/kept_checksum.h"
 #include "common/http/conditions.h"
 #include "master/copies/stored.h"
 #include "master/requests/input.h"
+#include "master/s3/checksums.h"
 #include "master/s3/joined.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -36,19 +37,16 @@ static bool wants(const struct s3 *s3, const char *attribute)
 
 static void add_checksum(struct s3 *s3, const struct meta *meta)
 {
-    static const char *const kinds[][2] = {{"x-amz-checksum-crc32", "ChecksumCRC32"},
-                                           {"x-amz-checksum-crc32c", "ChecksumCRC32C"},
-                                           {"x-amz-checksum-crc64nvme", "ChecksumCRC64NVME"},
-                                           {"x-amz-checksum-sha1", "ChecksumSHA1"},
-                                           {"x-amz-checksum-sha256", "ChecksumSHA256"}};
-    for (size_t i = 0, len; i < sizeof kinds / sizeof kinds[0]; i++) {
-        const char *sum = kept_fields_find(meta->fields, kinds[i][0], &len);
-        if (!sum)
-            continue;
-        buf_adds(&s3->xml, "<Checksum>");
-        s3_xml_bytes(s3, kinds[i][1], sum, len, false);
-        buf_adds(&s3->xml, "<ChecksumType>FULL_OBJECT</ChecksumType></Checksum>");
-    }
+    const struct checksum_value checksum = kept_checksum_of(meta->fields).value;
+    if (!checksum.base64[0])
+        return;
+    buf_adds(&s3->xml, "<Checksum>");
+    /* As in S3, the number of parts is left out here; ObjectParts has it. */
+    struct checksum_value bare = checksum;
+    bare.parts = 0;
+    s3_xml_checksum(s3, &bare);
+    s3_xml_checksum_type(s3, &checksum);
+    buf_adds(&s3->xml, "</Checksum>");
 }
 
 static void add_parts(const struct attributes *attributes)
@@ -57,13 +55,19 @@ static void add_parts(const struct attributes *attributes)
     struct joined at = joined_of(&attributes->value.meta);
     uint64_t most = attributes->most < LISTED_MAX ? attributes->most : LISTED_MAX;
     uint64_t last = attributes->after;
+    struct kept_checksum kept = kept_checksum_of(attributes->value.meta.fields);
+    struct checksum_value checksum;
     if (!at.count)
         return;
+    for (uint64_t skipped = 0; skipped < last && kept_checksum_next_part(&kept, &checksum);)
+        skipped++;
     buf_adds(&s3->xml, "<ObjectParts>");
     while (last - attributes->after < most && joined_seek(&at, last + 1)) {
         buf_adds(&s3->xml, "<Part>");
         s3_xml_number(s3, "PartNumber", ++last);
         s3_xml_number(s3, "Size", at.size);
+        if (kept_checksum_next_part(&kept, &checksum))
+            s3_xml_checksum(s3, &checksum);
         buf_adds(&s3->xml, "</Part>");
     }
     bool truncated = last > attributes->after && last < at.count;

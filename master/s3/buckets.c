@@ -1,11 +1,13 @@
 /*
  * A bucket is the first part of keys. It exists where it has a mark (names.h), or any key: what the
- * plain API has stored is there without anybody's having made a bucket for it. The first change
- * through S3 gives it its mark, so that it does not vanish with its last key.
+ * plain API has stored is there without anybody's having made a bucket for it. The first successful
+ * change through S3 gives it its mark, so that it does not vanish with its last key.
  *
  * So where the mark is another shard's, a key of the bucket in this index, a witness, proves as
  * much: it saves the question, and answers it while that shard is down.
  */
+#include "master/s3/buckets.h"
+
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,10 +16,12 @@
 #include "master/copies/stored.h"
 #include "master/requests/anywhere.h"
 #include "master/requests/catalog.h"
-#include "master/requests/input.h"
 #include "master/requests/put.h"
+#include "master/s3/document.h"
+#include "master/s3/expiry.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
+#include "master/s3/removal.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
 
@@ -25,8 +29,7 @@
 
 enum {
     WITNESSES = 61, /* that a loop remembers */
-    PAGE = 1000,
-    PAGES_MAX = 100 /* of marks, and of names at the top: a store may have all its keys there */
+    UPLOADS_PAGE = 1000
 };
 
 static void change_mark(struct s3 *s3, bool exists, edit_done *done, void *arg)
@@ -60,19 +63,13 @@ static void search_end(struct search *search, enum status st)
     free(search);
 }
 
-/* Also where that has failed: keys can be deleted when the disks are full. */
-static void marked(void *arg, enum status st UNUSED, const char *why UNUSED, const char *md5 UNUSED)
-{
-    search_end(arg, ST_OK);
-}
-
 static void searched(void *arg, enum status st)
 {
     struct search *search = arg;
     if (!st && search->page.next.len && search->marks)
-        change_mark(search->s3, true, marked, search);
-    else
-        search_end(search, st || search->page.next.len ? st : ST_NOT_FOUND);
+        search->s3->bucket_unmarked = true;
+    search_end(search,
+               st || search->page.next.len ? st : shards_miss(search->s3->worker->master->shards));
 }
 
 /* Of "/BUCKET/". */
@@ -168,6 +165,27 @@ void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st)
         s3_fail(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
 }
 
+/* A failure to write the marker is ignored, so that deletes still work on a full store. */
+static void marked_200(void *s3, enum status st UNUSED, const char *why UNUSED,
+                       const char *md5 UNUSED)
+{
+    s3_answer(s3, 200);
+}
+
+static void marked_204(void *s3, enum status st UNUSED, const char *why UNUSED,
+                       const char *md5 UNUSED)
+{
+    s3_answer(s3, 204);
+}
+
+void s3_answer_change(struct s3 *s3, int status)
+{
+    if (s3->bucket_unmarked)
+        change_mark(s3, true, status == 200 ? marked_200 : marked_204, s3);
+    else
+        s3_answer(s3, status);
+}
+
 void s3_head_bucket(struct s3 *s3)
 {
     http_reply_field(s3->req, "x-amz-bucket-region", "us-east-1");
@@ -196,7 +214,7 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
         return;
     }
     http_reply_fieldf(s3->req, "Location", "%.*s", (int)s3->bucket_len - 1, s3->key.bytes);
-    s3_answer(s3, 200);
+    s3_answer_change(s3, 200);
 }
 
 /* rclone makes the bucket before it uploads, also with rights to a part of it only. */
@@ -212,15 +230,129 @@ static void create_missing(struct s3 *s3, enum status st)
         change_mark(s3, true, created, s3);
 }
 
+struct creation {
+    struct s3 *s3;
+    bool unsupported; /* the configuration asks for more than a region */
+};
+
+/* Any region is accepted. The other elements ask for tags or for a directory bucket. */
+static bool configuration_element(void *state, const char *name, const char *text)
+{
+    struct creation *creation = state;
+    bool harmless = !strcmp(name, "CreateBucketConfiguration") ||
+                    !strcmp(name, "LocationConstraint") || !text[strspn(text, " \t\r\n")];
+    creation->unsupported |= !harmless;
+    return true;
+}
+
+static void configuration_read(void *state)
+{
+    const struct creation *creation = state;
+    struct s3 *s3 = creation->s3;
+    if (creation->unsupported)
+        s3_refuse(s3, S3_NotImplemented,
+                  "larder has neither bucket tags nor directory buckets; leave out everything but "
+                  "<LocationConstraint>");
+    else
+        s3_find_bucket(s3, &s3->key, s3_may(s3, RIGHT_WRITE, &s3->key), create_missing);
+}
+
 void s3_create_bucket(struct s3 *s3)
 {
-    s3_find_bucket(s3, &s3->key, s3_may(s3, RIGHT_WRITE, &s3->key), create_missing);
+    static const char *const elements[] = {
+        "LocationConstraint",    "Location",       "Location/Type",
+        "Location/Name",         "Bucket",         "Bucket/Type",
+        "Bucket/DataRedundancy", "Tags",           "Tags/Tag",
+        "Tags/Tag/Key",          "Tags/Tag/Value", NULL};
+    static const struct s3_document document = {
+        .root = "CreateBucketConfiguration",
+        .expected =
+            "this request names only a bucket, so it is a CreateBucket, but its body is not "
+            "a valid <CreateBucketConfiguration>. If you meant to upload an object and the "
+            "bucket is in the host name, set the client to path style or start the master "
+            "with --s3-domain",
+        .elements = elements,
+        .may_be_empty = true,
+        .checksums = true,
+        .element = configuration_element,
+        .read = configuration_read};
+    struct creation *creation = s3_state(s3, sizeof *creation, NULL);
+    if (creation && http_request_has_body(s3->req))
+        s3_read_document(s3, &document);
+    else if (creation)
+        configuration_read(creation);
+}
+
+/* The open uploads are aborted first, so that a DeleteBucket that fails can be repeated. */
+struct deletion {
+    struct s3 *s3;
+    struct catalog uploads;
+    struct removal removal;
+    enum status st; /* the last failure to abort an upload */
+};
+
+static void deletion_clear(void *state)
+{
+    struct deletion *deletion = state;
+    catalog_free(&deletion->uploads);
+}
+
+static void upload_aborted(void *arg, const char *key, enum status st, const char *why UNUSED)
+{
+    struct deletion *deletion = arg;
+    struct key upload;
+    if (st)
+        deletion->st = st;
+    if (!key_from_bytes(&upload, key, strlen(key)))
+        expiry_upload_ended(deletion->s3->worker->master->expiry, &upload);
+}
+
+static void uploads_listed(void *arg, enum status st)
+{
+    struct deletion *deletion = arg;
+    if (st) {
+        s3_fail(deletion->s3, st, catalog_why(&deletion->uploads));
+        return;
+    }
+    for (size_t i = 0; i < deletion->uploads.count; i++)
+        removal_add(&deletion->removal, deletion->uploads.entries[i].key, "");
+    removal_start(&deletion->removal);
+}
+
+static void page_aborted(void *arg, enum status st)
+{
+    struct deletion *deletion = arg;
+    struct catalog *page = &deletion->uploads;
+    if (st || deletion->st) {
+        s3_fail(deletion->s3, st ? st : deletion->st, NULL);
+    } else if (page->next.len) {
+        buf_clear(&page->start);
+        buf_add(&page->start, page->next.data, page->next.len);
+        catalog_start(page, deletion->s3->worker, uploads_listed, deletion);
+    } else {
+        change_mark(deletion->s3, false, s3_deleted, deletion->s3);
+    }
+}
+
+static void abort_uploads(struct s3 *s3)
+{
+    struct deletion *deletion = s3_state(s3, sizeof *deletion, deletion_clear);
+    if (!deletion)
+        return;
+    deletion->removal = (struct removal){.worker = s3->worker,
+                                         .request = http_request_id(s3->req),
+                                         .each = upload_aborted,
+                                         .done = page_aborted,
+                                         .arg = deletion};
+    deletion->uploads = (struct catalog){.limit = UPLOADS_PAGE, .names_only = true, .own = true};
+    buf_addf(&deletion->uploads.prefix, NAMES_UPLOADS "%s", s3->key.bytes);
+    catalog_start(&deletion->uploads, s3->worker, uploads_listed, deletion);
 }
 
 static void delete_empty(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND)
-        change_mark(s3, false, s3_deleted, s3);
+        abort_uploads(s3);
     else if (st)
         s3_fail(s3, st, NULL);
     else
@@ -232,120 +364,4 @@ void s3_delete_bucket(struct s3 *s3)
     struct search *search = search_new(s3, &s3->key, false, delete_empty);
     if (search)
         catalog_start(&search->page, s3->worker, searched, search);
-}
-
-/* --- ListBuckets: the marks, then the folders at the top --- */
-
-struct bucket {
-    char name[KEY_BUCKET_MAX + 1];
-    uint64_t made_ms; /* 0: it has no mark */
-};
-
-struct listing {
-    struct s3 *s3;
-    struct catalog page;
-    unsigned pages;
-    struct buf prefix, after;
-    uint64_t most;
-    struct buf found; /* of struct bucket */
-};
-
-static void listing_clear(void *state)
-{
-    struct listing *listing = state;
-    catalog_free(&listing->page);
-    buf_free(&listing->prefix);
-    buf_free(&listing->after);
-    buf_free(&listing->found);
-}
-
-static void note(struct listing *listing, const struct catalog_entry *entry)
-{
-    struct bucket bucket = {.made_ms = entry->time_ms};
-    char keys[KEY_BUCKET_MAX + 3];
-    const char *name = entry->key + listing->page.prefix.len;
-    size_t len = strcspn(name, "/");
-    if (!len || len > KEY_BUCKET_MAX || strspn(name, LOWER "ABCDEFGHIJKLMNOPQRSTUVWXYZ.-_") != len)
-        return;
-    memcpy(bucket.name, name, len);
-    (void)snprintf(keys, sizeof keys, "/%s/", bucket.name);
-    if (account_sees(listing->s3->signer.account, keys, len + 2) &&
-        !strncmp(bucket.name, buf_text(&listing->prefix), listing->prefix.len) &&
-        strcmp(bucket.name, buf_text(&listing->after)) > 0)
-        buf_add(&listing->found, &bucket, sizeof bucket);
-}
-
-static int by_name_marked_first(const void *a, const void *b)
-{
-    const struct bucket *one = a, *other = b;
-    int order = strcmp(one->name, other->name);
-    return order ? order : !one->made_ms - !other->made_ms;
-}
-
-static void answer_buckets(struct listing *listing)
-{
-    struct s3 *s3 = listing->s3;
-    struct bucket *all = (void *)listing->found.data;
-    size_t count = listing->found.len / sizeof *all, i = 0;
-    if (count)
-        qsort(all, count, sizeof *all, by_name_marked_first);
-    s3_xml_begin(s3, "ListAllMyBucketsResult");
-    s3_xml_account(s3, "Owner");
-    buf_adds(&s3->xml, "<Buckets>");
-    for (uint64_t told = 0; i < count && told < listing->most; told++) {
-        buf_adds(&s3->xml, "<Bucket>");
-        s3_xml(s3, "Name", all[i].name);
-        s3_xml_time(s3, "CreationDate",
-                    all[i].made_ms ? all[i].made_ms : index_born_ms(s3->worker->master->index));
-        buf_adds(&s3->xml, "</Bucket>");
-        i += i + 1 < count && !strcmp(all[i].name, all[i + 1].name) ? 2 : 1;
-    }
-    buf_adds(&s3->xml, "</Buckets>");
-    if (i && i < count)
-        s3_xml(s3, "ContinuationToken", all[i - 1].name);
-    s3->xml.failed |= !buf_ok(&listing->found);
-    s3_answer(s3, 200);
-}
-
-static void page_read(void *arg, enum status st)
-{
-    struct listing *listing = arg;
-    struct catalog *page = &listing->page;
-    if (st) {
-        s3_fail(listing->s3, st, catalog_why(page));
-        return;
-    }
-    for (size_t i = 0; i < page->count; i++)
-        if (page->entries[i].kind != CATALOG_NAME)
-            note(listing, &page->entries[i]);
-    if (page->next.len && ++listing->pages < PAGES_MAX) {
-        buf_clear(&page->start);
-        buf_add(&page->start, page->next.data, page->next.len);
-    } else if (page->own) {
-        catalog_free(page);
-        *page = (struct catalog){.limit = PAGE, .names_only = true};
-        buf_addc(&page->prefix, '/');
-        buf_addc(&page->delimiter, '/');
-        listing->pages = 0;
-    } else {
-        answer_buckets(listing);
-        return;
-    }
-    catalog_start(page, listing->s3->worker, page_read, listing);
-}
-
-void s3_list_buckets(struct s3 *s3)
-{
-    struct listing *listing = s3_state(s3, sizeof *listing, listing_clear);
-    if (!listing)
-        return;
-    listing->most = UINT64_MAX;
-    listing->page = (struct catalog){.limit = PAGE, .own = true};
-    buf_adds(&listing->page.prefix, NAMES_BUCKETS "/");
-    if (s3_text(s3, "prefix", &listing->prefix) &&
-        s3_text(s3, "continuation-token", &listing->after) &&
-        input_number(s3->req, "max-buckets", &listing->most))
-        catalog_start(&listing->page, s3->worker, page_read, listing);
-    else
-        s3_refuse(s3, S3_InvalidArgument, NULL);
 }

@@ -2,9 +2,9 @@
  * CompleteMultipartUpload. The path:
  *   document_read   the client has named the parts
  *   upload_found    the upload is open
- *   parts_listed    they are there, and what he says
- *   gather          where there are shards: their records are fetched
- *   locate (pool)   which places have all of them
+ *   parts_fetched   the parts exist, with the ETags and the total size that the client names
+ *   check_parts     … and with its checksums; a part is read only if it lacks the checksum needed
+ *   locate (pool)   which places have all of them, and the checksum of the whole object
  *   located         a PUT has those volumes join them
  *   joined          … or, where too few can (nginx; parts that have moved), reads them through here
  *   stored          the upload's mark is deleted; expiry.c removes the parts
@@ -14,35 +14,45 @@
  * answer or a crash, or while the first one is under way, gets the same answer.
  */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/access/kept_checksum.h"
 #include "common/base/log.h"
+#include "common/base/pool.h"
 #include "common/base/text.h"
 #include "common/format/kept_fields.h"
 #include "common/format/scheme.h"
 #include "master/context.h"
 #include "master/copies/stored.h"
-#include "master/requests/catalog.h"
 #include "master/requests/duplicate.h"
 #include "master/requests/input.h"
 #include "master/requests/put.h"
 #include "master/requests/reader.h"
+#include "master/s3/buckets.h"
+#include "master/s3/checksums.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
 #include "master/s3/joined.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
+#include "master/s3/part_fetch.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
 
-enum { PART_MIN = 5 * 1024 * 1024, ASKED_AT_ONCE = 16 };
+enum {
+    PART_MIN = 5 * 1024 * 1024,
+    BYTES_MAX = PARTS_MAX * 400 /* of the document; an indented part with a SHA-256 has about 250 */
+};
 
 struct part {
     unsigned number;
     char md5[MD5_HEX + 1];
+    bool exists, has_size; /* with that MD5; the client has named a size */
     uint64_t size;
-    size_t record; /* where it begins in `records` */
+    struct checksum_value named; /* by the client */
+    bool verified;               /* `named` is right */
+    struct checksum_value actual;
+    size_t record; /* where it begins in `records`; only with shards */
 };
 
 struct complete {
@@ -52,12 +62,16 @@ struct complete {
     bool disordered;
     char joined[META_ETAG + UPLOAD_ID]; /* how the value's KEPT_JOINED begins */
     struct stored upload;
-    struct catalog page;
-    struct buf records; /* that were gathered, each with a NUL */
-    size_t asked, asking;
-    struct loop_later turn;
+    struct checksum_request request; /* with the upload's algorithm and type once it is found */
+    bool type_is_open;               /* the client's checksum may be of either type */
+    bool has_size;
+    uint64_t size;                  /* x-amz-mp-object-size */
+    struct checksum_value checksum; /* of the object */
+    struct part_fetch fetch;
+    struct buf records; /* that were fetched, each with a NUL */
+    size_t checked;     /* parts whose checksums are settled */
     struct pool_job job;
-    enum status st;     /* of gathering, and of the job */
+    enum status st;     /* of fetching, and of the job */
     struct buf list;    /* of the parts, for volumes */
     struct record at;   /* the places that have them all */
     struct stored part; /* that is being looked at, or read */
@@ -70,7 +84,6 @@ static void complete_clear(void *state)
 {
     struct complete *complete = state;
     reader_free(complete->put.source);
-    catalog_free(&complete->page);
     stored_free(&complete->upload);
     stored_free(&complete->part);
     record_free(&complete->at);
@@ -100,7 +113,7 @@ static void closed(void *arg, enum status st UNUSED, const char *why UNUSED, con
     struct s3 *s3 = complete->s3;
     struct buf url = BUF_INIT;
     const char *host = s3_field(s3, "Host");
-    expiry_wake(s3->worker->master->expiry);
+    expiry_upload_ended(s3->worker->master->expiry, &complete->upload.key);
     buf_addf(&url, "%s%s%.*s", url_scheme(), host ? host : "", (int)s3->head->path_len,
              s3->head->path);
     s3_xml_begin(s3, "CompleteMultipartUploadResult");
@@ -109,8 +122,49 @@ static void closed(void *arg, enum status st UNUSED, const char *why UNUSED, con
     s3_xml(s3, "Key", s3->key.bytes + s3->bucket_len);
     buf_addf(&s3->xml, "<ETag>\"%.*s\"</ETag>", (int)strcspn(complete->joined, " "),
              complete->joined);
+    s3_xml_checksum(s3, &complete->checksum);
+    s3_xml_checksum_type(s3, &complete->checksum);
     buf_free(&url);
-    s3_answer(s3, 200);
+    s3_answer_change(s3, 200);
+}
+
+#define WRONG_SIZE          "x-amz-mp-object-size is not the total size of the parts that the request names"
+#define WRONG_CHECKSUM      "the object made of these parts does not match the request's checksum"
+#define WRONG_PART_CHECKSUM "a part does not match the checksum that the request names for it"
+
+static bool has_named_checksum(const struct complete *complete)
+{
+    const struct checksum_value *named = &complete->request.value;
+    return !named->base64[0] || checksum_matches(named, &complete->checksum);
+}
+
+/* The parts may be gone by now, so only the checksums that the object has kept are compared. */
+static bool kept_parts_match(const struct complete *complete, struct kept_checksum kept)
+{
+    struct checksum_value actual;
+    for (size_t i = 0; i < part_count(complete) && kept_checksum_next_part(&kept, &actual); i++) {
+        const struct checksum_value *named = &part_at(complete, i)->named;
+        if (named->algorithm == actual.algorithm && !checksum_matches(named, &actual))
+            return false;
+    }
+    return true;
+}
+
+/* A repeated request is checked against the object that the first one stored. */
+static void answer_again(struct complete *complete, const struct meta *meta)
+{
+    const struct kept_checksum kept = kept_checksum_of(meta->fields);
+    complete->checksum = kept.value;
+    if (complete->has_size && complete->size != meta->size)
+        s3_refuse(complete->s3, S3_InvalidRequest, WRONG_SIZE);
+    else if (!kept_parts_match(complete, kept))
+        s3_refuse(complete->s3, S3_InvalidPart, WRONG_PART_CHECKSUM);
+    else if (!has_named_checksum(complete))
+        s3_refuse(
+            complete->s3, S3_BadDigest,
+            "the upload is already complete, and the object has a different checksum or none");
+    else
+        s3_edit(complete->s3, &complete->upload.key, NULL, closed, complete);
 }
 
 /* Goes on to the answer where the key has this very value already; or to the shard that can tell.
@@ -123,11 +177,11 @@ static bool was_completed(struct complete *complete)
     enum status st = stored_read(s3->worker->master, &value);
     const char *joined = st ? NULL : kept_fields_find(value.meta.fields, KEPT_JOINED, &len);
     bool same = joined && !strncmp(joined, complete->joined, strlen(complete->joined));
-    stored_free(&value);
     if (same)
-        s3_edit(s3, &complete->upload.key, NULL, closed, complete);
+        answer_again(complete, &value.meta);
     else if (st == ST_SHARD)
         s3_follow(s3, &s3->key);
+    stored_free(&value);
     return same || st == ST_SHARD;
 }
 
@@ -142,10 +196,10 @@ static void stored(void *arg, enum status st, const char *why, const char *md5 U
         s3_fail_writing(complete->s3, st, why);
 }
 
-static void refuse(struct complete *complete, enum s3_error error)
+static void refuse(struct complete *complete, enum s3_error error, const char *why)
 {
     if (!was_completed(complete))
-        s3_refuse(complete->s3, error, NULL);
+        s3_refuse(complete->s3, error, why);
 }
 
 /* --- joining --- */
@@ -184,6 +238,18 @@ static void joined(void *arg, enum status st, const char *why, const char *md5)
     }
 }
 
+static enum status combine_checksums(struct complete *complete, enum checksum_type type)
+{
+    struct checksum sum;
+    enum status st = checksum_begin(&sum, complete->request.value.algorithm);
+    for (size_t i = 0; i < part_count(complete) && !st; i++)
+        checksum_add_part(&sum, type, &part_at(complete, i)->actual, part_at(complete, i)->size);
+    if (!st)
+        st = checksum_end(&sum, &complete->checksum);
+    checksum_free(&sum);
+    return st;
+}
+
 static void locate(void *arg)
 {
     struct complete *complete = arg;
@@ -200,6 +266,10 @@ static void locate(void *arg)
             (complete->st = record_set_places(&complete->at, common, count)))
             break;
     }
+    if (!complete->st && complete->request.value.algorithm)
+        complete->st = combine_checksums(complete, complete->request.type);
+    if (!complete->st && complete->type_is_open && !has_named_checksum(complete))
+        complete->st = combine_checksums(complete, CHECKSUM_FULL_OBJECT);
 }
 
 static void add_joined(struct complete *complete)
@@ -214,9 +284,27 @@ static void add_joined(struct complete *complete)
             first = i;
         }
     }
-    if (lines->len >= KEPT_FIELDS_MAX)
+    /* If space is short, the checksum has priority over the sizes. */
+    size_t checksum_line =
+        complete->checksum.algorithm ? sizeof KEPT_CHECKSUM ": CRC64NVME " + CHECKSUM_TEXT : 0;
+    if (lines->len + checksum_line >= KEPT_FIELDS_MAX)
         buf_truncate(lines, without_sizes);
     buf_addc(lines, '\n');
+}
+
+static void add_checksum(struct complete *complete)
+{
+    struct buf parts = BUF_INIT;
+    for (size_t i = 0; i < complete->checksum.parts && parts.len < KEPT_FIELDS_MAX; i++)
+        buf_addf(&parts, " %s", part_at(complete, i)->actual.base64);
+    kept_checksum_add(&complete->fields, &complete->checksum, buf_ok(&parts) ? parts.data : NULL);
+    buf_free(&parts);
+}
+
+static void note_checksum(void *arg, struct buf *lines)
+{
+    const struct complete *complete = arg;
+    kept_checksum_add_to_index(lines, &complete->checksum);
 }
 
 static void located(void *arg)
@@ -228,11 +316,17 @@ static void located(void *arg)
                                .request = http_request_id(s3->req),
                                .next = next_part,
                                .arg = complete};
+    if (!complete->st && !has_named_checksum(complete)) {
+        refuse(complete, S3_BadDigest, WRONG_CHECKSUM);
+        return;
+    }
     for (size_t i = 0; i < part_count(complete); i++)
         spec.length += part_at(complete, i)->size;
-    enum status st = duplicate_fields(put, &complete->upload, &complete->kept);
+    enum status st = duplicate_fields(put, &complete->upload, NULL, &complete->kept);
     buf_adds(&complete->fields, put->fields);
     add_joined(complete);
+    add_checksum(complete);
+    put->note = note_checksum;
     put->fields = complete->fields.data;
     put->parts = complete->list.data;
     put->parts_at = &complete->at;
@@ -244,103 +338,159 @@ static void located(void *arg)
         s3_edit(s3, &s3->key, put, joined, complete);
 }
 
-/* --- parts on any shard --- */
-
-struct question {
-    struct complete *complete;
-    struct part *part;
-    struct stored value;
-};
-
-static void gathered(void *arg, enum status st)
-{
-    struct question *question = arg;
-    struct complete *complete = question->complete;
-    question->part->record = complete->records.len;
-    if (st || !record_encode(&question->value.rec, &question->value.key, &complete->records))
-        complete->st = st && st != ST_NOT_FOUND ? st : ST_CONFLICT;
-    buf_addc(&complete->records, 0);
-    stored_free(&question->value);
-    free(question);
-    complete->asking--;
-    loop_later(complete->s3->worker->loop, &complete->turn);
-}
-
-static void gather(void *arg)
-{
-    struct complete *complete = arg;
-    struct worker *worker = complete->s3->worker;
-    for (size_t n = complete->asking; !complete->st && complete->asked < part_count(complete);
-         n++) {
-        if (n == ASKED_AT_ONCE)
-            return;
-        struct question *question = calloc(1, sizeof *question);
-        if (!question) {
-            complete->st = ST_NO_MEMORY;
-            break;
-        }
-        question->complete = complete;
-        question->part = part_at(complete, complete->asked++);
-        names_part(&question->value.key, &complete->upload.key, question->part->number);
-        complete->asking++;
-        stored_find(worker, &question->value, gathered, question);
-    }
-    if (complete->asking)
-        return;
-    loop_later_clear(worker->loop, &complete->turn);
-    if (complete->st || !buf_ok(&complete->records))
-        refuse(complete, s3_error_of(complete->st ? complete->st : ST_NO_MEMORY));
-    else
-        pool_continue(worker->master->pool, &complete->job);
-}
-
 /* --- what can be refused --- */
 
-static enum s3_error compare_parts(const struct complete *complete)
+static void check_parts(void *arg, enum status st);
+
+static void compute_checksum(struct complete *complete, enum checksum_algorithm algorithm)
 {
-    const struct catalog_entry *at = complete->page.entries, *end = at + complete->page.count;
-    enum s3_error error = S3_OK;
-    for (size_t i = 0; i < part_count(complete); i++) {
-        struct part *part = part_at(complete, i);
-        while (at < end && names_number(at->key, at->len) != part->number)
-            at++;
-        if (at == end || at->kind != CATALOG_VALUE || !part->md5[0] ||
-            strcmp(at->md5, part->md5) != 0)
-            return S3_InvalidPart;
-        part->size = at->size;
-        if (part->size < PART_MIN && i + 1 < part_count(complete))
-            error = S3_EntityTooSmall;
-    }
-    return error;
+    struct s3 *s3 = complete->s3;
+    struct part *part = part_at(complete, complete->checked);
+    const struct reader_spec spec = {.worker = s3->worker,
+                                     .request = http_request_id(s3->req),
+                                     .value = &complete->part,
+                                     .length = part->size};
+    enum status st = read_part(complete, complete->checked);
+    s3_may_take_long(s3);
+    if (st)
+        refuse(complete, s3_error_of(st), NULL);
+    else
+        s3_compute_checksum(&spec, algorithm, &part->actual, check_parts, complete);
 }
 
-static void parts_listed(void *arg, enum status st)
+/* Verifies the checksum that the client names for each part, and leaves each part with one in the
+ * object's algorithm. As a rule both are the checksum that came with UploadPart. */
+static void check_parts(void *arg, enum status st)
 {
     struct complete *complete = arg;
     const struct worker *worker = complete->s3->worker;
-    enum s3_error error = st ? s3_error_of(st) : compare_parts(complete);
-    catalog_free(&complete->page);
+    enum checksum_algorithm algorithm = complete->request.value.algorithm;
+    if (st) {
+        refuse(complete, s3_error_of(st), NULL);
+        return;
+    }
+    for (; complete->checked < part_count(complete); complete->checked++) {
+        struct part *part = part_at(complete, complete->checked);
+        if (part->named.algorithm && part->named.algorithm == part->actual.algorithm) {
+            if (!checksum_matches(&part->named, &part->actual)) {
+                refuse(complete, S3_InvalidPart, WRONG_PART_CHECKSUM);
+                return;
+            }
+            part->verified = true;
+        }
+        enum checksum_algorithm needed =
+            part->named.algorithm && !part->verified ? part->named.algorithm : algorithm;
+        if (needed && needed != part->actual.algorithm) {
+            compute_checksum(complete, needed);
+            return;
+        }
+    }
     complete->job =
         (struct pool_job){.run = locate, .done = located, .arg = complete, .loop = worker->loop};
-    complete->turn = (struct loop_later){.fn = gather, .arg = complete};
-    if (error)
-        refuse(complete, error);
-    else if (shards_active(worker->master->shards))
-        gather(complete);
+    pool_continue(worker->master->pool, &complete->job);
+}
+
+static unsigned part_number(void *arg, size_t i)
+{
+    return part_at(arg, i)->number;
+}
+
+static void part_found(void *arg, size_t i, const struct stored *found)
+{
+    struct complete *complete = arg;
+    struct part *part = part_at(complete, i);
+    const struct checksum_value checksum = kept_checksum_of(found->meta.fields).value;
+    part->exists = part->md5[0] && !strcmp(part->md5, found->rec.md5) &&
+                   (!part->has_size || part->size == found->meta.size);
+    part->size = found->meta.size;
+    if (checksum.base64[0])
+        part->actual = checksum;
+    part->record = complete->records.len;
+    if (shards_active(complete->s3->worker->master->shards) &&
+        !record_encode(&found->rec, &found->key, &complete->records))
+        complete->st = ST_CONFLICT;
+    buf_addc(&complete->records, 0);
+}
+
+static void parts_fetched(void *arg, enum status st)
+{
+    struct complete *complete = arg;
+    enum s3_error error = S3_OK;
+    uint64_t size = 0;
+    if (!st)
+        st = buf_ok(&complete->records) ? complete->st : ST_NO_MEMORY;
+    for (size_t i = 0; i < part_count(complete) && error != S3_InvalidPart; i++) {
+        const struct part *part = part_at(complete, i);
+        size += part->size;
+        if (!part->exists)
+            error = S3_InvalidPart;
+        else if (part->size < PART_MIN && i + 1 < part_count(complete))
+            error = S3_EntityTooSmall;
+    }
+    if (st || error)
+        refuse(complete, st ? s3_error_of(st) : error, NULL);
+    else if (complete->has_size && complete->size != size)
+        refuse(complete, S3_InvalidRequest, WRONG_SIZE);
     else
-        pool_continue(worker->master->pool, &complete->job);
+        check_parts(complete, ST_OK);
+}
+
+/* Returns the algorithm if the client names a checksum of the same one for every part. */
+static enum checksum_algorithm algorithm_of_parts(const struct complete *complete)
+{
+    enum checksum_algorithm algorithm = part_at(complete, 0)->named.algorithm;
+    for (size_t i = 1; i < part_count(complete); i++)
+        if (part_at(complete, i)->named.algorithm != algorithm)
+            return CHECKSUM_NONE;
+    return algorithm;
+}
+
+/* Settles the algorithm and the type of the object's checksum from what this request and
+ * CreateMultipartUpload have said. Returns NULL, or why they do not fit together. */
+static const char *choose_checksum(struct complete *complete)
+{
+    const struct kept_checksum upload = kept_checksum_of(complete->upload.meta.fields);
+    struct checksum_request *request = &complete->request;
+    struct checksum_value *named = &request->value;
+    if (named->algorithm && upload.value.algorithm && named->algorithm != upload.value.algorithm)
+        return "the upload was created with a different checksum algorithm; use the same one in "
+               "both requests";
+    if (request->type && upload.type && request->type != upload.type)
+        return "the upload was created with a different x-amz-checksum-type; use the same one in "
+               "both requests";
+    if (!named->algorithm)
+        named->algorithm =
+            upload.value.algorithm ? upload.value.algorithm : algorithm_of_parts(complete);
+    if (!request->type)
+        request->type = upload.type;
+    if (!request->type && named->base64[0]) {
+        request->type = CHECKSUM_COMPOSITE;
+        complete->type_is_open = checksum_is_crc(named->algorithm) && !named->parts;
+    }
+    request->type = checksum_type_for(named->algorithm, request->type);
+    if (named->algorithm && request->type == CHECKSUM_FULL_OBJECT &&
+        !checksum_is_crc(named->algorithm))
+        return S3_FULL_OBJECT_NEEDS_CRC;
+    return NULL;
 }
 
 static void upload_found(void *arg, enum status st)
 {
     struct complete *complete = arg;
-    if (st) {
-        refuse(complete, st == ST_NOT_FOUND ? S3_NoSuchUpload : s3_error_of(st));
-        return;
-    }
-    s3_want_parts(&complete->page, &complete->upload.key, 0);
-    complete->page.limit = PARTS_MAX;
-    catalog_start(&complete->page, complete->s3->worker, parts_listed, complete);
+    const char *why = st ? NULL : choose_checksum(complete);
+    complete->fetch = (struct part_fetch){.worker = complete->s3->worker,
+                                          .upload = &complete->upload.key,
+                                          .count = part_count(complete),
+                                          .number = part_number,
+                                          .found = part_found,
+                                          .done = parts_fetched,
+                                          .arg = complete};
+    if (st)
+        refuse(complete, st == ST_NOT_FOUND ? S3_NoSuchUpload : s3_error_of(st), NULL);
+    else if (why)
+        refuse(complete, S3_InvalidRequest, why);
+    else
+        part_fetch_start(&complete->fetch);
 }
 
 /* The MD5 of the parts' MD5s, and their number. */
@@ -394,29 +544,69 @@ static bool take_part(struct complete *complete)
     return count < PARTS_MAX && buf_ok(&complete->parts);
 }
 
+/* Some clients send an empty element for each algorithm that they do not use. */
+static bool take_checksum(struct part *part, const char *algorithm_name, const char *text)
+{
+    enum checksum_algorithm algorithm = checksum_named(algorithm_name, strlen(algorithm_name));
+    text += strspn(text, " \t\r\n");
+    if (!*text)
+        return true;
+    if (part->named.algorithm)
+        return false;
+    /* A malformed checksum stays empty, so it matches no part. */
+    if (!checksum_parse(&part->named, algorithm, text, strcspn(text, " \t\r\n")))
+        part->named.algorithm = algorithm;
+    return algorithm != CHECKSUM_NONE;
+}
+
 static bool element(void *state, const char *name, const char *text)
 {
     struct complete *complete = state;
+    struct part *part = &complete->named;
     char word[MD5_HEX + 2] = "";
     uint64_t number = 0;
     (void)sscanf(text + strspn(text, "\" \t\n"), "%33[^\" \t\n]", word);
-    if (!strcmp(name, "ETag") && md5_parse(word, complete->named.md5))
-        complete->named.md5[0] = 0;
+    if (!strncmp(name, "Checksum", strlen("Checksum")))
+        return take_checksum(part, name + strlen("Checksum"), text);
+    if (!strcmp(name, "ETag") && md5_parse(word, part->md5))
+        part->md5[0] = 0;
     if (!strcmp(name, "PartNumber") && input_is_number(word, &number) && number <= PARTS_MAX)
-        complete->named.number = (unsigned)number;
+        part->number = (unsigned)number;
+    if (!strcmp(name, "Size")) /* Clients that repeat ListParts' elements may leave it at 0. */
+        part->has_size = input_is_number(word, &part->size) && part->size;
     return strcmp(name, "Part") != 0 || take_part(complete);
 }
 
 void s3_complete_upload(struct s3 *s3)
 {
+    static const char *const elements[] = {"Part",
+                                           "Part/PartNumber",
+                                           "Part/ETag",
+                                           "Part/Size",
+                                           "Part/LastModified",
+                                           "Part/ChecksumCRC32",
+                                           "Part/ChecksumCRC32C",
+                                           "Part/ChecksumCRC64NVME",
+                                           "Part/ChecksumSHA1",
+                                           "Part/ChecksumSHA256",
+                                           NULL};
     static const struct s3_document document = {
-        .expected = "the body must name 1 to 10000 <Part>s, each with <PartNumber> and <ETag>",
+        .expected = "the body must name 1 to 10000 <Part>s, each with <PartNumber>, <ETag> and at "
+                    "most one checksum (CRC32, CRC32C, CRC64NVME, SHA1 or SHA256)",
+        .elements = elements,
+        .bytes_max = BYTES_MAX,
         .kept = true,
         .element = element,
         .read = document_read};
+    const char *size = s3_field(s3, "x-amz-mp-object-size");
     struct complete *complete = s3_state(s3, sizeof *complete, complete_clear);
-    if (complete && !s3_name_upload(s3, &complete->upload.key))
+    if (!complete)
+        return;
+    complete->has_size = size != NULL;
+    if (!s3_name_upload(s3, &complete->upload.key))
         s3_refuse(s3, S3_NoSuchUpload, NULL);
-    else if (complete)
+    else if (size && !input_is_number(size, &complete->size))
+        s3_refuse(s3, S3_InvalidArgument, "x-amz-mp-object-size must be a number of bytes");
+    else if (s3_read_checksum(s3, &complete->request))
         s3_read_document(s3, &document);
 }

@@ -1,13 +1,19 @@
-/* DeleteObject and DeleteObjects. What is not there counts as deleted. */
+/* DeleteObject and DeleteObjects. A missing key counts as deleted, unless the request names an
+ * entity tag for it: of two clients that race with the same If-Match, only one may succeed. */
 #include <string.h>
 #include <strings.h>
 
+#include "master/s3/buckets.h"
 #include "master/s3/document.h"
 #include "master/s3/operations.h"
 #include "master/s3/removal.h"
 #include "master/s3/s3.h"
 
-enum { OBJECTS_MAX = 1000 };
+enum {
+    OBJECTS_MAX = 1000,
+    BYTES_MAX = 8 * 1024 * 1024,  /* enough for that many keys with every byte escaped */
+    NAME_MAX_ECHOED = 2 * KEY_MAX /* a longer key is not repeated in an error of its own */
+};
 
 void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
 {
@@ -17,16 +23,24 @@ void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSE
         s3_answer(s3, 204);
 }
 
+static void object_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
+{
+    if (!st || (st == ST_NOT_FOUND && !s3_field(s3, "If-Match")))
+        s3_answer_change(s3, 204);
+    else
+        s3_fail_writing(s3, st, st == ST_NOT_FOUND ? NULL : why);
+}
+
 void s3_delete_object(struct s3 *s3)
 {
-    s3_edit(s3, &s3->key, NULL, s3_deleted, s3);
+    s3_edit(s3, &s3->key, NULL, object_deleted, s3);
 }
 
 struct deleting {
     struct s3 *s3;
     struct removal removal;
     unsigned count;
-    bool quiet;
+    bool quiet, changed;
     /* Of the <Object> that is being read: */
     struct buf key, match;
     enum s3_error error;
@@ -75,10 +89,12 @@ static bool element(void *state, const char *name, const char *text)
     if (!strcmp(name, "Object"))
         return take_object(deleting);
     if (!strcmp(name, "Key")) {
-        buf_clear(&deleting->key);
+        if (deleting->key.len || strlen(text) > NAME_MAX_ECHOED)
+            return false;
         buf_addf(&deleting->key, "%s%s", s3->key.bytes, text);
     } else if (!strcmp(name, "ETag") && *text) {
-        buf_clear(&deleting->match);
+        if (deleting->match.len)
+            return false;
         buf_adds(&deleting->match, s3_quoted(text, s3->match));
         return strlen(text) < META_ETAG && !strpbrk(text, "\r\n"); /* it becomes a field */
     } else if (!strcmp(name, "VersionId") && *text && strcmp(text, "null") != 0) {
@@ -93,8 +109,9 @@ static bool element(void *state, const char *name, const char *text)
 
 static void each_deleted(void *arg, const char *key, enum status st, const char *why)
 {
-    const struct deleting *deleting = arg;
+    struct deleting *deleting = arg;
     struct s3 *s3 = deleting->s3;
+    deleting->changed |= !st;
     if (st) {
         tell_error(s3, key, s3_error_of(st), why ? why : s3_why(st));
     } else if (!deleting->quiet) {
@@ -109,6 +126,8 @@ static void all_deleted(void *arg, enum status st)
     const struct deleting *deleting = arg;
     if (st)
         s3_fail(deleting->s3, st, NULL);
+    else if (deleting->changed)
+        s3_answer_change(deleting->s3, 200);
     else
         s3_answer(deleting->s3, 200);
 }
@@ -122,9 +141,16 @@ static void document_read(void *state)
 
 void s3_delete_objects(struct s3 *s3)
 {
+    static const char *const elements[] = {"Object",      "Object/Key",
+                                           "Object/ETag", "Object/VersionId",
+                                           "Object/Size", "Object/LastModifiedTime",
+                                           "Quiet",       NULL};
     static const struct s3_document document = {
         .root = "Delete",
-        .expected = "the body must be a <Delete> with up to 1000 <Object>s, each with a <Key>",
+        .expected = "the body must be a <Delete> with up to 1000 <Object>s, each with one <Key>, "
+                    "and no elements that S3 does not define",
+        .elements = elements,
+        .bytes_max = BYTES_MAX,
         .checksums = true,
         .element = element,
         .read = document_read};

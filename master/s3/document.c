@@ -7,11 +7,13 @@
 
 #include "common/access/payload.h"
 #include "common/base/md5.h"
+#include "master/s3/checksums.h"
 #include "master/s3/s3.h"
 
 enum {
-    BYTES_MAX = 8 * 1024 * 1024, /* 1,000 keys of which every byte is escaped */
-    TOKEN_MAX = 128 * 1024,      /* without the end of an element: expat keeps that much */
+    BYTES_USUAL = 64 * 1024,
+    NAMES_MAX = 1024, /* bytes of different element and attribute names, which expat never frees */
+    TOKEN_MAX = 128 * 1024, /* without the end of an element: expat keeps that much */
     DEPTH_MAX = 8
 };
 
@@ -20,8 +22,10 @@ struct document {
     const struct s3_document *kind;
     XML_Parser parser;
     struct md5 *md5;
-    struct buf text; /* of the element that is open */
-    size_t bytes, unended;
+    struct buf text;  /* of the element that is open */
+    struct buf path;  /* of that element: "/Object/Key", or "" for the root */
+    struct buf names; /* all that have occurred, each followed by a NUL */
+    size_t bytes, bytes_max, unended;
     unsigned depth;
     bool bad;
 };
@@ -38,13 +42,39 @@ static void reject(struct document *doc)
     (void)XML_StopParser(doc->parser, XML_FALSE);
 }
 
-static void opened(void *arg, const char *name, const char **attributes UNUSED)
+/* Returns false if the document has too many different names. */
+static bool note_name(struct document *doc, const char *name)
+{
+    struct buf *names = &doc->names;
+    for (size_t at = 0; at < names->len; at += strlen(names->data + at) + 1)
+        if (!strcmp(names->data + at, name))
+            return true;
+    buf_add(names, name, strlen(name) + 1);
+    return buf_ok(names) && names->len <= NAMES_MAX;
+}
+
+static bool may_open(struct document *doc, const char *name)
+{
+    const char *const *allowed = doc->kind->elements;
+    if (!doc->depth++)
+        return !doc->kind->root || !strcmp(name, doc->kind->root);
+    buf_addc(&doc->path, '/');
+    buf_adds(&doc->path, name);
+    if (doc->depth > DEPTH_MAX || !buf_ok(&doc->path))
+        return false;
+    while (allowed && *allowed && strcmp(*allowed, doc->path.data + 1) != 0)
+        allowed++;
+    return !allowed || *allowed;
+}
+
+static void opened(void *arg, const char *name, const char **attributes)
 {
     struct document *doc = arg;
-    const char *root = doc->kind->root;
+    bool good = may_open(doc, without_prefix(name)) && note_name(doc, name);
+    for (; good && *attributes; attributes += 2)
+        good = note_name(doc, *attributes);
     buf_clear(&doc->text);
-    if ((!doc->depth++ && root && strcmp(without_prefix(name), root) != 0) ||
-        doc->depth > DEPTH_MAX)
+    if (!good)
         reject(doc);
 }
 
@@ -57,6 +87,9 @@ static void said(void *arg, const char *text, int len)
 static void closed(void *arg, const char *name)
 {
     struct document *doc = arg;
+    const char *last = strrchr(buf_text(&doc->path), '/');
+    if (last)
+        buf_truncate(&doc->path, (size_t)(last - doc->path.data));
     doc->depth--;
     doc->unended = 0;
     if (!doc->bad &&
@@ -95,13 +128,16 @@ static void document_free(struct document *doc)
     XML_ParserFree(doc->parser);
     md5_free(doc->md5);
     buf_free(&doc->text);
+    buf_free(&doc->path);
+    buf_free(&doc->names);
     free(doc);
 }
 
 static void ended(void *arg, enum status st)
 {
     struct document *doc = arg;
-    if (!st && (doc->bad || XML_Parse(doc->parser, "", 0, XML_TRUE) != XML_STATUS_OK))
+    bool absent = !doc->bytes && doc->kind->may_be_empty;
+    if (!st && (doc->bad || (!absent && XML_Parse(doc->parser, "", 0, XML_TRUE) != XML_STATUS_OK)))
         s3_refuse(doc->s3, S3_MalformedXML, doc->kind->expected);
     else if (st || (st = check_md5(doc)))
         s3_fail(doc->s3, st, NULL);
@@ -118,7 +154,7 @@ static size_t came(void *arg, const char *data, size_t len)
         buf_add(&doc->s3->document, data, len);
     doc->bytes += len;
     doc->unended += len;
-    if (doc->bytes > BYTES_MAX ||
+    if (doc->bytes > doc->bytes_max ||
         XML_Parse(doc->parser, data, (int)len, XML_FALSE) != XML_STATUS_OK ||
         doc->unended > TOKEN_MAX) {
         doc->bad = true;
@@ -130,19 +166,26 @@ static size_t came(void *arg, const char *data, size_t len)
 void s3_read_document(struct s3 *s3, const struct s3_document *kind)
 {
     static const struct http_body_sink sink = {came, ended};
-    enum status st = payload_new(&s3->payload, s3->req, s3->head, &s3->signer, kind->checksums);
-    struct document *doc = st ? NULL : calloc(1, sizeof *doc);
+    size_t bytes_max = kind->bytes_max ? kind->bytes_max : BYTES_USUAL;
+    if (!s3_open_payload(s3, kind->checksums))
+        return;
+    struct http_source *source = payload_source(s3->payload);
+    if (source->length > (int64_t)bytes_max) {
+        s3_refuse(s3, S3_MalformedXML, kind->expected);
+        return;
+    }
+    struct document *doc = calloc(1, sizeof *doc);
     if (!doc || !(doc->parser = XML_ParserCreate(NULL)) || !(doc->md5 = md5_new())) {
         document_free(doc);
-        s3_fail(s3, st ? st : ST_NO_MEMORY, NULL);
+        s3_fail(s3, ST_NO_MEMORY, NULL);
         return;
     }
     doc->s3 = s3;
     doc->kind = kind;
+    doc->bytes_max = bytes_max;
     XML_SetUserData(doc->parser, doc);
     XML_SetElementHandler(doc->parser, opened, closed);
     XML_SetCharacterDataHandler(doc->parser, said);
     XML_SetStartDoctypeDeclHandler(doc->parser, has_doctype);
-    struct http_source *source = payload_source(s3->payload);
     source->read(source, &sink, doc);
 }

@@ -4,11 +4,14 @@
  *
  * The parts come before the marks in the index. Of an upload that is open only one page is read.
  *
- * Each shard goes through its own keys; after the end of an upload, through those of all. Only the
- * shard that has an upload's mark goes by its age.
+ * Every few minutes each shard scans all of its own keys. Only the shard that has an upload's
+ * marker judges it by its age. When an upload ends, only its own parts are listed, on all shards,
+ * so the cost does not depend on how many other uploads are open. If too many uploads end at once
+ * to remember them, the keys of all shards are scanned instead.
  */
 #include "master/s3/expiry.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,7 +24,13 @@
 #include "master/s3/removal.h"
 #include "master/shards/map/shards.h"
 
-enum { TICK_MS = 500, ROUND_MS = 10 * 60 * 1000, PAGE = 128 };
+enum {
+    TICK_MS = 500,
+    ROUND_MS = 10 * 60 * 1000,
+    PAGE = 128,
+    UPLOADS_AT_ONCE = 32,   /* whose parts are removed together */
+    ENDED_MAX = 1024 * 1024 /* bytes */
+};
 
 struct expiry {
     struct worker *worker;
@@ -31,8 +40,13 @@ struct expiry {
     struct key upload; /* that was looked for last, */
     bool open;         /* … and may be there */
     struct removal removal;
-    atomic_bool woken;
-    uint64_t due_ms; /* of loop_now_ms(): the next round */
+    pthread_mutex_t lock; /* guards the next two */
+    struct buf ended;     /* the marker keys of uploads that have ended, each followed by a NUL */
+    bool overflowed;
+    struct buf taken; /* an earlier `ended`, which is being worked through */
+    size_t taken_at;
+    unsigned batched; /* uploads that were listed since the last removal */
+    uint64_t due_ms;  /* of loop_now_ms(): the next round */
     bool running, stopped;
 };
 
@@ -45,6 +59,7 @@ static bool is_abandoned(const struct expiry *expiry, const struct key *upload)
 }
 
 static void judge(struct expiry *expiry);
+static void read_on(void *arg, enum status st);
 
 /* The index of a master that has ceased to write may lack a new mark. */
 static void looked(void *arg, enum status st)
@@ -73,7 +88,13 @@ static void judge(struct expiry *expiry)
         if (expiry->next + 1 == page->count && page->next.len) /* '0' is behind '/' */
             buf_addf(&page->start, "%.*s0", (int)(open ? upload.len : at->len), at->key);
     }
-    removal_start(&expiry->removal);
+    if (!page->start.len && expiry->taken_at < expiry->taken.len && !expiry->stopped &&
+        ++expiry->batched < UPLOADS_AT_ONCE) {
+        read_on(expiry, ST_OK);
+    } else {
+        expiry->batched = 0;
+        removal_start(&expiry->removal);
+    }
 }
 
 static void page_read(void *arg, enum status st)
@@ -85,12 +106,50 @@ static void page_read(void *arg, enum status st)
     judge(expiry);
 }
 
+static void begin_scan(struct catalog *page, const char *prefix, const char *start)
+{
+    buf_clear(&page->prefix);
+    buf_adds(&page->prefix, prefix);
+    buf_clear(&page->start);
+    buf_adds(&page->start, start);
+}
+
+static void begin_next_upload(struct expiry *expiry)
+{
+    const char *marker = expiry->taken.data + expiry->taken_at;
+    struct key upload, parts;
+    expiry->taken_at += strlen(marker) + 1;
+    if (key_from_bytes(&upload, marker, strlen(marker)))
+        return;
+    names_part(&parts, &upload, 0);
+    parts.bytes[upload.len + 1] = 0;
+    begin_scan(&expiry->page, parts.bytes, parts.bytes);
+}
+
 static void read_on(void *arg, enum status st UNUSED)
 {
     struct expiry *expiry = arg;
+    while (!expiry->page.start.len && expiry->taken_at < expiry->taken.len)
+        begin_next_upload(expiry);
     expiry->running = !expiry->stopped && expiry->page.start.len;
     if (expiry->running)
         catalog_start(&expiry->page, expiry->worker, page_read, expiry);
+}
+
+/* Returns false if the list is incomplete, in which case nothing is taken. */
+static bool take_ended(struct expiry *expiry)
+{
+    buf_free(&expiry->taken);
+    expiry->taken_at = 0;
+    (void)pthread_mutex_lock(&expiry->lock);
+    bool complete = !expiry->overflowed && buf_ok(&expiry->ended);
+    expiry->taken = expiry->ended;
+    expiry->ended = (struct buf)BUF_INIT;
+    expiry->overflowed = false;
+    (void)pthread_mutex_unlock(&expiry->lock);
+    if (!complete)
+        buf_free(&expiry->taken);
+    return complete;
 }
 
 static void tick(void *arg)
@@ -104,13 +163,13 @@ static void tick(void *arg)
         return;
     if (shards_active(master->shards) && !master->vouched)
         return; /* an old copy of this index lacks the marks of other shards' parts */
-    expiry->page.here = !atomic_exchange(&expiry->woken, false);
-    if (expiry->page.here && loop_now_ms() < expiry->due_ms)
-        return;
+    buf_clear(&expiry->page.start);
+    /* Two scans never follow each other, so that a short --abandon-after cannot starve the list. */
+    expiry->page.here = !expiry->page.here && loop_now_ms() >= expiry->due_ms;
     if (expiry->page.here)
         expiry->due_ms = loop_now_ms() + (life < ROUND_MS ? life : ROUND_MS);
-    buf_clear(&expiry->page.start);
-    buf_adds(&expiry->page.start, NAMES_PARTS);
+    if (expiry->page.here || !take_ended(expiry))
+        begin_scan(&expiry->page, KEY_OWN, NAMES_PARTS);
     read_on(expiry, ST_OK);
 }
 
@@ -125,14 +184,19 @@ struct expiry *expiry_new(struct worker *worker)
     expiry->page = (struct catalog){.limit = PAGE, .names_only = true, .own = true};
     expiry->removal =
         (struct removal){.worker = worker, .request = "expiry", .done = read_on, .arg = expiry};
-    buf_adds(&expiry->page.prefix, KEY_OWN);
+    (void)pthread_mutex_init(&expiry->lock, NULL);
     loop_timer_set(expiry->timer, TICK_MS);
     return expiry;
 }
 
-void expiry_wake(struct expiry *expiry)
+void expiry_upload_ended(struct expiry *expiry, const struct key *upload)
 {
-    atomic_store(&expiry->woken, true);
+    (void)pthread_mutex_lock(&expiry->lock);
+    if (expiry->ended.len < ENDED_MAX)
+        buf_add(&expiry->ended, upload->bytes, upload->len + 1);
+    else
+        expiry->overflowed = true;
+    (void)pthread_mutex_unlock(&expiry->lock);
 }
 
 void expiry_stop(struct expiry *expiry)
@@ -154,5 +218,8 @@ void expiry_free(struct expiry *expiry)
         return;
     loop_timer_free(expiry->timer);
     catalog_free(&expiry->page);
+    buf_free(&expiry->ended);
+    buf_free(&expiry->taken);
+    (void)pthread_mutex_destroy(&expiry->lock);
     free(expiry);
 }

@@ -7,12 +7,13 @@
 #include "common/base/attr.h"
 
 struct expiry;
+struct key;
 struct worker;
 
 /* It runs on that worker's loop. NULL: no memory. */
 struct expiry *expiry_new(struct worker *worker) MUST_CHECK;
-/* An upload has ended. Any thread. */
-void expiry_wake(struct expiry *expiry);
+/* Has the parts of this upload removed soon, provided that its marker is gone. Any thread. */
+void expiry_upload_ended(struct expiry *expiry, const struct key *upload);
 /* On its loop; NULL is fine. */
 void expiry_stop(struct expiry *expiry);
 bool expiry_idle(const struct expiry *expiry);

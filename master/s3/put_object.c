@@ -2,6 +2,8 @@
  * All that stores one value: PutObject, CopyObject, UploadPart, UploadPartCopy, and
  * CreateMultipartUpload, whose value is the empty mark of the upload. The path:
  *   take_body, or find_original → original_found     where the bytes come from
+ *   upload_found → choose_checksum → copy            a copy's checksum is known before it is
+ *                                                    written, so that the volumes store it too
  *   store                                            a PUT (requests/put.c)
  *   stored → part_checked                            the upload of a part is open still
  */
@@ -9,6 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/kept_checksum.h"
 #include "common/access/payload.h"
 #include "common/format/kept_fields.h"
 #include "common/http/conditions.h"
@@ -22,6 +25,8 @@
 #include "master/requests/input.h"
 #include "master/requests/put.h"
 #include "master/requests/reader.h"
+#include "master/s3/buckets.h"
+#include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
@@ -37,7 +42,11 @@ struct writing {
     struct buf fields;
     bool copies;
     struct stored original;
-    char md5[MD5_HEX + 1]; /* of a part that was stored */
+    struct reader_spec range;       /* what is copied from it */
+    struct stored upload;           /* the marker, if a part is copied */
+    struct checksum_request named;  /* by a request without a body */
+    struct checksum_value checksum; /* of a copy */
+    char md5[MD5_HEX + 1];          /* of a part that was stored */
 };
 
 static void writing_clear(void *state)
@@ -46,38 +55,56 @@ static void writing_clear(void *state)
     if (writing->copies)
         reader_free(writing->put.source);
     stored_free(&writing->original);
+    stored_free(&writing->upload);
     buf_free(&writing->fields);
 }
 
 /* --- the end --- */
 
+static const struct checksum_value *checksum_of(const struct writing *writing)
+{
+    return writing->s3->payload ? payload_checksum(writing->s3->payload) : &writing->checksum;
+}
+
 static void answer(const struct writing *writing, const char *md5)
 {
     struct s3 *s3 = writing->s3;
-    const char *name, *value;
+    const struct checksum_value *checksum = checksum_of(writing);
+    enum checksum_algorithm algorithm = writing->named.value.algorithm;
     if (writing->kind == UPLOAD) {
         s3_xml_begin(s3, "InitiateMultipartUploadResult");
         s3_xml_bucket(s3, "Bucket");
         s3_xml(s3, "Key", s3->key.bytes + s3->bucket_len);
         s3_xml(s3, "UploadId", writing->key.bytes + writing->key.len - UPLOAD_ID);
+        if (algorithm) {
+            http_reply_field(s3->req, CHECKSUM_HEADERS "algorithm", checksum_name(algorithm));
+            http_reply_field(s3->req, CHECKSUM_HEADERS "type",
+                             checksum_type_name(checksum_type_for(algorithm, writing->named.type)));
+        }
     } else if (writing->copies) {
         s3_xml_begin(s3, writing->kind == PART ? "CopyPartResult" : "CopyObjectResult");
         s3_xml_time(s3, "LastModified", loop_wall_ms());
         buf_addf(&s3->xml, "<ETag>\"%s\"</ETag>", md5);
+        s3_xml_checksum(s3, checksum);
+        if (writing->kind == OBJECT)
+            s3_xml_checksum_type(s3, checksum);
     } else {
         http_reply_fieldf(s3->req, "ETag", "\"%s\"", md5);
-        if (payload_checksum(s3->payload, &name, &value))
-            http_reply_field(s3->req, name, value);
+        if (writing->kind == OBJECT)
+            s3_checksum_headers(s3, checksum);
+        else if (checksum->algorithm)
+            http_reply_field(s3->req, checksum_header(checksum->algorithm), checksum->base64);
     }
-    s3_answer(s3, 200);
+    s3_answer_change(s3, 200);
 }
 
 static void part_checked(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     const struct writing *writing = s3->state;
-    if (st == ST_NOT_FOUND) /* the upload has ended while this part came */
-        expiry_wake(s3->worker->master->expiry);
+    struct key upload;
+    if (st == ST_NOT_FOUND && s3_name_upload(s3, &upload)) /* it ended while this part came */
+        expiry_upload_ended(s3->worker->master->expiry, &upload);
     if (s3_is_open(s3, st))
         answer(writing, writing->md5);
 }
@@ -119,6 +146,7 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_order *put, edit_d
     if (!key_is_own(key->bytes, key->len)) {
         order.match = s3_quoted(s3_field(s3, "If-Match"), s3->match);
         order.none_match = s3_quoted(s3_field(s3, "If-None-Match"), s3->none_match);
+        order.unmodified = s3_field(s3, "If-Unmodified-Since");
         if (put)
             put->overwrite = s3->worker->master->config->s3_overwrite;
     }
@@ -168,13 +196,16 @@ static enum status take_fields(struct writing *writing)
             users += strlen(at->name) - strlen(KEPT_USERS) + strlen(at->value);
         if (!strcasecmp(at->name, "Content-Encoding"))
             st = add_encodings(lines, at->value);
-        else if (strcasecmp(at->name, KEPT_JOINED) != 0)
+        else if (!kept_fields_is_internal(at->name))
             st = kept_fields_add(lines, at->name, at->value);
     }
     size_t len = lines->len;
     if (!st && writing->kind == UPLOAD)
         st = kept_fields_add(lines, KEPT_JOINED, MD5_OF_NOTHING "-10000 " MD5_OF_NOTHING);
     buf_truncate(lines, len);
+    if (!st && writing->kind == UPLOAD)
+        st = kept_checksum_add_choice(lines, writing->named.value.algorithm, writing->named.type);
+    kept_checksum_add(lines, checksum_of(writing), NULL);
     writing->put.type = http_head_field(head, "Content-Type");
     writing->put.fields = lines->data;
     if (users > USERS_MAX || (writing->put.type && strlen(writing->put.type) > META_TYPE_MAX))
@@ -182,12 +213,17 @@ static enum status take_fields(struct writing *writing)
     return st || buf_ok(lines) ? st : ST_NO_MEMORY;
 }
 
+static enum status take_part_fields(struct writing *writing)
+{
+    kept_checksum_add(&writing->fields, checksum_of(writing), NULL);
+    writing->put.fields = writing->fields.data;
+    return buf_ok(&writing->fields) ? ST_OK : ST_NO_MEMORY;
+}
+
+/* A checksum in a trailer arrives too late for the volumes, so only the index has it. */
 static void note_checksum(void *arg, struct buf *lines)
 {
-    const struct writing *writing = arg;
-    const char *name, *value;
-    if (payload_checksum(writing->s3->payload, &name, &value))
-        buf_addf(lines, "%s: %s\n", name, value);
+    kept_checksum_add_to_index(lines, checksum_of(arg));
 }
 
 /* --- where the bytes come from --- */
@@ -200,13 +236,12 @@ static void take_body(struct writing *writing)
         s3_refuse(s3, S3_InvalidDigest, NULL);
         return;
     }
-    enum status st = http_request_no_length(s3->req)
-                         ? ST_LENGTH_REQUIRED
-                         : payload_new(&s3->payload, s3->req, s3->head, &s3->signer, true);
-    if (!st)
+    if (http_request_no_length(s3->req)) {
+        s3_fail(s3, ST_LENGTH_REQUIRED, NULL);
+    } else if (s3_open_payload(s3, true)) {
         writing->put.source = payload_source(s3->payload);
-    writing->put.note = note_checksum;
-    store(writing, st || writing->kind == PART ? st : take_fields(writing));
+        store(writing, writing->kind == PART ? take_part_fields(writing) : take_fields(writing));
+    }
 }
 
 static bool conditions_hold(struct s3 *s3, const struct stored *of)
@@ -237,36 +272,88 @@ static enum s3_error read_range(const char *range, struct reader_spec *spec)
     return end < spec->value->meta.size ? S3_OK : S3_InvalidRange;
 }
 
+static bool directive_is(const struct s3 *s3, const char *word)
+{
+    const char *directive = s3_field(s3, "x-amz-metadata-directive");
+    return !strcasecmp(directive ? directive : "COPY", word);
+}
+
+static void copy(void *arg, enum status st)
+{
+    struct writing *writing = arg;
+    struct s3 *s3 = writing->s3;
+    const struct stored *of = &writing->original;
+    const struct checksum_value *named = &writing->named.value;
+    if (st) {
+        s3_fail(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+        return;
+    }
+    if (named->base64[0] && !checksum_matches(named, &writing->checksum)) {
+        s3_refuse(s3, S3_BadDigest, "the bytes to be copied do not match the request's checksum");
+        return;
+    }
+    if (writing->range.length == of->meta.size)
+        memcpy(writing->put.md5, of->rec.md5, MD5_HEX);
+    if (writing->kind == PART)
+        st = take_part_fields(writing);
+    else if (directive_is(s3, "REPLACE"))
+        st = take_fields(writing);
+    else
+        st = duplicate_fields(&writing->put, of, &writing->checksum, &writing->fields);
+    writing->put.original = of;
+    writing->put.source = reader_new(&writing->range);
+    store(writing, writing->put.source ? st : ST_NO_MEMORY);
+}
+
+/* Uses the algorithm that the request names, or otherwise `inherited`. The bytes are read one
+ * additional time unless the original has that very checksum. */
+static void choose_checksum(struct writing *writing, enum checksum_algorithm inherited)
+{
+    const struct stored *of = &writing->original;
+    const struct checksum_value has = kept_checksum_of(of->meta.fields).value;
+    enum checksum_algorithm named = writing->named.value.algorithm;
+    enum checksum_algorithm algorithm = named ? named : inherited;
+    s3_may_take_long(writing->s3);
+    if (has.algorithm == algorithm && !has.parts && writing->range.length == of->meta.size)
+        writing->checksum = has;
+    if (algorithm && !writing->checksum.base64[0])
+        s3_compute_checksum(&writing->range, algorithm, &writing->checksum, copy, writing);
+    else
+        copy(writing, ST_OK);
+}
+
+static void upload_found(void *arg, enum status st)
+{
+    struct writing *writing = arg;
+    if (s3_is_open(writing->s3, st))
+        choose_checksum(writing, kept_checksum_of(writing->upload.meta.fields).value.algorithm);
+}
+
 static void original_found(void *arg, enum status st)
 {
     struct writing *writing = arg;
     struct s3 *s3 = writing->s3;
     const struct stored *of = &writing->original;
     const char *range = writing->kind == PART ? s3_field(s3, "x-amz-copy-source-range") : NULL;
-    const char *directive = s3_field(s3, "x-amz-metadata-directive");
-    bool replaces = directive && !strcasecmp(directive, "REPLACE");
-    struct reader_spec spec = {.worker = s3->worker,
-                               .request = http_request_id(s3->req),
-                               .value = of,
-                               .length = of->meta.size};
-    enum s3_error error = range ? read_range(range, &spec) : S3_OK;
+    writing->range = (struct reader_spec){.worker = s3->worker,
+                                          .request = http_request_id(s3->req),
+                                          .value = of,
+                                          .length = of->meta.size};
+    enum s3_error error = range ? read_range(range, &writing->range) : S3_OK;
     if (st || !conditions_hold(s3, of)) {
         s3_fail_reading(s3, &of->key, st ? st : ST_CONDITION);
     } else if (error) {
         s3_refuse(s3, error, "x-amz-copy-source-range must be bytes=FIRST-LAST, within the value");
-    } else if (!replaces && !strcmp(of->key.bytes, writing->key.bytes)) {
+    } else if (!directive_is(s3, "REPLACE") && !directive_is(s3, "COPY")) {
+        s3_refuse(s3, S3_InvalidArgument, "x-amz-metadata-directive must be COPY or REPLACE");
+    } else if (directive_is(s3, "COPY") && !writing->named.value.algorithm &&
+               !strcmp(of->key.bytes, writing->key.bytes)) {
         s3_refuse(s3, S3_InvalidRequest,
                   "a copy onto itself needs x-amz-metadata-directive: REPLACE");
+    } else if (writing->kind == PART && s3_name_upload(s3, &writing->upload.key)) {
+        stored_find(s3->worker, &writing->upload, upload_found, writing);
     } else {
-        if (spec.length == of->meta.size)
-            memcpy(writing->put.md5, of->rec.md5, MD5_HEX);
-        if (writing->kind == OBJECT)
-            st = replaces ? take_fields(writing)
-                          : duplicate_fields(&writing->put, of, &writing->fields);
-        writing->put.original = of;
-        writing->put.source = reader_new(&spec);
-        s3_may_take_long(s3);
-        store(writing, writing->put.source ? st : ST_NO_MEMORY);
+        choose_checksum(writing, kept_checksum_of(of->meta.fields).value.algorithm);
     }
 }
 
@@ -294,6 +381,23 @@ static void find_original(struct writing *writing, const char *source)
         stored_find(s3->worker, &writing->original, original_found, writing);
 }
 
+static void write_marker(struct writing *writing)
+{
+    const struct checksum_request *named = &writing->named;
+    enum checksum_algorithm algorithm = named->value.algorithm;
+    if (named->value.base64[0])
+        s3_refuse(writing->s3, S3_InvalidRequest,
+                  "CreateMultipartUpload cannot verify a checksum; name only the algorithm here, "
+                  "and send the checksum with CompleteMultipartUpload");
+    else if (named->type && !algorithm)
+        s3_refuse(writing->s3, S3_InvalidRequest,
+                  "x-amz-checksum-type needs x-amz-checksum-algorithm as well");
+    else if (named->type == CHECKSUM_FULL_OBJECT && !checksum_is_crc(algorithm))
+        s3_refuse(writing->s3, S3_InvalidRequest, S3_FULL_OBJECT_NEEDS_CRC);
+    else
+        store(writing, take_fields(writing));
+}
+
 static void begin(struct s3 *s3, unsigned kind, const struct key *key)
 {
     const char *source = s3_field(s3, "x-amz-copy-source");
@@ -303,12 +407,20 @@ static void begin(struct s3 *s3, unsigned kind, const struct key *key)
     writing->kind = kind;
     writing->key = *key;
     writing->put = (struct put_order){.overwrite = true, .beside = &s3->key};
-    if (kind == UPLOAD)
-        store(writing, take_fields(writing));
-    else if (source)
-        find_original(writing, source);
-    else
+    if (kind != UPLOAD) /* A marker is stored by anywhere_order(), which replaces `arg`. */
+        writing->put.note = note_checksum;
+    if (kind != UPLOAD && !source) {
         take_body(writing);
+    } else if (source && http_request_body_length(s3->req) > 0) {
+        s3_refuse(s3, S3_InvalidRequest,
+                  "the request has both x-amz-copy-source and a body, which would be discarded; "
+                  "send only one of them");
+    } else if (s3_read_checksum(s3, &writing->named)) {
+        if (kind == UPLOAD)
+            write_marker(writing);
+        else
+            find_original(writing, source);
+    }
 }
 
 /* --- the operations --- */

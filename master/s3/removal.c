@@ -10,6 +10,7 @@ enum { AT_ONCE = 32 };
 struct item {
     struct removal *removal;
     const char *key;
+    bool conditional;
 };
 
 static void go_on(struct removal *removal);
@@ -17,14 +18,14 @@ static void go_on(struct removal *removal);
 static void tell(struct removal *removal, const char *key, enum status st, const char *why)
 {
     if (removal->each)
-        removal->each(removal->arg, key, st == ST_NOT_FOUND ? ST_OK : st, why);
+        removal->each(removal->arg, key, st, why);
 }
 
 static void deleted(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct item *item = arg;
     struct removal *removal = item->removal;
-    tell(removal, item->key, st, why);
+    tell(removal, item->key, st == ST_NOT_FOUND && !item->conditional ? ST_OK : st, why);
     free(item);
     removal->under_way--;
     go_on(removal);
@@ -36,7 +37,7 @@ static enum status begin(struct removal *removal, const char *text, const char *
     struct item *item = malloc(sizeof *item);
     if (!item)
         return ST_NO_MEMORY;
-    *item = (struct item){removal, text};
+    *item = (struct item){removal, text, *match != 0};
     const struct edit_order order = {
         .request = removal->request, .match = *match ? match : NULL, .done = deleted, .arg = item};
     enum status st = key_from_bytes(&key, text, strlen(text));

@@ -11,7 +11,7 @@
 struct removal {
     struct worker *worker;
     const char *request; /* the id for logs */
-    /* ST_OK also where there was no such key. May be NULL. */
+    /* A missing key counts as ST_OK, unless it had to match an entity tag. May be NULL. */
     void (*each)(void *arg, const char *key, enum status st, const char *why);
     void (*done)(void *arg, enum status st);
     void *arg;

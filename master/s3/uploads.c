@@ -1,11 +1,16 @@
 /* An upload in parts while it is open: whether it is, ListParts, AbortMultipartUpload. */
+#include <stdlib.h>
+
+#include "common/access/kept_checksum.h"
 #include "master/context.h"
 #include "master/copies/stored.h"
 #include "master/requests/catalog.h"
 #include "master/requests/input.h"
+#include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
+#include "master/s3/part_fetch.h"
 #include "master/s3/s3.h"
 
 enum { LISTED_MAX = 1000 };
@@ -52,13 +57,15 @@ void s3_want_parts(struct catalog *page, const struct key *upload, uint64_t afte
     names_part(&first, upload, (after < PARTS_MAX ? (unsigned)after : PARTS_MAX) + 1);
     buf_add(&page->prefix, first.bytes, upload->len + 1);
     buf_add(&page->start, first.bytes, first.len);
-    page->own = true;
+    page->own = page->names_only = true;
 }
 
 static void aborted(void *arg, enum status st, const char *why, const char *md5)
 {
     struct s3 *s3 = arg;
-    expiry_wake(s3->worker->master->expiry);
+    struct key upload;
+    if (s3_name_upload(s3, &upload))
+        expiry_upload_ended(s3->worker->master->expiry, &upload);
     s3_deleted(s3, st, why, md5);
 }
 
@@ -74,23 +81,54 @@ void s3_abort_upload(struct s3 *s3)
     s3_find_upload(s3, abort_open);
 }
 
+/* ListParts: upload_found → parts_listed → part_found, for each part → answer_parts. */
+
+struct listed_part {
+    bool exists; /* false if it was removed while the page was being read */
+    uint64_t size, time_ms;
+    char etag[META_ETAG];
+    struct checksum_value checksum;
+};
+
 struct parts {
     struct s3 *s3;
-    struct key upload;
+    struct stored upload;
     struct catalog page;
+    struct part_fetch fetch;
+    struct listed_part *listed; /* one for each entry of the page */
     uint64_t after, most;
 };
 
 static void parts_clear(void *state)
 {
     struct parts *parts = state;
+    stored_free(&parts->upload);
     catalog_free(&parts->page);
+    free(parts->listed);
 }
 
-static void parts_listed(void *arg, enum status st)
+static unsigned part_number(void *arg, size_t i)
 {
     const struct parts *parts = arg;
+    return names_number(parts->page.entries[i].key, parts->page.entries[i].len);
+}
+
+static void part_found(void *arg, size_t i, const struct stored *part)
+{
+    struct listed_part *listed = &((struct parts *)arg)->listed[i];
+    *listed = (struct listed_part){.exists = true,
+                                   .size = part->meta.size,
+                                   .time_ms = part->meta.time_ms,
+                                   .checksum = kept_checksum_of(part->meta.fields).value};
+    meta_etag(&part->meta, part->rec.md5, listed->etag);
+}
+
+static void answer_parts(void *arg, enum status st)
+{
+    struct parts *parts = arg;
     const struct catalog *page = &parts->page;
+    const struct key *upload = &parts->upload.key;
+    const struct kept_checksum choice = kept_checksum_of(parts->upload.meta.fields);
     struct s3 *s3 = parts->s3;
     uint64_t last = parts->after;
     if (st) {
@@ -100,19 +138,26 @@ static void parts_listed(void *arg, enum status st)
     s3_xml_begin(s3, "ListPartsResult");
     s3_xml_bucket(s3, "Bucket");
     s3_xml(s3, "Key", s3->key.bytes + s3->bucket_len);
-    s3_xml(s3, "UploadId", parts->upload.bytes + parts->upload.len - UPLOAD_ID);
+    s3_xml(s3, "UploadId", upload->bytes + upload->len - UPLOAD_ID);
     s3_xml_account(s3, "Initiator");
     s3_xml_account(s3, "Owner");
     s3_xml(s3, "StorageClass", "STANDARD");
-    for (const struct catalog_entry *at = page->entries; at < page->entries + page->count; at++) {
-        last = names_number(at->key, at->len);
-        if (at->kind != CATALOG_VALUE)
+    if (choice.value.algorithm) {
+        s3_xml(s3, "ChecksumAlgorithm", checksum_name(choice.value.algorithm));
+        s3_xml(s3, "ChecksumType",
+               checksum_type_name(checksum_type_for(choice.value.algorithm, choice.type)));
+    }
+    for (size_t i = 0; i < page->count; i++) {
+        const struct listed_part *part = &parts->listed[i];
+        last = part_number(parts, i);
+        if (!part->exists)
             continue;
         buf_adds(&s3->xml, "<Part>");
         s3_xml_number(s3, "PartNumber", last);
-        s3_xml_time(s3, "LastModified", at->time_ms);
-        s3_xml(s3, "ETag", at->etag);
-        s3_xml_number(s3, "Size", at->size);
+        s3_xml_time(s3, "LastModified", part->time_ms);
+        s3_xml(s3, "ETag", part->etag);
+        s3_xml_number(s3, "Size", part->size);
+        s3_xml_checksum(s3, &part->checksum);
         buf_adds(&s3->xml, "</Part>");
     }
     s3_xml_number(s3, "PartNumberMarker", parts->after);
@@ -122,11 +167,27 @@ static void parts_listed(void *arg, enum status st)
     s3_answer(s3, 200);
 }
 
-static void list_open(void *arg, enum status st)
+static void parts_listed(void *arg, enum status st)
 {
-    struct s3 *s3 = arg;
-    struct parts *parts = s3_state(s3, sizeof *parts, parts_clear);
-    if (!parts || !s3_is_open(s3, s3_name_upload(s3, &parts->upload) ? st : ST_NOT_FOUND))
+    struct parts *parts = arg;
+    parts->fetch = (struct part_fetch){.worker = parts->s3->worker,
+                                       .upload = &parts->upload.key,
+                                       .count = parts->page.count,
+                                       .number = part_number,
+                                       .found = part_found,
+                                       .done = answer_parts,
+                                       .arg = parts};
+    if (st || !(parts->listed = calloc(parts->page.count + 1, sizeof *parts->listed)))
+        answer_parts(parts, st ? st : ST_NO_MEMORY);
+    else
+        part_fetch_start(&parts->fetch);
+}
+
+static void upload_found(void *arg, enum status st)
+{
+    struct parts *parts = arg;
+    struct s3 *s3 = parts->s3;
+    if (!s3_is_open(s3, st))
         return;
     parts->most = LISTED_MAX;
     if (!input_number(s3->req, "part-number-marker", &parts->after) ||
@@ -134,12 +195,16 @@ static void list_open(void *arg, enum status st)
         s3_refuse(s3, S3_InvalidArgument, NULL);
         return;
     }
-    s3_want_parts(&parts->page, &parts->upload, parts->after);
+    s3_want_parts(&parts->page, &parts->upload.key, parts->after);
     parts->page.limit = parts->most < LISTED_MAX ? (size_t)parts->most : LISTED_MAX;
     catalog_start(&parts->page, s3->worker, parts_listed, parts);
 }
 
 void s3_list_parts(struct s3 *s3)
 {
-    s3_find_upload(s3, list_open);
+    struct parts *parts = s3_state(s3, sizeof *parts, parts_clear);
+    if (parts && s3_name_upload(s3, &parts->upload.key))
+        stored_find(s3->worker, &parts->upload, upload_found, parts);
+    else if (parts)
+        upload_found(parts, ST_NOT_FOUND);
 }

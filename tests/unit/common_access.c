@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/access/checksum.h"
 #include "common/access/payload.h"
 #include "common/access/signature.h"
 #include "common/base/buf.h"
@@ -216,9 +217,8 @@ void http_request_resume_body(struct http_request *req)
 static void end(void *arg, enum status st)
 {
     (void)arg;
-    const char *name, *value;
-    if (payload_checksum(payload, &name, &value))
-        snprintf(kept, sizeof kept, "%s:%s", name, value);
+    const struct checksum_value *checksum = payload_checksum(payload);
+    snprintf(kept, sizeof kept, "%s:%s", checksum_header(checksum->algorithm), checksum->base64);
     outcome = st;
     payload_free(payload);
     payload = NULL;
@@ -243,7 +243,8 @@ static enum status upload(const char *text, const char *body)
     check(text);
     head.length = strlen(body);
     buf_clear(&got);
-    enum status st = payload_new(&payload, NULL, &head, &signer, true);
+    const char *why;
+    enum status st = payload_new(&payload, NULL, &head, &signer, true, &why);
     if (st)
         return st;
     struct http_source *source = payload_source(payload);
@@ -277,7 +278,8 @@ START_TEST(hashes_and_checksums)
     }
     ck_assert_int_eq(upload(PUT "x-amz-content-sha256: x\r\n", ""), ST_PAYLOAD_HASH);
     ck_assert_int_eq(upload(PUT "x-amz-checksum-crc32: AAAAAA==-2\r\n", ""), ST_CHECKSUM);
-    ck_assert(!payload_new(&payload, NULL, &head, &signer, false));
+    const char *why;
+    ck_assert(!payload_new(&payload, NULL, &head, &signer, false, &why));
     payload_free(payload);
 }
 END_TEST

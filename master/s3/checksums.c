@@ -1,0 +1,110 @@
+#include "master/s3/checksums.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/access/payload.h"
+#include "master/requests/reader.h"
+#include "master/s3/s3.h"
+
+/* --- Requests --- */
+
+bool s3_read_checksum(struct s3 *s3, struct checksum_request *request)
+{
+    const char *why;
+    enum status st = checksum_read_request(request, s3->head, &why);
+    if (st)
+        s3_fail(s3, st, why);
+    else if (request->trailing)
+        s3_refuse(s3, S3_InvalidRequest,
+                  "this operation cannot verify a checksum in a trailer; send it as a header");
+    else
+        return true;
+    return false;
+}
+
+bool s3_open_payload(struct s3 *s3, bool of_body)
+{
+    const char *why;
+    enum status st = payload_new(&s3->payload, s3->req, s3->head, &s3->signer, of_body, &why);
+    if (st)
+        s3_fail(s3, st, why);
+    return !st;
+}
+
+/* --- Responses --- */
+
+static const char *type_of(const struct checksum_value *value)
+{
+    return checksum_type_name(value->parts ? CHECKSUM_COMPOSITE : CHECKSUM_FULL_OBJECT);
+}
+
+void s3_checksum_headers(const struct s3 *s3, const struct checksum_value *value)
+{
+    char text[CHECKSUM_TEXT];
+    if (!value->base64[0])
+        return;
+    http_reply_field(s3->req, checksum_header(value->algorithm), checksum_format(value, text));
+    http_reply_field(s3->req, CHECKSUM_HEADERS "type", type_of(value));
+}
+
+void s3_xml_checksum(struct s3 *s3, const struct checksum_value *value)
+{
+    char name[32], text[CHECKSUM_TEXT];
+    if (!value->base64[0])
+        return;
+    (void)snprintf(name, sizeof name, "Checksum%s", checksum_name(value->algorithm));
+    s3_xml(s3, name, checksum_format(value, text));
+}
+
+void s3_xml_checksum_type(struct s3 *s3, const struct checksum_value *value)
+{
+    if (value->base64[0])
+        s3_xml(s3, "ChecksumType", type_of(value));
+}
+
+/* --- Stored objects --- */
+
+struct computation {
+    struct http_source *source;
+    struct checksum sum;
+    struct checksum_value *result;
+    void (*done)(void *arg, enum status st);
+    void *arg;
+};
+
+static size_t bytes_read(void *arg, const char *data, size_t len)
+{
+    struct computation *computation = arg;
+    checksum_add(&computation->sum, data, len);
+    return len;
+}
+
+static void all_read(void *arg, enum status st)
+{
+    struct computation computation = *(struct computation *)arg;
+    free(arg);
+    if (!st)
+        st = checksum_end(&computation.sum, computation.result);
+    checksum_free(&computation.sum);
+    reader_free(computation.source);
+    computation.done(computation.arg, st);
+}
+
+void s3_compute_checksum(const struct reader_spec *spec, enum checksum_algorithm algorithm,
+                         struct checksum_value *result, void (*done)(void *arg, enum status st),
+                         void *arg)
+{
+    static const struct http_body_sink sink = {bytes_read, all_read};
+    struct computation *computation = malloc(sizeof *computation);
+    if (!computation) {
+        done(arg, ST_NO_MEMORY);
+        return;
+    }
+    *computation = (struct computation){
+        .source = reader_new(spec), .result = result, .done = done, .arg = arg};
+    if (!computation->source || checksum_begin(&computation->sum, algorithm))
+        all_read(computation, ST_NO_MEMORY);
+    else
+        computation->source->read(computation->source, &sink, computation);
+}

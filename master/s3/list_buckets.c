@@ -1,0 +1,202 @@
+/*
+ * ListBuckets. A bucket has a marker, or keys, or both (buckets.c), so a page of the response is
+ * merged from the markers and from the top-level folders. Each of the two is read from the
+ * continuation token on, and only as far as this page needs.
+ *
+ * Folders are not quite in the order of their names: "a-b/" comes before "a/". If reading stops at
+ * "a-b/", the bucket "a" may still belong on the page, so such shorter names are looked up too.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "master/context.h"
+#include "master/requests/catalog.h"
+#include "master/requests/input.h"
+#include "master/s3/names.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+
+enum {
+    PAGE = 1000,
+    FOLDER_PAGES_MAX = 110 /* a store may have all of its keys at the top level */
+};
+
+struct bucket {
+    char name[KEY_BUCKET_MAX + 1];
+    uint64_t made_ms; /* 0 if it has no marker */
+};
+
+struct listing {
+    struct s3 *s3;
+    struct buf prefix, after;
+    uint64_t most;
+    enum { MARKERS, FOLDERS, SHORTER_NAMES } phase;
+    const char *root; /* what precedes a bucket's name in the keys of this phase */
+    struct catalog page;
+    unsigned pages;                /* read in this phase */
+    uint64_t noted;                /* buckets found in this phase */
+    char last[KEY_BUCKET_MAX + 1]; /* if not empty, no later name can be on this page */
+    char stop[KEY_BUCKET_MAX + 2]; /* the beginning of the first folder that was not read */
+    struct buf found;              /* of struct bucket */
+};
+
+static void listing_clear(void *state)
+{
+    struct listing *listing = state;
+    catalog_free(&listing->page);
+    buf_free(&listing->prefix);
+    buf_free(&listing->after);
+    buf_free(&listing->found);
+}
+
+static bool is_asked_for(const struct listing *listing, const char *name)
+{
+    return !strncmp(name, buf_text(&listing->prefix), listing->prefix.len) &&
+           strcmp(name, buf_text(&listing->after)) > 0;
+}
+
+static void note(struct listing *listing, const struct catalog_entry *entry)
+{
+    struct bucket bucket = {.made_ms = entry->time_ms};
+    char keys[KEY_BUCKET_MAX + 3];
+    const char *name = entry->key + strlen(listing->root);
+    size_t len = strcspn(name, "/");
+    if (!len || len > KEY_BUCKET_MAX || strspn(name, NAME_CHARACTERS) != len)
+        return;
+    memcpy(bucket.name, name, len);
+    (void)snprintf(keys, sizeof keys, "/%s/", bucket.name);
+    if (!account_sees(listing->s3->signer.account, keys, len + 2) ||
+        !is_asked_for(listing, bucket.name))
+        return;
+    buf_add(&listing->found, &bucket, sizeof bucket);
+    if (listing->noted++ == listing->most && listing->phase == MARKERS)
+        memcpy(listing->last, bucket.name, sizeof listing->last);
+}
+
+static int by_name_marked_first(const void *a, const void *b)
+{
+    const struct bucket *one = a, *other = b;
+    int order = strcmp(one->name, other->name);
+    return order ? order : !one->made_ms - !other->made_ms;
+}
+
+static void answer_buckets(struct listing *listing)
+{
+    struct s3 *s3 = listing->s3;
+    struct bucket *all = (void *)listing->found.data;
+    size_t count = listing->found.len / sizeof *all, i = 0;
+    if (count)
+        qsort(all, count, sizeof *all, by_name_marked_first);
+    s3_xml_begin(s3, "ListAllMyBucketsResult");
+    s3_xml_account(s3, "Owner");
+    buf_adds(&s3->xml, "<Buckets>");
+    for (uint64_t told = 0; i < count && told < listing->most; told++) {
+        buf_adds(&s3->xml, "<Bucket>");
+        s3_xml(s3, "Name", all[i].name);
+        s3_xml_time(s3, "CreationDate",
+                    all[i].made_ms ? all[i].made_ms : index_born_ms(s3->worker->master->index));
+        buf_adds(&s3->xml, "</Bucket>");
+        do
+            i++;
+        while (i < count && !strcmp(all[i - 1].name, all[i].name));
+    }
+    buf_adds(&s3->xml, "</Buckets>");
+    if (i && i < count)
+        s3_xml(s3, "ContinuationToken", all[i - 1].name);
+    s3->xml.failed |= !buf_ok(&listing->found);
+    s3_answer(s3, 200);
+}
+
+static void page_read(void *arg, enum status st);
+
+static void read_first_page(struct listing *listing, const char *prefix, const char *from)
+{
+    struct catalog *page = &listing->page;
+    bool markers = listing->phase == MARKERS;
+    /* The page needs one more than it shows, and the token's own bucket is read again. */
+    size_t limit = listing->most < PAGE - 2 ? (size_t)listing->most + 2 : PAGE;
+    catalog_free(page);
+    *page = (struct catalog){.limit = limit, .own = markers, .names_only = !markers};
+    listing->root = markers ? NAMES_BUCKETS "/" : "/";
+    listing->pages = 0;
+    listing->noted = 0;
+    buf_addf(&page->prefix, "%s%s", listing->root, prefix);
+    buf_addf(&page->start, "%s%s", listing->root, from);
+    if (!markers)
+        buf_addc(&page->delimiter, '/');
+    if (listing->phase == SHORTER_NAMES)
+        page->limit = 1;
+    catalog_start(page, listing->s3->worker, page_read, listing);
+}
+
+/* Looks up the next name that `stop` begins with and whose folder comes after it. */
+static void read_shorter_name(struct listing *listing)
+{
+    char *stop = listing->stop, folder[sizeof listing->stop + 1];
+    listing->phase = SHORTER_NAMES;
+    for (size_t len = strlen(stop); len-- > 1;) {
+        bool comes_later = (unsigned char)stop[len] <= '/';
+        stop[len] = 0;
+        if (comes_later && is_asked_for(listing, stop)) {
+            (void)snprintf(folder, sizeof folder, "%s/", stop);
+            read_first_page(listing, stop, folder);
+            return;
+        }
+    }
+    answer_buckets(listing);
+}
+
+static bool needs_next_page(struct listing *listing)
+{
+    const struct buf *next = &listing->page.next;
+    if (!next->len || listing->noted > listing->most || listing->phase == SHORTER_NAMES)
+        return false;
+    return listing->phase == MARKERS ||
+           (++listing->pages < FOLDER_PAGES_MAX &&
+            (!listing->last[0] || strcmp(next->data + strlen(listing->root), listing->last) <= 0));
+}
+
+static void page_read(void *arg, enum status st)
+{
+    struct listing *listing = arg;
+    struct catalog *page = &listing->page;
+    if (st) {
+        s3_fail(listing->s3, st, catalog_why(page));
+        return;
+    }
+    for (size_t i = 0; i < page->count; i++)
+        if (page->entries[i].kind != CATALOG_NAME)
+            note(listing, &page->entries[i]);
+    if (needs_next_page(listing)) {
+        buf_clear(&page->start);
+        buf_add(&page->start, page->next.data, page->next.len);
+        page->limit = page->limit < PAGE / 2 ? 2 * page->limit : PAGE;
+        catalog_start(page, listing->s3->worker, page_read, listing);
+    } else if (listing->phase == MARKERS) {
+        listing->phase = FOLDERS;
+        read_first_page(listing, buf_text(&listing->prefix), buf_text(&listing->after));
+    } else {
+        if (listing->phase == FOLDERS && page->next.len)
+            (void)snprintf(listing->stop, sizeof listing->stop, "%s", page->next.data + 1);
+        read_shorter_name(listing);
+    }
+}
+
+void s3_list_buckets(struct s3 *s3)
+{
+    struct listing *listing = s3_state(s3, sizeof *listing, listing_clear);
+    if (!listing)
+        return;
+    listing->most = UINT64_MAX;
+    if (!s3_text(s3, "prefix", &listing->prefix) ||
+        !s3_text(s3, "continuation-token", &listing->after) ||
+        !input_number(s3->req, "max-buckets", &listing->most))
+        s3_refuse(s3, S3_InvalidArgument, NULL);
+    else if (listing->prefix.len > KEY_BUCKET_MAX || strchr(buf_text(&listing->prefix), '/'))
+        answer_buckets(listing); /* No bucket has such a name. */
+    else
+        read_first_page(listing, buf_text(&listing->prefix), buf_text(&listing->after));
+}

@@ -1,0 +1,180 @@
+"""Every checksum that an S3 client names is verified or refused, and is returned later."""
+import functools
+import hashlib
+import shutil
+import zlib
+
+from s3 import PART, S3Test, b64, delete_document, etag, files_of, text, texts
+
+PARTS = [PART, b"the end"]
+WHOLE = b"".join(PARTS)
+MODE = {"x-amz-checksum-mode": "ENABLED"}
+STREAMING = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER"}
+
+
+def reflected_crc(polynomial, size, data):
+    table = list(range(256))
+    for _ in range(8):
+        table = [entry >> 1 ^ (polynomial if entry & 1 else 0) for entry in table]
+    crc = ones = (1 << 8 * size) - 1
+    for byte in data:
+        crc = table[(crc ^ byte) & 255] ^ crc >> 8
+    return (crc ^ ones).to_bytes(size, "big")
+
+
+@functools.cache
+def digest(algorithm, data):
+    if algorithm == "CRC32":
+        return zlib.crc32(data).to_bytes(4, "big")
+    if algorithm == "CRC32C":
+        return reflected_crc(0x82F63B78, 4, data)
+    if algorithm == "CRC64NVME":
+        return reflected_crc(0x9A6C9329AC4BC9B5, 8, data)
+    return hashlib.new(algorithm, data).digest()
+
+
+def checksum(algorithm, data):
+    return b64(digest(algorithm, data))
+
+
+def composite(algorithm, parts):
+    joined = b"".join(digest(algorithm, part) for part in parts)
+    return "%s-%d" % (checksum(algorithm, joined), len(parts))
+
+
+def header(algorithm):
+    return "x-amz-checksum-" + algorithm.lower()
+
+
+def document(algorithm, checksums):
+    parts = ("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag><Checksum%s>%s</Checksum%s></Part>"
+             % (i + 1, etag(PARTS[i]), algorithm, named, algorithm)
+             for i, named in enumerate(checksums))
+    return ("<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % "".join(parts)).encode()
+
+
+class Checksums(S3Test):
+    def begin(self, key, algorithm, kind):
+        """Returns an open upload of PARTS, and the checksums of those."""
+        upload = self.upload(key, (), {"x-amz-checksum-algorithm": algorithm,
+                                       "x-amz-checksum-type": kind})
+        sums = [checksum(algorithm, part) for part in PARTS]
+        for i, part in enumerate(PARTS):
+            self.ok(self.s3.put(key, part, {header(algorithm): sums[i]}, uploadId=upload,
+                                partNumber=i + 1))
+        return upload, sums
+
+    def has_checksum(self, key, algorithm, value):
+        kind = "COMPOSITE" if "-" in value else "FULL_OBJECT"
+        told = self.ok(self.s3.get(key, {"x-amz-object-attributes": "Checksum"}, attributes=""))
+        self.assertEqual([text(told, "Checksum/Checksum" + name) for name in (algorithm, "Type")],
+                         [value.partition("-")[0], kind])
+        headers = self.ok(self.s3.head(key, MODE)).headers
+        self.assertEqual((headers.get(header(algorithm)), headers.get("x-amz-checksum-type")),
+                         (value, kind))
+        self.assertNotIn("larder-checksum", headers)
+
+
+class ChecksumTest(Checksums):
+    SHARED = True
+
+    def test_complete_verifies_everything(self):
+        for algorithm, kind in (("CRC32", "FULL_OBJECT"), ("CRC32C", "FULL_OBJECT"),
+                                ("CRC64NVME", "FULL_OBJECT"), ("CRC32", "COMPOSITE"),
+                                ("SHA256", "COMPOSITE")):
+            key = "%s/%s-%s" % (self.b, algorithm, kind)
+            upload, sums = self.begin(key, algorithm, kind)
+            right = (composite(algorithm, PARTS) if kind == "COMPOSITE"
+                     else checksum(algorithm, WHOLE))
+            wrong = checksum(algorithm, b"wrong")
+            complete = functools.partial(self.s3.post, key, uploadId=upload)
+            body = document(algorithm, sums)
+            self.refused(complete(body, {header(algorithm): wrong}), 400, "BadDigest")
+            self.refused(complete(document(algorithm, [sums[0], wrong])), 400, "InvalidPart")
+            self.refused(complete(body, {"x-amz-mp-object-size": 7}), 400, "InvalidRequest")
+            self.refused(complete(body, {header("SHA1"): checksum("SHA1", WHOLE)}), 400,
+                         "InvalidRequest")
+            self.assertEqual(files_of(self.cluster, key), [])
+            listed = self.s3.get(key, uploadId=upload)
+            self.assertEqual(texts(listed, "Part/Checksum" + algorithm), sums)
+            self.assertEqual(text(listed, "ChecksumType"), kind)
+            for _ in range(2):
+                answer = complete(body, {header(algorithm): right,
+                                         "x-amz-mp-object-size": len(WHOLE)})
+                self.assertEqual(text(self.ok(answer), "Checksum" + algorithm), right)
+            self.refused(complete(body, {header(algorithm): wrong}), 400, "BadDigest")
+            self.has_checksum(key, algorithm, right)
+
+    def test_parts_that_came_without_checksums(self):
+        key = self.b + "/k"
+        upload = self.upload(key, PARTS)
+        sums = [checksum("SHA1", part) for part in PARTS]
+        complete = functools.partial(self.s3.post, key, uploadId=upload)
+        self.refused(complete(document("SHA1", sums[::-1])), 400, "InvalidPart")
+        self.refused(complete(document("SHA512", sums)), 400, "MalformedXML")
+        body = document("SHA1", sums)
+        self.refused(complete(body, {header("CRC32"): "AAAAAA=="}), 400, "BadDigest")
+        self.ok(complete(body, {header("CRC32"): checksum("CRC32", WHOLE)}))
+        self.has_checksum(key, "CRC32", checksum("CRC32", WHOLE))
+
+    def test_copies(self):
+        s3, source, key = self.s3, self.b + "/source", self.b + "/copy"
+        self.ok(s3.put(source, b"value", {header("CRC32"): checksum("CRC32", b"value")}))
+        self.refused(s3.copy(source, key, {header("CRC32"): "AAAAAA=="}), 400, "BadDigest")
+        self.expect(s3.head(key), 404)
+        for algorithm, fields in (("CRC32", {}), ("SHA1", {"x-amz-checksum-algorithm": "SHA1"})):
+            answer = self.ok(s3.copy(source, key, fields))
+            self.assertEqual(text(answer, "Checksum" + algorithm), checksum(algorithm, b"value"))
+            self.has_checksum(key, algorithm, checksum(algorithm, b"value"))
+        upload = self.upload(key, (), {"x-amz-checksum-algorithm": "SHA256"})
+        answer = s3.copy(source, key, {"x-amz-copy-source-range": "bytes=1-3"}, uploadId=upload,
+                         partNumber=1)
+        self.assertEqual(text(self.ok(answer), "ChecksumSHA256"), checksum("SHA256", b"alu"))
+        self.ok(s3.complete(key, upload, [b"alu"]))
+        self.has_checksum(key, "SHA256", composite("SHA256", [b"alu"]))
+        self.ok(s3.copy(key, source))
+        self.has_checksum(source, "SHA256", checksum("SHA256", b"alu"))
+
+    def test_what_cannot_be_verified_is_refused(self):
+        s3, key, source = self.s3, self.b + "/k", self.b + "/source"
+        self.ok(s3.put(source, b"v"))
+        upload = self.upload(key, [b"v"])
+        for fields in ({header("XXHASH64"): "AAAAAAAAAAA="}, {"x-amz-checksum-algorithm": "NEW"},
+                       {"x-amz-trailer": header("CRC32")}):
+            for answer in (s3.put(key, b"v", fields), s3.copy(source, key, fields),
+                           s3.put(key, b"v", fields, uploadId=upload, partNumber=1),
+                           s3.copy(source, key, fields, uploadId=upload, partNumber=1),
+                           s3.post(key, None, fields, uploads=""),
+                           s3.complete(key, upload, [b"v"], fields),
+                           s3.post(self.b, delete_document(["source"]), fields, delete="")):
+                self.expect(answer, 400)
+        unannounced = b"1\r\nv\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n"
+        self.refused(s3.put(key, unannounced, STREAMING), 400, "BadDigest")
+        self.assertEqual(texts(s3.get(self.b), "Contents/Key"), ["source"])
+
+    def test_framing_is_never_stored(self):
+        for fields in ({"Content-Encoding": "aws-chunked"}, {"x-amz-decoded-content-length": 1}):
+            answer = self.s3.put(self.b + "/k", b"1\r\nv\r\n0\r\n\r\n",
+                                 {"x-amz-content-sha256": "UNSIGNED-PAYLOAD", **fields})
+            self.refused(answer, 400, "InvalidRequest")
+        self.expect(self.s3.head(self.b + "/k"), 404)
+
+
+class RebuildTest(Checksums):
+    def test_checksums_survive(self):
+        c = self.store()
+        joined, copy = self.b + "/joined", self.b + "/copy"
+        upload, sums = self.begin(joined, "SHA256", "COMPOSITE")
+        self.ok(self.s3.post(joined, document("SHA256", sums), uploadId=upload))
+        self.ok(self.s3.copy(joined, copy, {"x-amz-checksum-algorithm": "CRC32"}))
+        self.wait_no_uploads(c)
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        done = c.larder("rebuild", "--db", c.path("index"), "--subvolumes", "2",
+                        "--volumes", ",".join(c.names()), master=False)
+        self.assertEqual(done.returncode, 0, done)
+        c.start_master()
+        self.has_checksum(joined, "SHA256", composite("SHA256", PARTS))
+        self.has_checksum(copy, "CRC32", checksum("CRC32", WHOLE))
+        told = self.s3.get(joined, {"x-amz-object-attributes": "ObjectParts"}, attributes="")
+        self.assertEqual(texts(told, "ObjectParts/Part/ChecksumSHA256"), sums)

@@ -1,0 +1,70 @@
+"""S3 deletes, buckets and XML bodies: a request is carried out as asked, or changes nothing."""
+from s3 import S3Test, b64, delete_document, etag, files_of, text, texts
+
+
+class RefusalTest(S3Test):
+    SHARED = True
+
+    def test_conditional_deletes(self):
+        s3, key = self.s3, self.b + "/k"
+        for tag in ("*", etag(b"v")):
+            self.refused(s3.delete(key, {"If-Match": tag}), 404, "NoSuchKey")
+        self.ok(s3.put(key, b"v"))
+        self.refused(s3.delete(key, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}), 412,
+                     "PreconditionFailed")
+        tag = "<ETag>%s</ETag>" % etag(b"v")
+        for condition, codes in (("<ETag>other</ETag>", ["PreconditionFailed"]),
+                                 ("<Size>2</Size>", ["NotImplemented"]),
+                                 ("<VersionId>7</VersionId>", ["NoSuchVersion"]),
+                                 (tag, []), (tag, ["NoSuchKey"])):
+            body = "<Delete><Object><Key>k</Key>%s</Object></Delete>" % condition
+            answer = self.ok(s3.post(self.b, body.encode(), delete=""))
+            self.assertEqual(texts(answer, "Error/Code"), codes)
+
+    def test_unknown_elements(self):
+        self.ok(self.s3.put(self.b + "/k", b"v"))
+        for body in (delete_document(["k"], "<DryRun>true</DryRun>"),
+                     b"<Delete><Object><Key>k</Key><IfOlder>1</IfOlder></Object></Delete>",
+                     b"<Delete><Object><Key>other</Key><Key>k</Key></Object></Delete>"):
+            self.refused(self.s3.post(self.b, body, delete=""), 400, "MalformedXML")
+        self.has(self.b + "/k", b"v")
+
+    def test_many_different_names_are_refused_early(self):
+        for form in (b"<n%d/>", b"<p%d:Quiet/>", b'<Quiet a%d=""/>'):
+            body = b"<Delete>" + b"".join(form % i for i in range(400000))
+            with self.s3.begin("POST", self.b, body, delete="") as connection:
+                self.refused(connection.send(body[:8192]).answer(), 400, "MalformedXML")
+
+    def test_create_bucket_drops_no_body(self):
+        s3, name = self.s3, "/report.pdf"
+        for body in (b"%PDF-1.7", b"<svg/>", bytes(70000)):
+            answer = s3.put(name, body)
+            self.refused(answer, 400, "MalformedXML")
+            self.assertRegex(text(answer, "Message"), "path style.*--s3-domain")
+        form = b"<CreateBucketConfiguration>%s</CreateBucketConfiguration>"
+        self.refused(s3.put(name, form % b"<Bucket><Type>Directory</Type></Bucket>"), 501,
+                     "NotImplemented")
+        self.expect(s3.head(name), 404)
+        self.ok(s3.put(name, form % b"<LocationConstraint>eu-west-1</LocationConstraint>"))
+        self.ok(s3.put(name, b"0\r\n\r\n", {"Transfer-Encoding": "chunked"}))
+
+    def test_a_refused_request_writes_no_bucket_marker(self):
+        s3, marker = self.s3, "/admin/s3/b/native"
+        self.cluster.put("/native/k", b"v")
+        self.expect(s3.put("/native/k", b"w", {"Content-MD5": b64(bytes(16))}), 400)
+        self.expect(s3.delete("/native/k", {"If-Match": "other"}), 412)
+        self.expect(s3.delete("/native"), 409)
+        self.assertEqual(files_of(self.cluster, marker), [])
+        self.expect(s3.delete("/native/k"), 204)
+        self.ok(s3.head("/native"))
+
+    def test_delete_bucket_aborts_its_uploads(self):
+        self.ok(self.s3.put(self.b + "x"))
+        neighbour = self.upload(self.b + "x/k")
+        for name in "abc":
+            self.upload(self.b + "/" + name, [b"part"])
+        self.expect(self.s3.delete(self.b), 204)
+        self.ok(self.s3.put(self.b))
+        self.assertEqual(texts(self.s3.get(self.b, uploads=""), "Upload"), [])
+        self.expect(self.s3.delete(self.b + "x/k", uploadId=neighbour), 204)
+        self.wait_no_uploads(self.cluster)

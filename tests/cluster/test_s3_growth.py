@@ -1,0 +1,71 @@
+"""The cost of S3 requests grows no faster than the work that they ask for."""
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, poll
+from s3 import S3Test, files_of, text, texts
+
+
+def cpu_seconds(server):
+    folder = "/proc/%d/task" % server.pid
+    total = 0
+    for thread in os.listdir(folder):
+        with open("%s/%s/schedstat" % (folder, thread)) as file:
+            total += int(file.read().split()[0])
+    return total / 1e9
+
+
+def in_parallel(function, items):
+    with ThreadPoolExecutor(8) as pool:
+        return list(pool.map(function, items))
+
+
+class GrowthTest(S3Test):
+    def buckets(self, size, **query):
+        names, token = [], ""
+        while token is not None:
+            page = self.ok(self.s3.get("/", max_buckets=size, continuation_token=token, **query))
+            names += texts(page, "Buckets/Bucket/Name")
+            token = text(page, "ContinuationToken")
+        return names
+
+    def test_pages_of_buckets_are_complete_and_in_order(self):
+        c = self.store(volumes=1)
+        marked = ["aaa-c", "aab", "ccc"]
+        unmarked = ["aaa", "aaa-b", "aaa-b-1", "aaa-b-2", "aaa-b-3", "aaa-b.4", "aaa.d", "bbb"]
+        for name in marked:
+            self.ok(self.s3.put("/" + name))
+        for name in [*unmarked, "aab"]:
+            c.put("/%s/k" % name, b"v")
+        c.put("/aaa-a", b"not in a bucket")
+        names = sorted([*marked, *unmarked, self.b[1:]])
+        for size in (1, 2, 3, 5, 100):
+            self.assertEqual(self.buckets(size), names)
+            self.assertEqual(self.buckets(size, prefix="aaa-"), names[1:7])
+
+    def test_a_page_of_buckets_costs_the_same_among_many(self):
+        c = self.store(volumes=1)
+        costs = []
+        for count in (100, 2000):
+            in_parallel(lambda i: self.ok(self.s3.put("/many%04d" % i)), range(count))
+            before = cpu_seconds(c.master)
+            for _ in range(100):
+                self.ok(self.s3.get("/", max_buckets=10, continuation_token="many0050"))
+            costs.append(cpu_seconds(c.master) - before)
+        self.assertLess(costs[1], 3 * costs[0], costs)
+
+    def test_a_complete_costs_the_same_among_many_open_uploads(self):
+        c = self.store(volumes=1)
+        costs = []
+        for count in (0, 1500):
+            in_parallel(lambda i: self.upload("%s/open%d" % (self.b, i), [b"v"]), range(count))
+            rounds = []
+            for _ in range(4):
+                before = cpu_seconds(c.master)
+                key = self.b + "/z"
+                self.put_in_parts(key, [b"v"])
+                poll("the part is removed", 20 * SLOW, every=0.1,
+                     condition=lambda key=key: not files_of(c, "/admin/s3/p" + key))
+                rounds.append(cpu_seconds(c.master) - before)
+            costs.append(min(rounds))  # The others may include unrelated periodic work.
+        self.assertLess(costs[1], 3 * costs[0], costs)
