@@ -243,8 +243,8 @@ static enum status upload(const char *text, const char *body)
     check(text);
     head.length = strlen(body);
     buf_clear(&got);
-    const char *why;
-    enum status st = payload_new(&payload, NULL, &head, &signer, true, &why);
+    const char *reason;
+    enum status st = payload_new(&payload, NULL, &head, &signer, true, &reason);
     if (st)
         return st;
     struct http_source *source = payload_source(payload);
@@ -278,8 +278,8 @@ START_TEST(hashes_and_checksums)
     }
     ck_assert_int_eq(upload(PUT "x-amz-content-sha256: x\r\n", ""), ST_PAYLOAD_HASH);
     ck_assert_int_eq(upload(PUT "x-amz-checksum-crc32: AAAAAA==-2\r\n", ""), ST_CHECKSUM);
-    const char *why;
-    ck_assert(!payload_new(&payload, NULL, &head, &signer, false, &why));
+    const char *reason;
+    ck_assert(!payload_new(&payload, NULL, &head, &signer, false, &reason));
     payload_free(payload);
 }
 END_TEST
