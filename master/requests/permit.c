@@ -11,7 +11,9 @@
 #include "common/base/loop.h"
 #include "common/format/key.h"
 #include "common/http/http_request.h"
+#include "master/context.h"
 #include "master/requests/input.h"
+#include "master/requests/sandbox.h"
 
 static bool is_page(const struct http_head *head, const char *page)
 {
@@ -88,7 +90,7 @@ static const char *advice_to_unsigned(const struct http_head *head)
     return NULL;
 }
 
-bool permit_request(struct credentials *credentials, struct http_request *req)
+bool permit_request(const struct master *master, struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
     const char *why = NULL;
@@ -99,8 +101,12 @@ bool permit_request(struct credentials *credentials, struct http_request *req)
     if (secret_is_set() && secret_is_claimed(head)) {
         why = secret_refusal(head, TICKET_FOR_MASTER);
         st = why ? ST_SIGNATURE : ST_OK;
+    } else if (sandbox_is_forged(master, req)) {
+        st = ST_DENIED;
+        why = "a web page of another origin may not use this password; if the page is yours, name "
+              "its origin in --cors";
     } else {
-        st = check_account(credentials, req, &why);
+        st = check_account(master->credentials, req, &why);
         if (!why)
             why = signature_explain(head, st, explanation);
     }

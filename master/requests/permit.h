@@ -6,10 +6,10 @@
 
 #include "common/base/attr.h"
 
-struct credentials;
 struct http_request;
+struct master;
 
 /* False: it was refused, and is answered. */
-bool permit_request(struct credentials *credentials, struct http_request *req) MUST_CHECK;
+bool permit_request(const struct master *master, struct http_request *req) MUST_CHECK;
 
 #endif

@@ -18,6 +18,7 @@
 #include "master/requests/cors.h"
 #include "master/requests/flows.h"
 #include "master/requests/reader.h"
+#include "master/requests/sandbox.h"
 #include "master/shards/route.h"
 
 enum { TRIES = 3 }; /* with a key that is replaced under the reader's hands */
@@ -68,6 +69,7 @@ static enum status start_answer(struct relay *relay)
         if (relay->status == 206)
             http_reply_fieldf(req, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
                               relay->offset, relay->offset + relay->length - 1, meta->size);
+        sandbox_response(relay->worker->master, req, lines.data, relay->door->asks_for_password);
         relay->door->describe(relay->arg, &relay->value, lines.data, relay->status);
         http_reply_start_length(req, relay->status, relay->length);
     }
@@ -203,7 +205,8 @@ static void plain_over(void *arg, enum status st)
 
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    static const struct relay_door door = {.describe = plain_describe, .over = plain_over};
+    static const struct relay_door door = {
+        .describe = plain_describe, .over = plain_over, .asks_for_password = true};
     struct plain *plain = malloc(sizeof *plain);
     if (!plain) {
         http_reply_status(req, ST_NO_MEMORY, NULL);

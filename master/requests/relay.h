@@ -21,6 +21,7 @@ struct relay_door {
     void (*describe)(void *arg, const struct stored *value, char *lines, int status);
     /* ST_OK: the request was answered. Else the door has to refuse it. */
     void (*over)(void *arg, enum status st);
+    bool asks_for_password; /* see sandbox_response() */
 };
 
 void relay_start(struct worker *worker, struct http_request *req, const struct key *key,

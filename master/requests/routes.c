@@ -132,7 +132,7 @@ void routes_handle(struct http_request *req, void *arg)
     struct worker *worker = arg;
     if (cors_answer(worker->master->config, req) || welcome_answer(req))
         return;
-    if (worker->master->credentials && !permit_request(worker->master->credentials, req))
+    if (worker->master->credentials && !permit_request(worker->master, req))
         return;
     if (worker->master->cluster)
         gate_start(worker, req, route);

@@ -114,7 +114,7 @@ static bool has_unsigned_override(const struct s3 *s3)
 
 void s3_get_object(struct s3 *s3)
 {
-    static const struct relay_door door = {narrow, describe, over};
+    static const struct relay_door door = {.narrow = narrow, .describe = describe, .over = over};
     if (has_unsigned_override(s3)) {
         s3_refuse(s3, S3_InvalidRequest,
                   "Only a signed request can override response headers. Remove the response- "

@@ -1,0 +1,27 @@
+/*
+ * Keeps stored content from acting with the permissions of whoever views it.
+ *
+ * A browser remembers a password that was typed for the master, and adds it to later requests to
+ * the same origin. A relayed HTML page has that origin, so its scripts could use the password.
+ */
+#ifndef LARDER_MASTER_SANDBOX_H
+#define LARDER_MASTER_SANDBOX_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct http_request;
+struct master;
+
+/* Adds the headers that isolate a relayed object, if a browser could have a password for this
+ * origin. `lines` are the object's stored headers. `asks_for_password` is true on the native port,
+ * which invites browsers to ask for one. */
+void sandbox_response(const struct master *master, struct http_request *req, const char *lines,
+                      bool asks_for_password);
+
+/* Returns whether a page of another origin, such as a sandboxed one, has made the browser send this
+ * request with a remembered password. */
+bool sandbox_is_forged(const struct master *master, const struct http_request *req) MUST_CHECK;
+
+#endif

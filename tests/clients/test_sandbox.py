@@ -1,0 +1,62 @@
+"""In Chromium, a stored page cannot act with the password of the administrator who views it."""
+import tempfile
+
+from access import basic, file_with
+from harness import SLOW, ClusterTest, fetch, poll
+from test_browser import Browser
+
+ADMIN = "boss:a-long-password"
+PAGE = b"""<body><script>
+const attempt = (...request) => fetch(...request).then(r => r.text(), () => 'refused');
+(async () => {
+  const withPassword = {credentials: 'include'};
+  const secret = await attempt('/private/secret?relay', withPassword);
+  await attempt('/private/planted', {...withPassword, method: 'PUT', body: 'x'});
+  await attempt('/admin/drain', {...withPassword, method: 'POST', mode: 'no-cors', body: 'VOLUME'});
+  document.body.innerText = `done; secret: ${secret}; data: ${await attempt('/public/data?relay')}`;
+})();
+</script>"""
+
+
+class SandboxTest(ClusterTest):
+    def setUp(self):
+        credentials = file_with("%s admin\nanonymous - read /public/\n" % ADMIN.replace(":", " "))
+        self.c = self.new_cluster(volumes=2, replicas=1, master_options=["--credentials", credentials])
+
+    def put(self, key, body, content_type):
+        self.expect(self.c.request("PUT", key, body, {**basic(ADMIN), "Content-Type": content_type}), 201)
+
+    def test_pages_run_but_cannot_use_the_password(self):
+        c = self.c
+        page = PAGE.replace(b"VOLUME", c.volumes[0].url.encode())
+        self.put("/private/secret", b"classified", "text/plain")
+        self.put("/public/data", b"for everyone", "text/plain")
+        self.put("/private/page", page, "text/html")
+        self.put("/public/page", page, "text/html")
+        browser = self.enterContext(Browser(self.enterContext(tempfile.TemporaryDirectory(dir=c.dir))))
+        browser.do("url", url=c.url.replace("//", "//%s@" % ADMIN) + "/private/secret?relay")
+        browser.shows("classified")
+        for key in ("/private/page", "/public/page"):
+            browser.do("url", url=c.url + key + "?relay")
+            browser.shows("done")
+            self.assertEqual(browser.value("document.body.innerText"),
+                             "done; secret: refused; data: for everyone")
+        self.expect(c.request("GET", "/private/planted", None, basic(ADMIN)), 404)
+        self.assertNotRegex(fetch("GET", c.url + "/admin/volumes", None, basic(ADMIN)).body,
+                            rb'"draining": ?true|: ?"draining"')
+
+    def test_forged_posts_are_refused(self):
+        url, volume = self.c.url + "/admin/drain", self.c.volumes[0].url.encode()
+        for origin in ("null", "https://elsewhere.test"):
+            self.expect(fetch("POST", url, volume, {**basic(ADMIN), "Origin": origin}), 403)
+        poll("the master's own origin is accepted", 10 * SLOW,
+             lambda: fetch("POST", url, volume, {**basic(ADMIN), "Origin": self.c.url}).status < 300)
+
+    def test_only_media_is_relayed_without_a_sandbox(self):
+        types = {"video/mp4": False, "application/pdf": False, "image/svg+xml": True, "text/plain": True,
+                 "video/mp4, text/html": True, "video/x+xml": True}
+        for number, (content_type, sandboxed) in enumerate(types.items()):
+            self.put("/public/%d" % number, b"x", content_type)
+            headers = self.expect(self.c.request("GET", "/public/%d" % number, query="relay"), 200).headers
+            self.assertEqual(headers["x-content-type-options"], "nosniff")
+            self.assertEqual("content-security-policy" in headers, sandboxed, content_type)
