@@ -1,5 +1,4 @@
 """Whatever happens to the bytes of a copy, a reader gets the right ones or sees that it failed."""
-import ctypes
 import os
 import random
 import shutil
@@ -190,20 +189,11 @@ def can_mount():
                           stderr=subprocess.DEVNULL, check=False).returncode == 0
 
 
-def has_cachestat():
-    """Before Linux 6.5 nobody tells what is in the page cache, and a value that was verified lately
-    is believed for its minute."""
-    return ctypes.CDLL(None).syscall(451, -1, None, None, 0) == -1 and \
-        tuple(int(n) for n in os.uname().release.split("-")[0].split(".")[:2]) >= (6, 5)
-
-
 class DiskTest(ReadsTest):
     def test_blocks_that_change(self):
         """Below the file system: no time of the file tells, only what it reads."""
         if not can_mount():
             self.skipTest("needs root, mkfs.ext4 and loop devices")
-        if not has_cachestat():
-            self.skipTest("needs Linux 6.5, or a minute's wait")
         images = {}
 
         def make_disk(volume):
@@ -238,10 +228,10 @@ class DiskTest(ReadsTest):
         c = self.mastered(volumes=1, replicas=1)
         values = self.put_all(c, 1)
         v = c.volumes[0]
-        if not has_cachestat():
-            self.skipTest("needs Linux 6.5")
         for i, (key, value) in enumerate(values.items()):
             url, path = self.copy(c, key)
+            if len(value) == LARGE:  # verified on every read
+                continue
             for _round in range(10):
                 before = self.metric(v, "reads_verified_total")
                 forget_pages(path)

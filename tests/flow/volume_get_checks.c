@@ -134,7 +134,8 @@ static void wait_gone(const char *at)
 START_TEST(test_verified_once)
 {
     size_t len = sizes[_i];
-    unsigned first = len >= MIB; /* went past the page cache: nobody has read it yet */
+    bool large = _i >= FIRST_LARGE;          /* verified on every read */
+    unsigned first = large ? 3 : len == MIB; /* one MiB went past the page cache */
     begin(path, len);
     for (int i = 0; i < 3; i++) /* else the PUT has hashed what is there */
         ck_assert(value_is(path, value, len));
@@ -143,7 +144,7 @@ START_TEST(test_verified_once)
         touch(path);
         for (int i = 0; i < 3; i++)
             ck_assert(value_is(path, value, len));
-        ck_assert_uint_eq(verified(), first + round);
+        ck_assert_uint_eq(verified(), first + round * (large ? 3 : 1));
     }
     ck_assert_uint_eq(metric("reads_damaged_total"), 0);
     end();
@@ -260,10 +261,10 @@ START_TEST(test_ranges)
     touch(path);
     ck_assert_int_eq(ask("GET", path, NULL, 0, "Range: bytes=100-199"), 206);
     ck_assert(body_has_bytes(100, 100));
-    ck_assert_uint_eq(verified(), large ? 0 : 1);
+    ck_assert_uint_eq(verified(), 1);
     ck_assert_int_eq(ask("GET", path, NULL, 0, "Range: bytes=0-"), 206);
     ck_assert(body_has_bytes(0, len));
-    ck_assert_uint_eq(verified(), 1);
+    ck_assert_uint_eq(verified(), large ? 2 : 1);
     flip(path, len - 1);
     enum status st = get("GET", path, "Range: bytes=0-");
     ck_assert(st != ST_OK || http_fetch_status(fetcher) == 404);
@@ -417,8 +418,8 @@ int main(void)
     TCase *tcase = tcase_create("get");
     tcase_set_timeout(tcase, 110);
     tcase_add_loop_test(tcase, test_verified_once, 0, SIZES);
-    tcase_add_loop_test(tcase, test_in_the_real_cache, 0, SIZES);
-    tcase_add_loop_test(tcase, test_out_of_the_cache, 0, SIZES);
+    tcase_add_loop_test(tcase, test_in_the_real_cache, 0, FIRST_LARGE);
+    tcase_add_loop_test(tcase, test_out_of_the_cache, 0, FIRST_LARGE);
     tcase_add_test(tcase, test_empty_value);
     tcase_add_test(tcase, test_plain_files);
     tcase_add_loop_test(tcase, test_flipped_bits, 0, SIZES * 6);

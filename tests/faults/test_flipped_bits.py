@@ -1,0 +1,97 @@
+"""Bits flip under the ranged reads, part copies and joins of the real `aws` command. It always gets the
+right bytes, and the corrupt replicas are repaired. Half of the objects have no block checksums yet."""
+import glob
+import hashlib
+import os
+import pathlib
+import random
+import shutil
+import subprocess
+import unittest
+
+import means  # first: it says where the harness is
+import table
+from damage import damage
+from harness import SLOW, patience, poll
+from s3 import MIB, S3Test, files_of
+
+AWS = (os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) + "/larder-tests/clients/bin/aws"
+OBJECTS = 9
+
+
+@unittest.skipUnless(os.path.exists(AWS), "needs the aws command: run tools/deps.sh test")
+class FlippedBitsTest(S3Test):
+    def setUp(self):
+        self.seed = means.seed()
+        self.rng = random.Random(self.seed)
+        self.c = self.store(volumes=3)
+        self.objects = {str(i): self.rng.randbytes(9 * MIB) for i in range(OBJECTS)}
+
+    def aws(self, *args):
+        """Does not retry, so that every error would show."""
+        env = {"PATH": os.environ["PATH"], "HOME": self.c.dir, "AWS_EC2_METADATA_DISABLED": "true",
+               "AWS_ACCESS_KEY_ID": "any", "AWS_SECRET_ACCESS_KEY": "any", "AWS_DEFAULT_REGION": "us-east-1",
+               "AWS_MAX_ATTEMPTS": "1"}
+        done = subprocess.run([AWS, "--endpoint-url", "http://" + self.s3.host, "s3", *args], env=env,
+                              capture_output=True, check=False, timeout=180 * SLOW * patience())
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def store_with_flipped_bits(self):
+        """In each object, two of the three replicas are corrupt."""
+        for number, (name, data) in enumerate(self.objects.items()):
+            key = "%s/old/%s" % (self.b, name)
+            self.ok(self.s3.put(key, data))
+            for path in self.rng.sample(files_of(self.c, key), 2):
+                damage(path, self.rng, "flip")
+            if number == OBJECTS // 2:
+                for folder in glob.glob(self.c.dir + "/volume*/*/.larder/checksums"):
+                    shutil.rmtree(folder)
+
+    def expect_intact_replicas(self, folder):
+        """Reads the files on the disks, without larder."""
+        expected = sorted(3 * [hashlib.md5(data).digest() for data in self.objects.values()])
+
+        def intact():
+            try:
+                return expected == sorted(hashlib.md5(pathlib.Path(path).read_bytes()).digest()
+                                          for path in files_of(self.c, "%s/%s/" % (self.b, folder)))
+            except FileNotFoundError:  # it has just been moved to the quarantine
+                return False
+        poll("every object has three intact replicas; seed %d" % self.seed, 60 * SLOW, intact, every=0.5)
+
+    def record(self, what):
+        table.add_row("a flipped bit under " + what, OBJECTS, OBJECTS, seed=self.seed)
+
+    def test_ranged_reads(self):
+        self.store_with_flipped_bits()
+        self.aws("cp", "--recursive", "s3:/%s/old" % self.b, self.c.path("down"))
+        for name, data in self.objects.items():
+            self.assertTrue(pathlib.Path(self.c.path("down", name)).read_bytes() == data, self.seed)
+        self.assertEqual(self.c.larder("scrub", "--wait").returncode, 0)  # for replicas that nobody read
+        self.expect_intact_replicas("old")
+        self.record("aws s3 cp")
+
+    def test_part_copies(self):
+        self.store_with_flipped_bits()
+        self.aws("mv", "--recursive", "s3:/%s/old" % self.b, "s3:/%s/new" % self.b)
+        self.expect_intact_replicas("new")
+        self.record("aws s3 mv")
+
+    def test_joins(self):
+        """Each part is corrupt on a different volume, so that only one volume can join them."""
+        for name, data in self.objects.items():
+            key, parts = "%s/joined/%s" % (self.b, name), [data[:5 * MIB], data[5 * MIB:]]
+            upload = self.upload(key, parts)
+            paths = files_of(self.c, "/admin/s3/p" + self.b)
+            for part, volume in zip(parts, self.rng.sample(self.c.volumes, 2)):
+                path, = (p for p in paths if p.startswith(volume.dir + "/") and os.path.getsize(p) == len(part))
+                damage(path, self.rng, "flip")
+            self.ok(self.s3.complete(key, upload, parts))
+            self.has(key, data)
+            self.wait_no_uploads(self.c)
+        self.expect_intact_replicas("joined")
+        self.record("CompleteMultipartUpload")
+
+
+if __name__ == "__main__":
+    unittest.main()
