@@ -46,6 +46,8 @@ void foreign_reply(struct http_request *req, enum status st, const char *text)
 static void finish(struct question *question, enum status st, const char *text)
 {
     char why[SHARDS_WHY];
+    if (!text && st == ST_LAGGING)
+        text = shards_why_untrusted(question->worker->master->shards, why);
     if (!text)
         text = st == ST_SHARD && !question->hops
                    ? shards_why(question->worker->master->shards, question->shard, why)

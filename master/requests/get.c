@@ -76,7 +76,9 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
         return;
     enum status st = shards_miss(worker->master->shards);
     if (!*fallback || st != ST_NOT_FOUND) {
-        http_reply_status(req, st, NULL);
+        char why[SHARDS_WHY];
+        http_reply_status(
+            req, st, st == ST_NOT_FOUND ? NULL : shards_why_untrusted(worker->master->shards, why));
         return;
     }
     struct buf url = BUF_INIT;

@@ -64,13 +64,22 @@ static void door_entered(struct s3 *s3, enum status st)
         door_ready(s3, st);
 }
 
-static void door_passed(void *arg, enum status st)
+static void door_trusted(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (st || s3->operation->needs & NO_BUCKET)
         door_entered(s3, st);
     else
         s3_find_bucket(s3, &s3->key, !s3_reads(s3), door_entered);
+}
+
+static void door_passed(void *arg, enum status st)
+{
+    struct s3 *s3 = arg;
+    if (st)
+        door_entered(s3, st);
+    else
+        shards_await_trust(s3->worker, door_trusted, s3);
 }
 
 /* 0: it runs at this one. */

@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "master/context.h"
 #include "master/s3/host.h"
 #include "master/s3/s3.h"
+#include "master/shards/map/shards.h"
 
 enum { LOG_PERIOD_MS = 10000, LOG_LINES_PER_PERIOD = 20, LOG_PATH_MAX = 256, MESSAGE_SIZE = 1024 };
 
@@ -99,5 +101,8 @@ void s3_fail(struct s3 *s3, enum status st, const char *why)
 {
     if (st == ST_DENIED && account_is_anonymous(s3->signer.account))
         st = ST_UNSIGNED;
+    char text[SHARDS_WHY];
+    if (st == ST_LAGGING && !why)
+        why = shards_why_untrusted(s3->worker->master->shards, text);
     s3_refuse(s3, s3_error_of(st), why ? why : s3_why(st));
 }

@@ -272,20 +272,32 @@ unsigned shards_laggard(const struct shards *shards)
     return 0;
 }
 
+const char *shards_why_untrusted(struct shards *shards, char text[SHARDS_WHY])
+{
+    enum index_doubt doubt = shards_doubt(shards);
+    const char *advice = "Try again, or see 'larder status'";
+    const char *cause = shards_explain_doubt(doubt, &advice);
+    if (doubt == DOUBT_ASKING) {
+        cause = "the volumes have not confirmed this master's index yet";
+    } else if (!doubt && shards && shards->restored) {
+        cause = "the index was restored from a backup or is an outdated copy, so it may lack keys "
+                "that exist";
+        advice = "If you have a newer index, restart this master with it. Otherwise, run 'larder "
+                 "verify --repair'";
+    }
+    if (!cause)
+        return NULL;
+    (void)snprintf(text, SHARDS_WHY, "%s. %s", cause, advice);
+    return text;
+}
+
 const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY])
 {
     char address[SHARD_ADDRESS];
     const char *why = "does not answer: start its master; 'larder status' tells more";
     bool unknown = shards_are_unknown(shards);
-    enum index_doubt doubt = shards_doubt(shards);
-    if (!shard && doubt >= DOUBT_ASKING) {
-        const char *advice = "Try again, or see 'larder status'";
-        const char *cause = shards_explain_doubt(doubt, &advice);
-        (void)snprintf(text, SHARDS_WHY, "%s. %s",
-                       cause ? cause : "the volumes have not confirmed this master's index yet",
-                       advice);
+    if (!shard && shards_doubt(shards) >= DOUBT_ASKING && shards_why_untrusted(shards, text))
         return text;
-    }
     if (shards_address(shards, shard, address))
         why = "does not serve now; try again, or see 'larder status'";
     const struct shard_map *map = shards_hold(shards);

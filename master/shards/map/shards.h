@@ -76,6 +76,9 @@ bool shards_address(struct shards *shards, unsigned shard, char address[SHARD_AD
  */
 enum { SHARDS_WHY = 512 };
 const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY]);
+/* Explains in `text` why the index is not trusted, and what to do. Returns NULL if it is trusted.
+ */
+const char *shards_why_untrusted(struct shards *shards, char text[SHARDS_WHY]);
 
 /* --- waiting for a batch in flight (wait.c) --- */
 
@@ -87,6 +90,10 @@ typedef void shards_located(void *arg, enum status st, unsigned shard);
 /* Calls `located` once, as a rule before it returns. The key is copied. */
 void shards_locate(struct worker *worker, const struct key *key, shards_located *located,
                    void *arg);
+
+/* Calls `done` once, as soon as the volumes no longer keep this index from being read, or with
+ * ST_LAGGING if they still do after a short wait. It may do so before it returns. */
+void shards_await_trust(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);
 
 /* For lists: gives `job` to the pool as soon as this index has no record that another shard has
  * changed before now. Or calls `refused` with the job's `arg`, perhaps before it returns; `why` may

@@ -20,6 +20,7 @@ struct wait {
         struct {
             struct key key;
             shards_located *located;
+            void (*trusted)(void *arg, enum status st);
             void *arg;
         };
         struct {
@@ -38,7 +39,10 @@ static bool wait_look(const struct wait *wait)
     bool in_vain = shards->restored || loop_now_ms() >= wait->until_ms;
     shards_release(shards);
     enum index_doubt doubt = shards_doubt(shards);
-    if (doubt > DOUBT_ASKING || (doubt == DOUBT_ASKING && in_vain))
+    /* A master of a cluster starts with an empty index and fills it from the log, so the volumes
+     * may accept it at their next check although they refused it at the last one. */
+    bool may_pass = doubt == DOUBT_ASKING || wait->worker->master->cluster;
+    if (doubt >= DOUBT_ASKING && (in_vain || !may_pass))
         return wait->look(wait, ST_LAGGING);
     return wait->look(wait, in_vain ? ST_SHARD : ST_OK);
 }
@@ -68,6 +72,25 @@ static void wait_start(struct wait *first)
     }
     *wait = *first;
     loop_timer_set(wait->timer, LOOK_MS);
+}
+
+/* --- for the volumes to accept the index --- */
+
+static bool look_for_trust(const struct wait *wait, enum status failure)
+{
+    bool trusted = shards_doubt(wait->worker->master->shards) < DOUBT_ASKING;
+    if (trusted || failure)
+        wait->trusted(wait->arg, trusted ? ST_OK : failure);
+    return trusted || failure;
+}
+
+void shards_await_trust(struct worker *worker, void (*done)(void *arg, enum status st), void *arg)
+{
+    if (shards_doubt(worker->master->shards) < DOUBT_ASKING)
+        done(arg, ST_OK);
+    else
+        wait_start(
+            &(struct wait){.worker = worker, .look = look_for_trust, .trusted = done, .arg = arg});
 }
 
 /* --- for a key --- */
