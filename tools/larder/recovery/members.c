@@ -4,17 +4,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/say.h"
 
 enum {
     ANSWER_MS = 5000,
-    ROUNDS = 8 /* a volume that was just added may have a newer list */
+    DEPTH_MAX = 16, /* of directories on a volume */
+    ROUNDS = 8      /* a volume that was just added may have a newer list */
 };
 
 /* The list of each volume of an inventory. */
@@ -100,6 +103,42 @@ static bool is_present(const struct lists *lists, const struct json *member)
     return false;
 }
 
+/* Returns true only if `directory` and all below it could be listed and have no file. `known` is
+ * its listing if that came with its parent's, and NULL otherwise. */
+static bool has_no_files(struct http_fetcher *fetcher, const char *address, const char *directory,
+                         const struct listing *known, unsigned depth)
+{
+    char why[VOLUME_WHY];
+    struct listing *fetched = NULL;
+    if (depth > DEPTH_MAX ||
+        (!known && volume_list(fetcher, address, directory, true, &fetched, why)))
+        return false;
+    const struct listing *listing = known ? known : fetched;
+    bool empty = true;
+    for (size_t i = 0; i < listing_count(listing) && empty; i++) {
+        struct listing_item item;
+        struct buf path = BUF_INIT;
+        if (!listing_item(listing, i, &item) || item.name[0] == '.' ||
+            strcmp(item.name, "lost+found") == 0)
+            continue;
+        buf_addf(&path, "%s%s/", directory, item.name);
+        empty = item.directory && buf_ok(&path) &&
+                has_no_files(fetcher, address, buf_text(&path), item.below, depth + 1);
+        buf_free(&path);
+    }
+    listing_free(fetched);
+    return empty;
+}
+
+/* No key is lost if a volume without objects, such as a drained one, is left out. */
+static bool is_empty(const char *address)
+{
+    struct http_fetcher *fetcher = http_fetcher_new();
+    bool empty = fetcher && has_no_files(fetcher, address, "", NULL, 0);
+    http_fetcher_free(fetcher);
+    return empty;
+}
+
 enum status members_require(struct inventory *inventory)
 {
     struct lists lists;
@@ -107,8 +146,9 @@ enum status members_require(struct inventory *inventory)
     const struct json *members = json_member(lists.newest, "volumes");
     for (size_t i = 0; i < json_count(members) && !st; i++) {
         const struct json *member = json_item(members, i);
-        if (!is_present(&lists, member))
-            st = inventory_moved(inventory, text_of(member, "name"), text_of(member, "address"));
+        const char *name = text_of(member, "name"), *address = text_of(member, "address");
+        if (!is_present(&lists, member) && !is_empty(address))
+            st = inventory_moved(inventory, name, address);
     }
     lists_free(&lists);
     return st;

@@ -17,7 +17,8 @@ struct option_list;
 enum status members_add_missing(struct client *client,
                                 const struct option_list *without) MUST_CHECK;
 
-/* Makes inventory_call() fail if a volume of the store is neither in the inventory nor left out. */
+/* Makes inventory_call() fail if a volume of the store is neither in the inventory nor left out,
+ * unless it responds and holds no object. */
 enum status members_require(struct inventory *inventory) MUST_CHECK;
 
 #endif
