@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/kept_checksum.h"
 #include "common/format/kept_fields.h"
 #include "common/http/conditions.h"
 #include "master/context.h"
@@ -10,6 +11,7 @@
 #include "master/requests/cors.h"
 #include "master/requests/input.h"
 #include "master/requests/relay.h"
+#include "master/s3/checksums.h"
 #include "master/s3/joined.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -70,12 +72,14 @@ static void describe(void *arg, const struct stored *value, char *lines, int sta
     uint64_t parts = s3->state ? joined_of(&value->meta).count : 0;
     if (parts)
         http_reply_fieldf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
+    if (checksum) {
+        const struct kept_checksum kept = kept_checksum_of(lines);
+        s3_checksum_headers(s3, &kept.value);
+    }
     for (const char *name, *text; kept_fields_next(&lines, &name, &text);) {
-        bool is_checksum = !strncmp(name, "x-amz-checksum-", strlen("x-amz-checksum-"));
-        if (is_checksum ? checksum : strcmp(name, KEPT_JOINED) != 0 && !is_overridden(s3, name))
+        if (!kept_fields_is_internal(name) && !kept_checksum_is_line(name) &&
+            !is_overridden(s3, name))
             http_reply_field(s3->req, name, text);
-        if (is_checksum && checksum)
-            http_reply_field(s3->req, "x-amz-checksum-type", "FULL_OBJECT");
         if (kept_fields_is_users(name))
             cors_expose(s3->worker->master->config, s3->req, name);
     }

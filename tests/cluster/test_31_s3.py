@@ -208,8 +208,8 @@ class ValueTest(S3Test):
         self.ok(s3.put(key, b"", {"If-Match": tag}))
         self.refused(s3.get(key, {"Range": "bytes=0-"}), 416, "InvalidRange")
         self.refused(s3.delete(key, {"If-Match": tag}), 412, "PreconditionFailed")
-        for _ in range(2):
-            self.expect(s3.delete(key, {"If-Match": etag(b"")}), 204)
+        self.expect(s3.delete(key, {"If-Match": etag(b"")}), 204)
+        self.refused(s3.delete(key, {"If-Match": etag(b"")}), 404, "NoSuchKey")
 
     def test_copies(self):
         s3, key, copy = self.s3, self.b + "/a +?%", self.b + "/copy"
