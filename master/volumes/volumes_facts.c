@@ -14,6 +14,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/format/address.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
@@ -161,6 +162,11 @@ static const struct volume *by_address(const struct volumes *volumes, const char
             (!found || found->state == VOLUME_FOREIGN))
             found = volume;
     }
+    /* The exact spelling wins, because an existing store may have both. */
+    for (size_t i = 0; i < volumes->count && !found; i++)
+        if (!volumes->list[i]->facts.removed &&
+            address_same(volumes->list[i]->facts.address, address))
+            found = volumes->list[i];
     return found;
 }
 

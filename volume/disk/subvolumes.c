@@ -19,7 +19,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/buf.h"
 #include "common/base/durable.h"
+#include "common/base/file_advice.h"
 #include "common/base/log.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/identity.h"
@@ -99,7 +101,10 @@ static enum status take_lock(struct subvolumes *all, char **error)
                       all->dir);
     all->lock_fd = durable_lock(all->own_fd, "lock", &st);
     if (st == ST_LOCKED)
-        return refuse(error, st, "%s is in use by another larder-volume", all->dir);
+        return refuse(
+            error, st,
+            "%s is in use by another larder-volume; stop that one, or choose another --dir",
+            all->dir);
     if (st)
         return refuse(error, st, "cannot write to %s: locking .larder/lock: %s", all->dir,
                       reason(st));
@@ -203,6 +208,19 @@ static enum status open_all(struct subvolumes *all, char **error)
 }
 
 /* What was opened is -1 until it is, so subvolumes_free() can end whatever there is. */
+/* Replaces the error with the cause and its remedy, if the file system shows one. */
+static void add_advice(const char *dir, enum status st, char **error)
+{
+    struct buf cause = BUF_INIT, remedy = BUF_INIT;
+    if (file_advice_directory(dir, ".larder", st, &cause, &remedy)) {
+        free(*error);
+        (void)refuse(error, st, "cannot write to %s (--dir): %s; %s", dir, buf_text(&cause),
+                     buf_text(&remedy));
+    }
+    buf_free(&cause);
+    buf_free(&remedy);
+}
+
 enum status subvolumes_open(struct subvolumes **all, const struct subvolumes_options *options,
                             char **error)
 {
@@ -226,6 +244,8 @@ enum status subvolumes_open(struct subvolumes **all, const struct subvolumes_opt
     if (!st) {
         (void)snprintf(new->home.temp_prefix, sizeof new->home.temp_prefix, "%.16s", unique);
         st = open_all(new, error);
+        if (st)
+            add_advice(options->dir, st, error);
     }
     if (st)
         subvolumes_free(new);

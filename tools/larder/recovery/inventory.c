@@ -27,6 +27,8 @@
 #include "common/format/owner.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
+#include "common/http/http_signing.h"
+#include "common/http/http_tls.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/terminal/arguments.h"
@@ -558,7 +560,8 @@ static enum status call(struct inventory *inventory, size_t i, struct http_fetch
     enum status st = ask_health(inventory, volume, fetcher, &health, why);
     if (!st)
         st = volume_list(fetcher, volume->address, "", false, &root, why);
-    if (st && proxy_is_at_fault(why))
+    if (st &&
+        (proxy_is_at_fault(why) || strstr(why, HTTP_TLS_FAULT) || strstr(why, HTTP_REFUSED_FAULT)))
         say_error("the volume %s cannot be read: %s", volume->name, why);
     else if (st && *why)
         say_error("the volume %s cannot be read: %s. Start it, or leave it out with '--without "
