@@ -20,7 +20,10 @@
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
-enum { TIE_MS = 3000 };
+enum {
+    TIE_MS = 3000,
+    REGISTER_MS = 1500 /* running volumes register within this time (volume/masters/register.c) */
+};
 
 struct trust {
     struct master *master;
@@ -34,7 +37,8 @@ struct trust {
 
 struct tally {
     size_t votes[VOTES]; /* of all volumes of the store */
-    size_t claimed;      /* volumes that this index has claimed before */
+    size_t members;
+    size_t claimed; /* volumes that this index has claimed before */
     /* Of the volumes that count for the quorum: */
     size_t voters, unasked, responded;
 };
@@ -63,6 +67,7 @@ static struct tally count_votes(struct trust *trust)
         if (!volumes_facts(volumes, name, &facts) || facts.removed)
             continue;
         tally.votes[vote]++;
+        tally.members++;
         tally.claimed += !facts.fresh;
         bool lost = vote == VOTE_SILENT && !volumes_keeps(volumes, name);
         if (lost || (facts.fresh && !all_count))
@@ -103,6 +108,8 @@ static enum index_doubt find_doubt(struct trust *trust, const struct tally *tall
         return DOUBT_SHARD_GONE;
     if (votes[VOTE_OTHER_STORE] >= accepts && !shards_active(trust->master->shards) &&
         !has_keys(trust)) {
+        if (!tally->members)
+            return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_ASKING : DOUBT_NONE;
         if (undecided && (!accepts || votes[VOTE_OTHER_STORE]) && !tally->claimed)
             return DOUBT_ASKING;
         if (votes[VOTE_OTHER_STORE] > accepts)

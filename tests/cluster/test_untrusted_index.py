@@ -1,6 +1,7 @@
 """An empty, outdated or restored index never says that a key does not exist, and loses no key."""
 import json
 import os
+import pathlib
 import shutil
 import unittest
 
@@ -19,11 +20,17 @@ class WrongIndexTest(BackupTest):
         self.assertIn(b"reads are refused", c.larder("status").stdout)
 
     def test_empty_index(self):
-        """From the first moment on, whether or not the volumes are on the command line."""
+        """From the first moment on, whether the volumes are on the command line or register themselves."""
         port = free_port()
         c = self.new_cluster(volumes=2, master_options=["--s3", str(port)])
         self.expect(c.put("/b/k", "x"), 201)
-        for volumes in c.names(), []:
+        for volume in c.volumes:
+            volume.stop()
+            volume.argv += ["--master", c.master.address]
+            volume.start()
+            poll("the volume has registered", 10 * SLOW,
+                 lambda v=volume: "result=registered" in pathlib.Path(c.path(v.name + ".log")).read_text())
+        for volumes in [], c.names():
             self.lose_index(c)
             c.master = c.new_master(volumes=volumes)
             c.start_master(ready=False)

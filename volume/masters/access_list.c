@@ -51,6 +51,7 @@ struct access_list {
     int dir_fd;                     /* the caller's */
     pthread_mutex_t keeping;        /* held while the file is written */
     atomic_bool kept;               /* somebody is known for ever; set with `keeping` held */
+    _Atomic uint64_t checked_ms;    /* see access_list_checked_ms() */
     pthread_mutex_t lock;           /* guards the rest; held for a few instructions only */
     struct known known[KNOWN];
     unsigned next; /* of them, to be overwritten */
@@ -281,8 +282,14 @@ static const char *meant_of_shards(const struct access_list *masters, const char
     return NULL;
 }
 
+uint64_t access_list_checked_ms(struct access_list *masters)
+{
+    return masters->checked_ms;
+}
+
 void access_list_heard(struct access_list *masters, const char *peer, const char *said)
 {
+    masters->checked_ms = loop_now_ms();
     char address[ADDRESS_SIZE];
     bool listed = false;
     uint64_t now = loop_now_ms();

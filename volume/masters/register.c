@@ -3,7 +3,7 @@
  * would: a volume that comes back under another address is looked for at the old one, and a master
  * with a new index knows of none.
  *
- * All of it runs on one loop (lane 0), one call at a time for each master. A master that is away
+ * All of it runs on one loop (lane 0), one call at a time for each master. A master that refuses
  * costs a small request every 30 s; what it answers is told to the log once an outage, not once a
  * try.
  *
@@ -31,6 +31,11 @@
  * LONGEST_MS; AGAIN_MS follows a success. */
 enum { FIRST_MS = 1000, LONGEST_MS = 30000, AGAIN_MS = 60000, TIMEOUT_MS = 10000, REDIRECTS = 5 };
 
+/* A master that has stopped may come back with an empty index, and it waits only briefly for its
+ * volumes (master/volumes/trust.c). So a volume that has had no health check for SILENCE_MS
+ * registers at once, and tries again every SOON_MS for as long as it gets no connection. */
+enum { SILENCE_MS = 1000, SOON_MS = 250 };
+
 struct registration {
     struct registrar *registrar;
     char master[ACCESS_LIST_ADDRESS];
@@ -39,6 +44,7 @@ struct registration {
     size_t sent;            /* of the base URL */
     char *elsewhere;        /* where one of several masters has pointed to, for the next try */
     unsigned wait_ms;       /* before the next try, if this one fails */
+    uint64_t known_ms;      /* loop_now_ms() of its last 200 */
     bool known;             /* its last answer was 200 */
     char why[512];          /* the last try failed; "" where it did not */
     unsigned redirects;     /* that the try under way has followed */
@@ -77,6 +83,14 @@ static void try_later(struct registration *reg)
     reg->wait_ms = reg->wait_ms * 2 < LONGEST_MS ? reg->wait_ms * 2 : LONGEST_MS;
 }
 
+/* Returns true if health checks have stopped since the last registration. */
+static bool is_abandoned(const struct registration *reg)
+{
+    uint64_t checked_ms = access_list_checked_ms(reg->registrar->masters);
+    return reg->known_ms && checked_ms + SILENCE_MS > reg->known_ms &&
+           loop_now_ms() >= checked_ms + SILENCE_MS;
+}
+
 /* False: there is none, or no need of one. The one that took it last is asked again. */
 static bool choose_shard(struct registration *reg)
 {
@@ -98,6 +112,11 @@ static void registration_due(void *arg)
     struct registration *reg = arg;
     char url[ACCESS_LIST_ADDRESS + 32];
     bool for_shards = reg == &reg->registrar->list[reg->registrar->count - 1];
+    if (reg->known && !reg->elsewhere && loop_now_ms() < reg->known_ms + AGAIN_MS &&
+        !is_abandoned(reg)) {
+        loop_timer_set(reg->timer, SOON_MS);
+        return;
+    }
     if (for_shards && !reg->elsewhere && !choose_shard(reg)) {
         loop_timer_set(reg->timer, FIRST_MS);
         return;
@@ -177,7 +196,10 @@ static void registration_answered(void *arg, struct http_call *call, enum status
     reg->known = known;
     if (known) {
         reg->wait_ms = FIRST_MS;
-        loop_timer_set(reg->timer, AGAIN_MS);
+        reg->known_ms = loop_now_ms();
+        loop_timer_set(reg->timer, SOON_MS);
+    } else if (st == ST_UNAVAILABLE && is_abandoned(reg)) {
+        loop_timer_set(reg->timer, SOON_MS);
     } else {
         try_later(reg);
     }
