@@ -68,10 +68,8 @@ static bool same_tag(const char **at, const char *etag, bool weak)
 
 bool conditions_name(const char *list, const char *etag, bool weak)
 {
-    if (list[strspn(list, " \t")] == '*')
-        return true;
     while (list && *(list += strspn(list, " \t,")))
-        if (same_tag(&list, etag, weak))
+        if (*list == '*' || same_tag(&list, etag, weak))
             return true;
     return false;
 }
@@ -117,6 +115,9 @@ static int choose_part(const char *at, uint64_t size, uint64_t *offset, uint64_t
         if ((*at && *at != ',') || (!has_first && !has_last) || last < first)
             return 200;
         if (!has_first) { /* "-500": the last bytes */
+            /* An empty object satisfies this (RFC 9110, 14.1.2), but 206 cannot describe it. */
+            if (last && !size)
+                return 200;
             first = last < size ? size - last : 0;
             last = UINT64_MAX;
         }

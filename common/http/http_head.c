@@ -279,6 +279,38 @@ static enum status parse_request_line(struct http_head *head, char *line, size_t
 
 /* --- Fields --- */
 
+static bool is_tag_list(const char *name)
+{
+    static const char copy_source[] = "x-amz-copy-source-";
+    if ((name[0] | 0x20) == 'x' && strncasecmp(name, copy_source, sizeof copy_source - 1) == 0)
+        name += sizeof copy_source - 1;
+    return (name[0] | 0x20) == 'i' &&
+           (strcasecmp(name, "If-Match") == 0 || strcasecmp(name, "If-None-Match") == 0);
+}
+
+/* Repeated lines of a list mean the same as one line with commas (RFC 9110, 5.3), also in an AWS
+ * signature. This appends `value` to an earlier header of the same name, and returns false if there
+ * is none. The headers in between move into the space that `line` no longer needs. */
+static bool join_repeated(struct http_head *head, char *line, const char *value)
+{
+    char copy[HTTP_HEAD_MAX];
+    size_t i = 0, len = strlen(value) + 1;
+    while (i < head->field_count && strcasecmp(head->fields[i].name, line) != 0)
+        i++;
+    if (i == head->field_count || len > sizeof copy)
+        return false;
+    memcpy(copy, value, len);
+    char *end = line - (line - head->fields[i].value) + strlen(head->fields[i].value);
+    memmove(end + len, end, (size_t)(line - end));
+    *end = ',';
+    memcpy(end + 1, copy, len);
+    while (++i < head->field_count) {
+        head->fields[i].name += len;
+        head->fields[i].value += len;
+    }
+    return true;
+}
+
 /* Cuts the line at its colon, and white space off the value. */
 static enum status parse_field(struct http_head *head, char *line, size_t len)
 {
@@ -302,7 +334,8 @@ static enum status parse_field(struct http_head *head, char *line, size_t len)
         end--;
     line[name] = 0;
     *end = 0;
-    head->fields[head->field_count++] = (struct http_field){line, value};
+    if (!is_tag_list(line) || !join_repeated(head, line, value))
+        head->fields[head->field_count++] = (struct http_field){line, value};
     return ST_OK;
 }
 

@@ -169,7 +169,8 @@ START_TEST(test_unsatisfiable)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         ck_assert_msg(range_of(cases[i], 100) == 416, "%s", cases[i]);
     ck_assert_int_eq(range_of("bytes=0-", 0), 416);
-    ck_assert_int_eq(range_of("bytes=-5", 0), 416);
+    ck_assert_int_eq(range_of("bytes=-0", 0), 416);
+    ck_assert_int_eq(range_of("bytes=-5", 0), 200);
 }
 END_TEST
 
