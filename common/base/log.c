@@ -25,6 +25,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/text.h"
 #include "common/base/thread.h"
 
 enum {
@@ -73,12 +74,18 @@ static int put_time(char *to, size_t max)
     return (int)len + (more > 0 ? more : 0);
 }
 
-/* A value from outside must not be able to begin a line of its own. */
+/* A value from outside must not begin a line of its own, or send a command to a terminal. */
 static void flatten(char *text, size_t len)
 {
-    for (size_t i = 0; i < len; i++)
-        if ((unsigned char)text[i] < 0x20 || text[i] == 0x7f)
-            text[i] = '?';
+    for (size_t i = 0; i < len;) {
+        const unsigned char *at = (unsigned char *)text + i;
+        size_t n = *at < 0x80 ? 1 : text_utf8(at, len - i);
+        bool c1 = n ? *at == 0xc2 && at[1] < 0xa0 : *at < 0xa0;
+        n = n ? n : 1;
+        if (*at < 0x20 || *at == 0x7f || c1)
+            memset(text + i, '?', n);
+        i += n;
+    }
 }
 
 /* The length of the line, with its end. */

@@ -37,6 +37,7 @@
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/files/tree.h"
+#include "tools/larder/terminal/control_filter.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
@@ -50,7 +51,8 @@ struct output {
     char *file;        /* the name in the end, links followed */
     char *temp;        /* the name until then; NULL: written directly */
     uint64_t written;
-    bool full; /* its disk is */
+    bool full;                    /* its disk is */
+    struct control_filter filter; /* for text that goes to a terminal */
 };
 
 /* Always false, so that a caller can return it. errno must still be that of the failure. */
@@ -145,6 +147,22 @@ static bool output_write(struct output *output, const char *data, size_t len)
             return false;
     }
     return true;
+}
+
+/* Writes to a terminal. A call with `data` NULL marks the end of the text. */
+static bool output_show(struct output *output, const char *data, size_t len)
+{
+    struct buf shown = BUF_INIT;
+    uint64_t before = output->written;
+    if (data)
+        control_filter_add(&output->filter, data, len, &shown);
+    else
+        control_filter_end(&output->filter, &shown);
+    bool good = buf_ok(&shown) ? output_write(output, shown.data, shown.len)
+                               : complain(output, "could not write to");
+    output->written = before + len; /* Bytes that the filter holds cannot be taken back either. */
+    buf_free(&shown);
+    return good;
 }
 
 /* True where what was written can be forgotten, to begin again. */
@@ -325,7 +343,9 @@ static bool take_piece(void *arg, const char *data, size_t len)
     size_t skipped = get->skip < len ? (size_t)get->skip : len;
     get->skip -= skipped;
     md5_update(get->md5, data + skipped, len - skipped);
-    get->output_failed = !output_write(&get->output, data + skipped, len - skipped);
+    get->output_failed = get->order->text_only
+                             ? !output_show(&get->output, data + skipped, len - skipped)
+                             : !output_write(&get->output, data + skipped, len - skipped);
     get->have += len - skipped;
     progress_reach(get->order->share, get->have);
     return !get->output_failed;
@@ -453,6 +473,8 @@ static bool get_all(struct get *get)
         if (outcome == GET_AGAIN && !get->have && !output_can_rewind(&get->output))
             break;
     }
+    if (get->order->text_only && !output_show(&get->output, NULL, 0))
+        outcome = GET_FAILED;
     if (interrupt_seen() && get->order->name)
         return false;
     struct buf key = BUF_INIT;

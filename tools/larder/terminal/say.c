@@ -16,6 +16,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
+#include "tools/larder/terminal/control_filter.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static bool line_stands; /* a transient line is on the terminal; under `lock` */
@@ -33,6 +34,49 @@ static void wipe_locked(void)
     line_stands = false;
 }
 
+/* The answer is cached, because `larder ls` writes millions of lines. */
+static bool is_terminal_locked(const FILE *stream)
+{
+    static int known[] = {-1, -1};
+    int *answer = &known[stream == stdout];
+    if (*answer < 0)
+        *answer = isatty(stream == stdout ? STDOUT_FILENO : STDERR_FILENO);
+    return *answer;
+}
+
+/* Keys, metadata and the messages of servers may contain control characters. They are left as they
+ * are in a pipe or a file, because scripts need the exact bytes. */
+static void write_locked(FILE *stream, const char *text, size_t len)
+{
+    if (!is_terminal_locked(stream)) {
+        (void)fwrite(text, 1, len, stream);
+        return;
+    }
+    struct control_filter filter = {0};
+    struct buf shown = BUF_INIT;
+    control_filter_add(&filter, text, len, &shown);
+    control_filter_end(&filter, &shown);
+    (void)fwrite(buf_text(&shown), 1, shown.len, stream);
+    buf_free(&shown);
+}
+
+static void print_locked(FILE *stream, const char *format, va_list args) PRINTF_LIKE(2, 0);
+static void print_locked(FILE *stream, const char *format, va_list args)
+{
+    char *text;
+    if (!is_terminal_locked(stream)) {
+        (void)vfprintf(stream, format, args);
+        return;
+    }
+    int len = vasprintf(&text, format, args);
+    if (len < 0) {
+        (void)fputs("(out of memory)", stream);
+        return;
+    }
+    write_locked(stream, text, (size_t)len);
+    free(text);
+}
+
 /* An error of stderr itself cannot be told to anybody. */
 void say_error(const char *format, ...)
 {
@@ -41,7 +85,7 @@ void say_error(const char *format, ...)
     (void)pthread_mutex_lock(&lock);
     wipe_locked();
     (void)fputs("larder: ", stderr);
-    (void)vfprintf(stderr, format, args);
+    print_locked(stderr, format, args);
     (void)fputc('\n', stderr);
     (void)pthread_mutex_unlock(&lock);
     va_end(args);
@@ -63,7 +107,7 @@ void say(const char *format, ...)
     va_start(args, format);
     (void)pthread_mutex_lock(&lock);
     wipe_locked();
-    (void)vprintf(format, args);
+    print_locked(stdout, format, args);
     (void)pthread_mutex_unlock(&lock);
     va_end(args);
 }
@@ -72,7 +116,7 @@ void say_bytes(const void *bytes, size_t len)
 {
     (void)pthread_mutex_lock(&lock);
     wipe_locked();
-    (void)fwrite(bytes, 1, len, stdout);
+    write_locked(stdout, bytes, len);
     (void)pthread_mutex_unlock(&lock);
 }
 
@@ -82,7 +126,7 @@ void say_transient(const char *line)
         return;
     (void)pthread_mutex_lock(&lock);
     wipe_locked();
-    (void)fputs(line, stderr);
+    write_locked(stderr, line, strlen(line));
     (void)fflush(stderr);
     line_stands = *line != 0;
     (void)pthread_mutex_unlock(&lock);
@@ -93,7 +137,8 @@ void say_note(const char *line)
 {
     (void)pthread_mutex_lock(&lock);
     wipe_locked();
-    (void)fprintf(stderr, "%s\n", line);
+    write_locked(stderr, line, strlen(line));
+    (void)fputc('\n', stderr);
     (void)pthread_mutex_unlock(&lock);
 }
 

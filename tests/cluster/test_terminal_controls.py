@@ -1,0 +1,42 @@
+"""Stored text cannot send commands to a terminal; only its colours take effect."""
+import contextlib
+import os
+import pty
+import subprocess
+import tty
+
+from harness import BIN, SLOW, ClusterTest
+
+
+class TerminalControlsTest(ClusterTest):
+    OPTIONS = {"volumes": 1, "subvolumes": 1}
+
+    def screen(self, *args):
+        ours, its = pty.openpty()
+        self.addCleanup(os.close, ours)
+        tty.setraw(its)
+        tool = subprocess.Popen([BIN + "/larder", "-m", self.cluster.url, *args],
+                                stdin=its, stdout=its, stderr=its)
+        os.close(its)
+        shown = b""
+        with contextlib.suppress(OSError):  # Reading fails when the command has ended.
+            while more := os.read(ours, 65536):
+                shown += more
+        self.assertEqual(tool.wait(60 * SLOW), 0, shown)
+        return shown
+
+    def test_only_colours_pass(self):
+        pairs = [(b"\033[1;31mred\033[0m\t\r\n", None), ("grüß €".encode(), None),
+                 (b"\033]0;title\a", b"^[]0;title^G"), (b"\033[2J\033[>4;2m", b"^[[2J^[[>4;2m"),
+                 (b"\xc2\x9b6n \x9d0;t\x9c", b"<9B>6n <9D>0;t<9C>"), (b"a\rb\b", b"a^Mb^H")]
+        # The text is long enough that sequences are split between reads.
+        text = b"".join(stored for stored, _ in pairs) * 20000 + b"\033[31m\033["
+        shown = b"".join(shown or stored for stored, shown in pairs) * 20000 + b"\033[31m^[[\033[0m"
+        key = self.key()
+        self.expect(self.cluster.put(key, text), 201)
+        self.assertTrue(self.screen("get", key) == shown)
+        self.assertTrue(self.cluster.larder("get", key).stdout == text)
+
+    def test_raw_keys(self):
+        self.expect(self.cluster.put("/raw/\033]0;title\a", "x"), 201)
+        self.assertEqual(self.screen("ls", "--raw", "raw/"), b"/raw/^[]0;title^G\n")

@@ -1,0 +1,92 @@
+#include "tools/larder/terminal/control_filter.h"
+
+#include "common/base/buf.h"
+#include "common/base/text.h"
+
+enum { ESC = 0x1b, DEL = 0x7f, C1_LEAD = 0xc2, UTF8_MAX = 4 };
+
+static bool is_c1(unsigned char byte)
+{
+    return byte >= 0x80 && byte < 0xa0;
+}
+
+/* Appends a byte that is not part of a longer unit. Bytes from 0xA0 may be text in Latin-1. */
+static void add_byte(unsigned char byte, struct buf *out)
+{
+    if (is_c1(byte))
+        buf_addf(out, "<%02X>", byte);
+    else if (byte == DEL || (byte < ' ' && byte != '\n' && byte != '\t'))
+        buf_addf(out, "^%c", byte ^ 0x40);
+    else
+        buf_addc(out, (char)byte);
+}
+
+/* Gives up the held bytes, which did not become a colour, a line end or a character. */
+static void release(struct control_filter *filter, struct buf *out)
+{
+    for (size_t i = 0; i < filter->held_len; i++)
+        add_byte(filter->held[i], out);
+    filter->held_len = 0;
+}
+
+static bool continues(const struct control_filter *filter, unsigned char byte)
+{
+    if (filter->held[0] == '\r')
+        return byte == '\n';
+    if (filter->held[0] != ESC)
+        return (byte & 0xc0) == 0x80 && filter->held_len < UTF8_MAX;
+    if (filter->held_len == 1)
+        return byte == '[';
+    return filter->held_len < sizeof filter->held &&
+           ((byte >= '0' && byte <= ';') || byte == 'm' || (byte == 'K' && filter->held_len == 2));
+}
+
+static bool is_reset(const struct control_filter *filter)
+{
+    for (size_t i = 2; i + 1 < filter->held_len; i++)
+        if (filter->held[i] != '0')
+            return false;
+    return true;
+}
+
+/* gcc and grep follow each colour with "erase to the end of the line", which is dropped. */
+static void pass_if_complete(struct control_filter *filter, struct buf *out)
+{
+    unsigned char first = filter->held[0], last = filter->held[filter->held_len - 1];
+    if (first == ESC ? last != 'm' && last != 'K'
+                     : first != '\r' && !text_utf8(filter->held, filter->held_len))
+        return;
+    if (first == ESC && last == 'm')
+        filter->coloured = !is_reset(filter);
+    if (first == C1_LEAD && is_c1(last))
+        add_byte(last, out);
+    else if (last != 'K')
+        buf_add(out, filter->held, filter->held_len);
+    filter->held_len = 0;
+}
+
+void control_filter_add(struct control_filter *filter, const char *text, size_t len,
+                        struct buf *out)
+{
+    for (size_t i = 0; i < len; i++) {
+        unsigned char byte = (unsigned char)text[i];
+        if (filter->held_len && continues(filter, byte)) {
+            filter->held[filter->held_len++] = byte;
+            pass_if_complete(filter, out);
+            continue;
+        }
+        release(filter, out);
+        if (byte == ESC || byte == '\r' || byte >= C1_LEAD)
+            filter->held[filter->held_len++] = byte;
+        else
+            add_byte(byte, out);
+    }
+}
+
+void control_filter_end(struct control_filter *filter, struct buf *out)
+{
+    release(filter, out);
+    if (filter->coloured)
+        buf_adds(out, "\033[0m");
+    filter->coloured = false;
+}
