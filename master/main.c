@@ -2,9 +2,9 @@
  * larder-master: options, start, signals, stop.
  *
  * The main thread does nothing but wait for signals: they are blocked in all threads and taken by
- * sigwait(), so no handler ever interrupts anything, and nothing needs to be safe inside of one.
- * minikeyvalue's commands (server, rebuild, rebalance) are here too, for those who have them in
- * scripts.
+ * sigwaitinfo(), so no handler ever interrupts anything, and nothing needs to be safe inside of
+ * one. minikeyvalue's commands (server, rebuild, rebalance) are here too, for those who have them
+ * in scripts.
  */
 #include <errno.h>
 #include <malloc.h>
@@ -19,6 +19,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
+#include "common/base/reload.h"
 #include "common/format/address.h"
 #include "common/format/scheme.h"
 #include "master/config.h"
@@ -160,12 +161,16 @@ static void read_ambiguous(int argc, char **argv)
 static int wait_for_end(struct server *server, const sigset_t *wanted, pid_t child)
 {
     for (;;) {
-        int number = 0;
-        if (sigwait(wanted, &number))
+        siginfo_t info;
+        int number = sigwaitinfo(wanted, &info);
+        if (number < 0)
             continue;
         if (number == SIGHUP) {
+            struct buf failures = BUF_INIT;
             log_reopen();
-            server_reload(server);
+            server_reload(server, &failures);
+            reload_respond(&info, &failures);
+            buf_free(&failures);
             continue;
         }
         if (number == SIGUSR2)

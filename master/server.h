@@ -8,6 +8,7 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
+struct buf;
 struct config;
 struct server;
 
@@ -16,8 +17,9 @@ enum status server_start(struct server **to, struct config *config) MUST_CHECK;
 uint16_t server_port(const struct server *server);
 /* Blocks until /admin/ready would say 200, or `most_ms` are over. */
 void server_wait_ready(struct server *server, unsigned most_ms);
-/* For SIGHUP: reads certificates and credentials anew, and logs what came of it. It blocks. */
-void server_reload(struct server *server);
+/* Reloads the certificates and credentials, and logs the result. Each failure is also appended to
+ * `failures` as an indented line. This function blocks. */
+void server_reload(struct server *server, struct buf *failures);
 /* Takes no new connections, lets requests under way finish (10 s at most), makes everything
  * durable, frees. False where some requests had to be cut off: the process should end without
  * further ado. */

@@ -14,8 +14,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/access/secret.h"
+#include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
+#include "common/base/reload.h"
 #include "volume/config.h"
 #include "volume/disk/disk.h"
 #include "volume/server.h"
@@ -57,11 +60,16 @@ static void prepare_signals(sigset_t *wanted)
 /* Until it is asked to end. SIGHUP (logrotate; a terminal that closes) is no reason to. */
 static int wait_for_stop(const struct config *config, const sigset_t *wanted)
 {
-    int number = 0;
-    while (sigwait(wanted, &number) || number == SIGHUP)
+    siginfo_t info;
+    int number;
+    while ((number = sigwaitinfo(wanted, &info)) < 0 || number == SIGHUP)
         if (number == SIGHUP) {
+            struct buf failures = BUF_INIT;
             log_reopen();
-            http_tls_reload(&config->tls);
+            http_tls_reload(&config->tls, &failures);
+            secret_check_file(config->secret, &failures);
+            reload_respond(&info, &failures);
+            buf_free(&failures);
         }
     return number;
 }

@@ -7,10 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/base/buf.h"
 #include "common/base/crypto.h"
 #include "common/base/durable.h"
+#include "common/base/file_advice.h"
+#include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/format/kept_fields.h"
@@ -187,7 +190,7 @@ static size_t drop_white_space(char *text)
 
 /* Text is the same secret in whichever way an editor has saved it; other bytes count as they are.
  */
-static const char *take_secret(const struct buf *raw)
+static const char *derive_key(const struct buf *raw, unsigned char derived[SHA256_SIZE])
 {
     struct buf text = BUF_INIT;
     const char *bytes = buf_text(raw);
@@ -197,11 +200,30 @@ static const char *take_secret(const struct buf *raw)
         bytes = text.data;
         len = drop_white_space(text.data);
     }
-    is_set = decoded && len >= SECRET_MIN && crypto_digest(CRYPTO_SHA256, bytes, len, key);
+    bool good = decoded && len >= SECRET_MIN && crypto_digest(CRYPTO_SHA256, bytes, len, derived);
     buf_free(&text);
     if (len < SECRET_MIN)
         return "it has fewer than 16 characters";
-    return is_set ? NULL : status_text(ST_NO_MEMORY);
+    return good ? NULL : status_text(ST_NO_MEMORY);
+}
+
+/* The advice never includes a command that writes the file, which may be the only copy. */
+static bool read_key(const char *path, unsigned char derived[SHA256_SIZE], char why[SECRET_WHY])
+{
+    struct buf raw = BUF_INIT;
+    enum status st = durable_read(AT_FDCWD, path, &raw);
+    const char *fault = st == ST_CORRUPT ? "it is larger than 1 MiB"
+                        : st             ? file_advice_unreadable(path, errno)
+                                         : derive_key(&raw, derived);
+    buf_free(&raw);
+    if (fault)
+        (void)snprintf(
+            why, SECRET_WHY, "--secret: cannot use the file %s: %s%s", path, fault,
+            st && st != ST_NOT_FOUND
+                ? ""
+                : ". If the store already has a secret, copy it from one of its servers; "
+                  "for a new store, see larder-security(7)");
+    return !fault;
 }
 
 bool secret_setup(const char *path, char why[SECRET_WHY])
@@ -209,20 +231,31 @@ bool secret_setup(const char *path, char why[SECRET_WHY])
     static struct http_signer signer = {.sign = sign_request};
     if (!path)
         return true;
-    struct buf raw = BUF_INIT;
-    enum status st = durable_read(AT_FDCWD, path, &raw);
-    const char *fault = st == ST_CORRUPT ? "it is larger than 1 MiB"
-                        : st             ? strerror(errno)
-                                         : take_secret(&raw);
-    buf_free(&raw);
-    if (fault)
-        (void)snprintf(why, SECRET_WHY,
-                       "--secret: cannot use the file %s: %s; 'openssl rand -hex 32 > FILE' makes "
-                       "one, for all programs of the store",
-                       path, fault);
-    else
+    is_set = read_key(path, key, why);
+    if (is_set)
         http_signing_add(&signer);
-    return !fault;
+    return is_set;
+}
+
+/* A secret that came through a pipe cannot be read a second time. */
+void secret_check_file(const char *path, struct buf *failures)
+{
+    char why[SECRET_WHY];
+    unsigned char current[SHA256_SIZE];
+    struct stat is;
+    if (!path || (stat(path, &is) == 0 && !S_ISREG(is.st_mode)))
+        return;
+    if (read_key(path, current, why)) {
+        if (memcmp(current, key, sizeof key) == 0)
+            return;
+        (void)snprintf(why, sizeof why,
+                       "--secret: the file %s has changed, but a reload cannot change the secret. "
+                       "Restart all servers to change it, or restore the file",
+                       path);
+    }
+    log_event(LOG_ERROR, "secret",
+              "event=secret-refused error=\"%s\" doing=\"the old secret stays in use\"", why);
+    buf_addf(failures, "\n  %s. The old secret stays in use.", why);
 }
 
 bool secret_is_set(void)

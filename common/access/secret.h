@@ -22,6 +22,9 @@ enum ticket_for { TICKET_FOR_VOLUME, TICKET_FOR_MASTER };
  * secret. False: `why` says what is wrong, for people. */
 bool secret_setup(const char *path, char why[SECRET_WHY]) MUST_CHECK;
 bool secret_is_set(void) MUST_CHECK;
+/* For a reload, which cannot change the secret. If the file no longer holds the secret in use, this
+ * logs why and appends it to `failures` as an indented line. `path` may be NULL. It blocks. */
+void secret_check_file(const char *path, struct buf *failures);
 
 /* Ends the URL to which the request `asked` is redirected with a ticket, where there is a secret.
  * It lasts no longer than one that came with the request. A failure is the buffer's. */

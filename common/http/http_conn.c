@@ -32,6 +32,9 @@ enum {
     ALL_READ = 16 * 1024 * 1024 /* what sinks that are full may leave to all connections together */
 };
 
+static_assert((int)HTTP_READ_MAX >= (int)HTTP_TLS_RECEIVE_MAX,
+              "the read buffer must fit a TLS read");
+
 /* --- Its life --- */
 
 #define BIT(phase) (1U << HTTP_PHASE_##phase)

@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 
 #include "common/base/loop.h"
@@ -76,7 +77,9 @@ static void *ask(void *arg)
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *list = NULL;
     char addresses[HTTP_NAMES_ADDRESSES] = "";
-    int error = getaddrinfo(name->host, NULL, &hints, &list);
+    /* glibc does not find a name with a final dot in /etc/hosts. */
+    const char *host = strcasecmp(name->host, "localhost.") == 0 ? "localhost" : name->host;
+    int error = getaddrinfo(host, NULL, &hints, &list);
     for (const struct addrinfo *at = error ? NULL : list; at; at = at->ai_next)
         add_address(addresses, at);
     if (!error)

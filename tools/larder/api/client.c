@@ -17,6 +17,8 @@
 #include "tools/larder/api/client.h"
 
 #include <ctype.h>
+#include <errno.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +32,8 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
+#include "common/http/http_signing.h"
+#include "common/http/http_tls.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
@@ -418,12 +422,21 @@ enum status client_send(struct client *client, const struct http_call_spec *spec
     return st == ST_UNAVAILABLE ? ST_SHARD : st;
 }
 
+/* Waiting does not help against a wrong certificate, scheme or secret. */
+static bool is_misconfigured(const char *why)
+{
+    return strstr(why, HTTP_TLS_FAULT "its certificate") || strstr(why, "use http") ||
+           strstr(why, "(" HTTP_REFUSED_FAULT);
+}
+
 bool client_again(const struct client *client, enum status st, unsigned *tries)
 {
     int http = st ? status_http(st) : client_status(client);
     bool passes = http == 307 || http == 409 || http == 502 || http == 503;
     bool gone = client->silent_since && loop_now_ms() - client->silent_since >= GONE_MS;
-    if (!passes || gone || *tries == RETRIES)
+    bool misconfigured =
+        st == ST_UNAVAILABLE && client->count == 1 && is_misconfigured(client->why[0]);
+    if (!passes || gone || misconfigured || *tries == RETRIES)
         return false;
     interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);
     return !interrupt_seen();
@@ -563,20 +576,46 @@ bool client_reason(const struct client *client, struct buf *out)
     return true;
 }
 
+/* After a TLS error or a refused signature, the server is running, and `why` has the remedy. */
+static bool is_running(const char *why)
+{
+    return strstr(why, "(" HTTP_TLS_FAULT) || strstr(why, "(" HTTP_REFUSED_FAULT);
+}
+
+static const char *advice_for(const char *why)
+{
+    static const int lookup_errors[] = {EAI_NONAME, EAI_AGAIN, EAI_FAIL, EAI_NODATA};
+    if (strstr(why, strerror(ECONNREFUSED)))
+        return ". Start it, or give its address with -m URL, or in LARDER_MASTER";
+    for (size_t i = 0; i < sizeof lookup_errors / sizeof *lookup_errors; i++)
+        if (strstr(why, gai_strerror(lookup_errors[i])))
+            return ". The host name could not be resolved: check its spelling in -m URL or "
+                   "LARDER_MASTER, and this machine's DNS settings";
+    if (strstr(why, "no connection"))
+        return ". Check the address in -m URL or LARDER_MASTER, that its machine is up, and that "
+               "no firewall blocks the port";
+    if (strstr(why, "no answer in time"))
+        return ". It accepts connections but does not respond: check whether it is suspended or "
+               "overloaded";
+    return ". Check the address in -m URL or LARDER_MASTER, and the master's log";
+}
+
 static void explain_no_master(const struct client *client, struct buf *out)
 {
     const char *advice = "";
-    bool proxy_failed = false;
+    bool proxy_failed = false, running = false;
     for (size_t i = 0; i < client->count; i++) {
         proxy_failed |= proxy_is_at_fault(client->why[i]);
+        running |= is_running(client->why[i]);
         advice = *advice ? advice : proxy_advice(client->why[i]);
     }
-    buf_adds(out,
-             proxy_failed ? ": the request failed at the proxy for" : ": no master answers at");
+    buf_adds(out, proxy_failed ? ": the request failed at the proxy for"
+                  : running    ? ": cannot use the master at"
+                               : ": no master answers at");
     for (size_t i = 0; i < client->count; i++)
         buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->why[i]);
-    if (!proxy_failed)
-        buf_adds(out, ". Start it, or give its address with -m URL, or in LARDER_MASTER");
+    if (!proxy_failed && !running)
+        buf_adds(out, advice_for(client->why[0]));
     buf_adds(out, advice);
 }
 
@@ -592,7 +631,8 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         buf_addf(out, ": %s did not answer in time", master);
     } else if (st == ST_PEER) {
         buf_addf(out, ": the connection to %s broke off; try again", master);
-    } else if (st == ST_SHARD && proxy_is_at_fault(client->other_why)) {
+    } else if (st == ST_SHARD &&
+               (proxy_is_at_fault(client->other_why) || is_running(client->other_why))) {
         buf_addf(out, ": the store points to its master at %s: %s%s", master, client->other_why,
                  proxy_advice(client->other_why));
     } else if (st == ST_SHARD) {

@@ -40,6 +40,7 @@ int restore_run(int argc, char **argv);
 int rebuild_run(int argc, char **argv);
 int rebalance_run(int argc, char **argv);
 int verify_run(int argc, char **argv);
+int reload_run(int argc, char **argv);
 int bench_run(int argc, char **argv);
 
 /* larder verify --masters: whether all masters of a store have the same index. `masters`: as

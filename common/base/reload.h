@@ -1,0 +1,25 @@
+/*
+ * A reload whose result is reported back. A plain SIGHUP cannot tell its sender whether the server
+ * has accepted the new files, so `larder reload` queues a SIGHUP that carries a number. The server
+ * sends the result to the abstract Unix socket that is named after that number.
+ */
+#ifndef LARDER_COMMON_RELOAD_H
+#define LARDER_COMMON_RELOAD_H
+
+#include <signal.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+
+/* Asks the server to reload, and waits for the result. Returns false, and appends the reason, if
+ * the server has refused a file or has not confirmed the reload. */
+bool reload_request(pid_t server, struct buf *why) MUST_CHECK;
+
+/* Sends the result to the sender of a SIGHUP, if it is waiting for one. `failures` is empty after a
+ * successful reload. This function does not block. */
+void reload_respond(const siginfo_t *hangup, const struct buf *failures);
+
+#endif

@@ -1,0 +1,133 @@
+"""An error names its real cause, and its advice fits that cause."""
+import os
+import re
+import shlex
+import socket
+import subprocess
+import unittest
+from pathlib import Path
+
+from access import Secret, file_with
+from certificates import Authority
+from harness import BIN, ROOT, SLOW, ClusterTest, Raw, free_port, poll
+
+CA = Authority()
+NOBODY = 65534
+
+
+class CauseTest(ClusterTest):
+    def setUp(self):
+        self.c = self.new_cluster(volumes=0, replicas=1, start=False)
+
+    def fails(self, name, *args, user=None):
+        """Runs a program that must fail, and returns its messages."""
+        os.chmod(self.c.dir, 0o755)
+        # The program is run by its descriptor, because another user may not reach its directory.
+        with open(BIN + "/" + name, "rb") as program:
+            done = subprocess.run([name, *map(str, args)], user=user, cwd=self.c.dir, text=True,
+                                  executable="/proc/self/fd/%d" % program.fileno(),
+                                  pass_fds=[program.fileno()], stdin=subprocess.DEVNULL,
+                                  capture_output=True, timeout=60 * SLOW)
+        self.assertIn(done.returncode, (1, 2), done.stderr)
+        self.assertNotRegex(done.stderr, "input/output error|see the error")
+        return done.stderr
+
+
+class StartTest(CauseTest):
+    def test_listening(self):
+        with socket.create_server(("127.0.0.1", 0)) as taken:
+            port = taken.getsockname()[1]
+            for name in ("larder-master", "larder-volume"):
+                self.assertIn("another program listens", self.fails(name, "-d", name + ".d", "-p", port))
+            self.assertIn("in --s3", self.fails("larder-master", "-d", "db", "-p", 0, "--s3", port))
+            self.assertIn("another program listens",
+                          self.fails("larder", "console", "-m", self.c.url, "-p", port))
+
+    def test_the_path_of_the_index(self):
+        Path(self.c.path("file")).touch()
+        os.symlink("nowhere", self.c.path("link"))
+        for path, cause in (("a/b/db", "mkdir -p a/b"), ("file", "file is not a directory"),
+                            ("file/db", "file is not a directory"), ("link", "symbolic link")):
+            self.assertIn(cause, self.fails("larder-master", "--db", path, "-p", 0))
+
+    @unittest.skipIf(os.getuid(), "it needs root")
+    def test_files_of_another_user(self):
+        self.c.master.start().stop()
+        for path, cause in (("index", "owned by root.*chown -R nobody index"),
+                            ("new", "install -d -o nobody new")):
+            self.assertRegex(self.fails("larder-master", "--db", path, "-p", 0, user=NOBODY), cause)
+        os.chown(self.c.path("index"), NOBODY, NOBODY)
+        self.assertRegex(self.fails("larder-master", "--db", "index", "-p", 0, user=NOBODY),
+                         "index/LOCK.*chown -R")
+        Path(self.c.path("private")).touch(0o600)
+        for option in ("--secret", "--credentials", "--tls-ca", "--config"):
+            said = self.fails("larder", "ls", "-m", self.c.url, option, "private", user=NOBODY)
+            self.assertIn("may not read private", said)
+            self.assertNotIn("openssl rand", said)
+
+    def test_an_ipv6_address_in_brackets(self):
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError:
+            self.skipTest("this machine has no IPv6")
+        master = self.c.master = self.c.new_master(["--listen", "[::1]"])
+        master.start(wait=False)
+        poll("the master listens", 30 * SLOW, lambda: "event=listening" in master.log_text())
+        with Raw(master.port, host="::1") as connection:
+            self.expect(connection.send(b"GET /admin/health HTTP/1.0\r\n\r\n").answer(), 200)
+
+
+class CommandTest(CauseTest):
+    def test_a_running_master_is_not_to_be_started(self):
+        self.c.master = self.c.new_master(CA.options()).start()
+        for url, cause in ((self.c.master.url, "unknown CA"), (self.c.url, "speaks TLS only")):
+            said = self.fails("larder", "ls", "-m", url)
+            self.assertIn(cause, said)
+            self.assertNotRegex(said, "Start it|no connection|no master answers")
+        self.c.master.stop()
+        self.assertIn("Start it", self.fails("larder", "ls", "-m", self.c.url))
+        self.c.master = self.c.new_master([*Secret().options, "--credentials",
+                                           file_with("me pw admin")]).start()
+        for args, cause in ((["-m", "https://" + self.c.master.address], "without TLS"),
+                            (["-m", self.c.url, *Secret().options], "another secret"),
+                            (["-m", self.c.url, "--credentials", file_with("me no")], "secret")):
+            said = self.fails("larder", "ls", *args)
+            self.assertIn(cause, said)
+            self.assertNotRegex(said, "Start it|no connection|no master answers")
+
+    def test_passwords_are_not_echoed(self):
+        url = "http://user:hunter2@127.0.0.1:%d" % free_port()
+        for args in (["larder", "ls", "--proxi=" + url], ["larder", "--proxi=" + url, "ls"],
+                     ["larder", "ls", "-m", url], ["larder", "ls", "--secret-key=hunter2"],
+                     ["larder-master", "-proxi=" + url], ["larder-volume", "--proxi=" + url],
+                     ["larder-volume", "-d", "v", "--master", url]):
+            self.assertNotIn("hunter2", self.fails(*args))
+
+
+class ReloadTest(ClusterTest):
+    def reload(self, server):
+        """Runs the ExecReload lines of the unit file as systemd does, and returns the error."""
+        unit = Path(ROOT, "tools/package/larder.service.in").read_text()
+        for line in re.findall("^ExecReload=(.*)", unit, re.MULTILINE):
+            words = [word.replace("@PREFIX@/bin", BIN).replace("$MAINPID", str(server.pid))
+                     for word in shlex.split(line)]
+            done = subprocess.run(words, capture_output=True, text=True, timeout=60 * SLOW)
+            if done.returncode:
+                return done.stderr or "failed"
+        return ""
+
+    def test_a_bad_file_is_reported(self):
+        secret, credentials, tls = Secret(), file_with("me pw admin"), CA.options()
+        c = self.new_cluster(volumes=1, volume_options=tls + secret.options,
+                             master_options=[*tls, *secret.options, "--credentials", credentials])
+        for path, text, cause, servers in ((credentials, "me pw", "line 1", [c.master]),
+                                           (tls[1], "nonsense", "no certificate", c.servers()),
+                                           (secret.path, "short", "16 characters", c.servers()),
+                                           (secret.path, "x" * 32, "has changed", c.servers())):
+            good = Path(path).read_text()
+            Path(path).write_text(text)
+            for server in servers:
+                self.assertIn(cause, self.reload(server))
+            Path(path).write_text(good)
+            for server in servers:
+                self.assertEqual(self.reload(server), "")

@@ -1,0 +1,58 @@
+/* larder reload: tells a server on this machine to reload its files, and reports the result. */
+#include "common/base/reload.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/durable.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/say.h"
+
+/* SIGHUP terminates most programs, so a mistyped process ID must not receive it. */
+static bool is_server(long pid)
+{
+    char path[48];
+    struct buf name = BUF_INIT;
+    (void)snprintf(path, sizeof path, "/proc/%ld/comm", pid);
+    bool found = !durable_read(AT_FDCWD, path, &name) &&
+                 strncmp(buf_text(&name), "larder-", strlen("larder-")) == 0;
+    buf_free(&name);
+    return found;
+}
+
+static int run(void *arg UNUSED, char *const *words, int count UNUSED)
+{
+    char *end;
+    long pid = strtol(words[0], &end, 10);
+    if (*end || pid <= 0 || pid > INT_MAX) {
+        say_error("reload: '%s' is not a process ID", options_redact(words[0]));
+        return EXIT_TROUBLE;
+    }
+    if (!is_server(pid)) {
+        say_error("reload: no larder-master or larder-volume has the process ID %ld", pid);
+        return EXIT_FAILED;
+    }
+    struct buf why = BUF_INIT;
+    bool reloaded = reload_request((pid_t)pid, &why);
+    if (!reloaded)
+        say_error("could not reload process %ld: %s", pid, buf_text(&why));
+    buf_free(&why);
+    return reloaded ? EXIT_WELL : EXIT_FAILED;
+}
+
+int reload_run(int argc, char **argv)
+{
+    static const struct option_spec none[1];
+    const struct option_program program = {
+        "larder reload", "PID",
+        "Tells the master or volume server with this process ID to reload its credentials and\n"
+        "certificates, as SIGHUP does, and waits for the result.\n"
+        "Exit status: 0 it was reloaded, 1 the reload failed, 2 wrong usage.",
+        none, 0};
+    return arguments_run(&program, argc, argv, 1, 1, run, NULL);
+}
