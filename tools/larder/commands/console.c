@@ -55,10 +55,12 @@ static int serve(struct console *console, struct console_options *options)
     char url[32];
     struct web *web = web_new(&options->port, routes_answer, console);
     if (!web) {
-        say_error("could not listen at 127.0.0.1:%u (--port): %s: %s", options->port,
-                  strerror(errno),
-                  errno == EADDRNOTAVAIL ? "the loopback interface is down; run 'ip link set lo up'"
-                                         : http_listen_advice(errno));
+        say_error("could not listen at 127.0.0.1:%u: %s; %s", options->port, strerror(errno),
+                  errno == EADDRINUSE
+                      ? "give another port with --port, because another program listens on this one"
+                  : errno == EADDRNOTAVAIL
+                      ? "the loopback interface is down; run 'ip link set lo up'"
+                      : http_listen_advice(errno));
         return EXIT_FAILED;
     }
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/", options->port);
