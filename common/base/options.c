@@ -485,7 +485,7 @@ static void report_mistake(const struct option_program *program, const struct ta
         count++;
     optind = 0;
     opterr = 1;
-    for (int code = 0; count == argc && code != -1 && code != '?';)
+    for (int code = 0; copy && count == argc && code != -1 && code != '?';)
         code = getopt_long_only(argc, copy, tables->letters, tables->longs, NULL);
     (void)fprintf(stderr, "Try '%s --help'.\n", program->name);
     while (count > 0)
