@@ -18,6 +18,7 @@ import rows
 import rows_base
 import rows_cpu
 import rows_masters
+import rows_reads
 import rows_s3
 import rows_shards
 import rows_tool
@@ -81,6 +82,7 @@ def main(wanted):
         if bench.base:
             rows_base.all_rows(bench)
             rows_cpu.all_rows(bench)
+            rows_reads.all_rows(bench)
         else:
             if means.nginx_path():
                 bench.nginx = means.Nginx(os.path.join(root, "nginx")).start()
