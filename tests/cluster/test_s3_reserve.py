@@ -17,7 +17,7 @@ class ReserveTest(S3Test):
                           check=False).returncode:
             self.skipTest("mounts are not allowed here")
         self.addCleanup(subprocess.run, ["umount", "-l", folder], check=True)
-        c = self.new_cluster(**with_door(volumes=0, replicas=1, subvolumes=1, start=False))
+        c = self.new_cluster(**with_door(volumes=0, replicas=1, start=False))
         c.new_volume(directory=folder, options=["--reserve", "16M"])
         c.master = c.new_master()
         c.start_master()
@@ -32,6 +32,14 @@ class ReserveTest(S3Test):
         self.assertEqual(files_of(c, key), [])
         self.ok(self.s3.put(self.b + "/other", b"v"))
         self.ok(self.s3.complete(key, upload, [PART]))
+
+    def test_upload_of_unknown_length(self):
+        c = self.small_store()
+        source = c.path("source")
+        with open(source, "wb") as file:
+            file.truncate(6 * len(PART))
+        self.expect(c.curl("/chunked", "-T", source, "-H", "Transfer-Encoding: chunked"), 507)
+        self.assertEqual(files_of(c, "/chunked"), [])
 
     def test_copy(self):
         c = self.small_store()

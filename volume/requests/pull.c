@@ -293,6 +293,8 @@ static enum status begin_value(struct pull *pull, const struct http_call *source
     http_call_each_field(source, kept_fields_collect, &pull->fields);
     if (!st)
         st = buf_ok(&pull->fields) ? writing_begin(&pull->value, &pull->flow.at) : ST_NO_MEMORY;
+    if (!st)
+        st = flow_check_space(&pull->flow, pull->length);
     if (st)
         return st;
     (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");

@@ -269,13 +269,14 @@ static enum status put_write_chunk(struct put *put)
     enum status st = ST_OK;
     if (!put->value) {
         st = writing_begin(&put->value, &put->flow.at);
-        if (!st && is_direct(put))
+        if (!st && is_direct(put)) {
             writing_bypass_cache(put->value);
+            st = flow_check_space(&put->flow, (uint64_t)put->length);
+        }
     }
     /* An upload of unknown length could not be refused at its start. */
-    if (!st && put->length < 0 &&
-        flow_admit(&put->flow, SUBVOLUME_WRITE, put->writing.len) == ST_NO_SPACE)
-        st = ST_NO_SPACE;
+    if (!st && put->length < 0)
+        st = flow_check_space(&put->flow, put->writing.len);
     if (!st && put->writing.len > 0)
         st = writing_add(put->value, put->writing.data, put->writing.len);
     if (st) {
