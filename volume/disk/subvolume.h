@@ -144,6 +144,8 @@ struct disk_owner *subvolume_owner(struct subvolume *sub);
  * errno. */
 enum { SUBVOLUME_TEMP_NAME = 64 };
 int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEMP_NAME]) MUST_CHECK;
+/* Only chooses such a name. */
+void subvolume_name_temp(struct subvolume *sub, char name[SUBVOLUME_TEMP_NAME]);
 
 /* A value of so many bytes was written: there is less room, also before the next check. */
 void subvolume_note_written(struct subvolume *sub, uint64_t bytes);

@@ -2,11 +2,10 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/buf.h"
 #include "common/base/planted.h"
-#include "volume/disk/disk.h"
-#include "volume/disk/subvolumes.h"
 #include "volume/values/backfill.h"
 #include "volume/values/checksum_file.h"
 #include "volume/values/checksums.h"
@@ -17,7 +16,6 @@ struct block_reader {
     struct backfills *backfills;
     const struct store_at *at;
     const struct store_value *value;
-    const struct disk *disk;
     int file;                  /* the checksum file, or -1 */
     struct backfill *backfill; /* the source of the checksums once the file has proved unusable */
     uint64_t page_number;      /* of the page below, or NO_PAGE */
@@ -33,7 +31,6 @@ struct block_reader *block_reader_new(struct backfills *backfills, const struct 
             .backfills = backfills,
             .at = at,
             .value = value,
-            .disk = subvolume_disk(subvolumes_find(at->all, at->subvolume)),
             .file = checksum_file_open(at, value->attributes.md5, value->size),
             .page_number = NO_PAGE};
     return reader;
@@ -44,7 +41,7 @@ void block_reader_free(struct block_reader *reader)
     if (!reader)
         return;
     if (reader->file >= 0)
-        (void)reader->disk->close(reader->file);
+        (void)close(reader->file);
     backfill_leave(reader->backfill);
     free(reader);
 }
@@ -58,8 +55,7 @@ static bool load_page(struct block_reader *reader, uint64_t number)
     reader->page_number = NO_PAGE;
     if (reader->backfill)
         memcpy(reader->page, backfill_checksums(reader->backfill)->data + offset, CHECKSUM_PAGE);
-    else if (reader->disk->read(reader->file, reader->page, CHECKSUM_PAGE, offset) !=
-                 CHECKSUM_PAGE ||
+    else if (pread(reader->file, reader->page, CHECKSUM_PAGE, (off_t)offset) != CHECKSUM_PAGE ||
              !checksums_page_is_intact(reader->page, number))
         return false;
     reader->page_number = number;

@@ -20,6 +20,7 @@ struct store_at;
 
 /* A checksum file that is being written. It starts as all zeros. */
 struct checksum_draft {
+    const int *root; /* optional: the directory of the subvolume, if the writer keeps it open */
     char temp[SUBVOLUME_TEMP_NAME]; /* empty while there is no temporary file */
     bool failed;
 };

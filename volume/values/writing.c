@@ -89,6 +89,7 @@ enum status writing_begin(struct writing **writing, const struct store_at *at)
     if (w->root < 0)
         goto no_root;
     w->disk = subvolume_disk(w->sub);
+    w->sums_file.root = &w->root;
     w->fd = subvolume_make_temp(w->sub, w->root, w->temp);
     w->has_temp = w->fd >= 0;
     if (w->has_temp) {
