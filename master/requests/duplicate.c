@@ -18,6 +18,7 @@
 #include "master/requests/flows.h"
 #include "master/requests/put.h"
 #include "master/requests/reader.h"
+#include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 
 enum status duplicate_fields(struct put_order *put, const struct stored *of,
@@ -54,6 +55,9 @@ struct duplicate {
 static void duplicate_stored(void *arg, enum status st, const char *why, const char *md5)
 {
     struct duplicate *copy = arg;
+    char text[SHARDS_WHY];
+    if (st == ST_LAGGING && !why)
+        why = shards_why_untrusted(copy->worker->master->shards, text);
     if (!st) {
         http_reply_field(copy->req, "Content-Md5", md5);
         http_reply(copy->req, 201, NULL, 0);
