@@ -36,14 +36,15 @@ static bool wait_look(const struct wait *wait)
 {
     struct shards *shards = wait->worker->master->shards;
     (void)shards_hold(shards);
-    bool in_vain = shards->restored || loop_now_ms() >= wait->until_ms;
+    bool late = loop_now_ms() >= wait->until_ms;
+    bool in_vain = shards->restored || late;
     shards_release(shards);
     enum index_doubt doubt = shards_doubt(shards);
     /* A master of a cluster starts with an empty index and fills it from the log, so the volumes
      * may accept it at their next check although they refused it at the last one. */
     bool may_pass = doubt == DOUBT_ASKING || wait->worker->master->cluster;
-    if (doubt >= DOUBT_ASKING && (in_vain || !may_pass))
-        return wait->look(wait, ST_LAGGING);
+    if (doubt >= DOUBT_ASKING)
+        return wait->look(wait, late || !may_pass ? ST_LAGGING : ST_OK);
     return wait->look(wait, in_vain ? ST_SHARD : ST_OK);
 }
 
