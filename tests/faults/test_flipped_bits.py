@@ -84,7 +84,8 @@ class FlippedBitsTest(S3Test):
             upload = self.upload(key, parts)
             paths = files_of(self.c, "/admin/s3/p" + self.b)
             for part, volume in zip(parts, self.rng.sample(self.c.volumes, 2)):
-                path, = (p for p in paths if p.startswith(volume.dir + "/") and os.path.getsize(p) == len(part))
+                here = [p for p in paths if p.startswith(volume.dir + "/")]
+                path, = (p for p in here if os.path.getsize(p) == len(part))
                 damage(path, self.rng, "flip")
             self.ok(self.s3.complete(key, upload, parts))
             self.has(key, data)

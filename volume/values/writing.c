@@ -34,6 +34,7 @@
 #include "volume/disk/owner.h"
 #include "volume/disk/parents.h"
 #include "volume/disk/subvolume.h"
+#include "volume/disk/subvolumes.h"
 #include "volume/values/checksum_file.h"
 #include "volume/values/checksums.h"
 
@@ -164,12 +165,19 @@ static void hash(struct writing *w, const void *data, size_t len)
     checksum_file_spill(&w->sums_file, w->at, checksums_output(w->sums));
 }
 
-/* Free space is measured only once per second. Counting a large object while it grows keeps a fast
- * writer from running through the reserve in between. */
+static void count_on_same_disk(void *arg, struct subvolume *sub)
+{
+    const struct writing *w = arg;
+    if (subvolume_device(sub) == subvolume_device(w->sub))
+        subvolume_note_written(sub, w->written - w->counted);
+}
+
+/* Free space is measured only once per second. Counting a large object while it grows, for every
+ * subvolume on its file system, keeps fast writers from running through the reserve in between. */
 static enum status wrote(struct writing *w)
 {
     if (w->written - w->counted >= SPREAD_BYTES) {
-        subvolume_note_written(w->sub, w->written - w->counted);
+        subvolumes_each(w->at->all, count_on_same_disk, w);
         w->counted = w->written;
     }
     return spread(w);
