@@ -71,6 +71,9 @@ class VerdictTest(ClusterTest):
         self.assertEqual(c.larder("scrub", "--wait").returncode, 0)
         poll("the master knows", 20 * SLOW,
              lambda: fetch("GET", c.url + "/admin/ready").body != b"ready\n")
+        # The corrupt replica counts as missing until it has been repaired.
+        poll("the replica is back", 20 * SLOW, lambda: c.files(c.volumes[0]))
+        self.assertEqual(c.larder("repair", "--wait").returncode, 0)
         first, _ = self.verdict(c, 0)
         self.assertEqual(first, "ready, but 1 damaged value was set aside (%s)" % c.names()[0])
 
