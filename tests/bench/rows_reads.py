@@ -1,16 +1,18 @@
 """Compares reads of a large object with an earlier build (BASE=), to show what block checksums cost."""
+import contextlib
 import os
 import random
+import socket
 import subprocess
 import time
 
 import means
-from means import MIB
+from means import MIB, Failed
 from rows import Row
 from rows_cpu import process_cpu_seconds
 
 SIZE = 256 * MIB
-RANGE, RANGES, CLIENTS = 64 * 1024, 6000, 8
+RANGE, RANGES, CLIENTS = 64 * 1024, 16000, 8
 
 
 class Reader:
@@ -18,12 +20,11 @@ class Reader:
 
     def __init__(self, folder, programs):
         self.store = means.Store(folder, "none", 1, programs=programs)
-        self.config = os.path.join(folder, "ranges")
-        self.url = None
+        self.url = self.path = None
 
     def start(self):
         self.store.start()
-        source = self.config + ".object"
+        source = self.store.dir + "/object"
         with open(source, "wb") as file:
             for _ in range(SIZE // MIB):
                 file.write(os.urandom(MIB))
@@ -32,10 +33,6 @@ class Reader:
         self.url = subprocess.run(["curl", "-sSf", "-w", "%{redirect_url}", self.store.url + "/large"],
                                   check=True, capture_output=True, text=True).stdout
         self.path = self.store.volumes[0].dir + "/" + self.url.split("/", 3)[3]
-        starts = random.Random(1).sample(range(SIZE - RANGE), RANGES)  # not aligned to blocks
-        with open(self.config, "w") as file:
-            file.write("next\n".join(f'url = "{self.url}"\nrange = {start}-{start + RANGE - 1}\n'
-                                     f'output = "{os.devnull}"\nfail\n' for start in starts))
 
     def whole_read_cpu(self, first):
         """Returns the volume server's CPU time for one GET, in milliseconds."""
@@ -59,10 +56,34 @@ class Reader:
         if not self.url:
             self.start()
         self.get()
-        began = time.monotonic()
-        subprocess.run(["curl", "--no-progress-meter", "--fail-early", "--parallel", "--parallel-immediate",
-                        "--parallel-max", str(CLIENTS), "-K", self.config], check=True)
-        return RANGES / (time.monotonic() - began)
+        volume = self.store.volumes[0]
+        target = self.path[len(volume.dir):]
+        requests = [f"GET {target} HTTP/1.1\r\nHost: x\r\nRange: bytes={at}-{at + RANGE - 1}\r\n\r\n".encode()
+                    for at in random.Random(1).sample(range(SIZE - RANGE), RANGES)]  # not aligned to blocks
+        buffer = bytearray(2 * RANGE)
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(socket.create_connection(("127.0.0.1", volume.port), 30))
+                       for _ in range(CLIENTS)]
+            began = time.monotonic()
+            for number in range(RANGES + CLIENTS):
+                client = clients[number % CLIENTS]
+                if number >= CLIENTS:
+                    receive_range(client, buffer)
+                if number < RANGES:
+                    client.sendall(requests[number])
+            return RANGES / (time.monotonic() - began)
+
+
+def receive_range(client, buffer):
+    """Uses the socket directly, because an HTTP library would be slower than the server."""
+    got, end = 0, len(buffer)
+    while got < end:
+        more = client.recv_into(memoryview(buffer)[got:end])
+        got += more
+        if not more or not buffer.startswith(b"HTTP/1.1 206"):
+            raise Failed(f"unexpected response: {bytes(buffer[:100])}")
+        if (headers := buffer.find(b"\r\n\r\n", 0, got)) >= 0:
+            end = headers + 4 + RANGE
 
 
 def all_rows(b):
