@@ -596,7 +596,7 @@ static const char *advice_for(const char *why)
                "no firewall blocks the port";
     if (strstr(why, "no answer in time"))
         return ". It accepts connections but does not respond: check whether it is suspended or "
-               "overloaded";
+               "overloaded, or name another master with -m URL";
     return ". Check the address in -m URL or LARDER_MASTER, and the master's log";
 }
 
