@@ -55,6 +55,8 @@ class UpgradeTest(ShardsTest):
         for key, value in VALUES.items():
             answer = self.expect(store.get(key), 200)
             self.assertEqual((answer.body, answer.headers["content-type"]), (value, "text/odd"), key)
+        tail = self.expect(store.get("/large", Range="bytes=-300"), 206)
+        self.assertEqual(tail.body, VALUES["/large"][-300:])
         self.assertEqual(set(store.list()["keys"]), set(VALUES))
         self.assertEqual(store.list(what="unlinked")["keys"], ["/unlinked"])
         store.wait_idle()
