@@ -50,6 +50,7 @@ struct reader {
     size_t rest_used;
     enum status md5_error; /* set if the MD5 could not be computed; the copy is not to blame */
     bool responded;        /* the current call has delivered bytes */
+    bool declined;         /* its replica may be intact, but cannot continue a read */
     bool resumable;        /* all bytes received so far are known to be intact */
     bool in_sink, freed;   /* from within the sink: it is to go when that has returned */
 };
@@ -121,7 +122,10 @@ static bool arrived(void *arg, const char *data, size_t len)
     struct reader *reader = arg;
     if (!reader->responded) {
         bool verified = http_call_field(reader->call, "Larder-Verified") != NULL;
-        if (!is_wanted(reader, reader->call) || (reader->received && !verified))
+        if (!is_wanted(reader, reader->call))
+            return false;
+        reader->declined = reader->received && !verified;
+        if (reader->declined)
             return false;
         reader->responded = true;
         reader->resumable = verified && reader->spec.value->rec.md5[0];
@@ -168,7 +172,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
         reader_free(&reader->source);
         return;
     }
-    if (reader->received < reader->spec.length && !reader->md5_error)
+    if (reader->received < reader->spec.length && !reader->md5_error && !reader->declined)
         report_failure(reader, http_call_status(call), st);
     turned(reader);
 }
@@ -190,7 +194,7 @@ static enum status ask_next(struct reader *reader)
         .stall_ms = STALL_MS + (verify_ms < VERIFY_MAX_MS ? (unsigned)verify_ms : VERIFY_MAX_MS)};
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64,
                    of->offset + reader->received, of->offset + of->length - 1);
-    reader->responded = false;
+    reader->responded = reader->declined = false;
     reader->place = stored_next_place(of->worker, of->value, spec.small, &reader->tried);
     if (!reader->place)
         return ST_UNAVAILABLE;

@@ -205,6 +205,10 @@ static bool output_finish(struct output *output)
  * on tries that bring nothing. */
 enum { TRIES = 8, PAUSE_MS = 200, CONNECT_MS = 3000, STALL_MS = 20 * 1000, TAG = 100 };
 
+/* A volume server reads all of an object that has no block checksums before it responds. Each
+ * timeout therefore doubles the next one, up to this many times. */
+enum { STALL_DOUBLINGS = 4 };
+
 enum get_outcome {
     GET_DONE,
     GET_AGAIN, /* another copy may do */
@@ -223,6 +227,7 @@ struct get {
     struct md5 *md5;          /* of what is in the output */
     uint64_t have;            /* bytes there; the next answer goes on behind them */
     uint64_t skip;            /* of the answer that comes in, as they are there already */
+    unsigned timeouts;        /* at most STALL_DOUBLINGS */
     bool begun;               /* a byte of that answer came */
     bool joined;              /* what is there is of several answers */
     char tag[TAG];            /* the entity tag of what is there; "": none */
@@ -394,13 +399,15 @@ static enum get_outcome get_fetch(struct get *get)
                                         .write = take_piece,
                                         .arg = get,
                                         .connect_timeout_ms = CONNECT_MS,
-                                        .stall_ms = STALL_MS};
+                                        .stall_ms = (unsigned)STALL_MS << get->timeouts};
     if (!buf_ok(&get->location) || (!get->have && !forget(get)))
         return GET_FAILED;
     get->joined = get->have > 0;
     get->skip = 0;
     get->begun = false;
     enum status st = http_fetch(get->fetcher, &spec);
+    if (st == ST_PEER_TIMEOUT && get->timeouts < STALL_DOUBLINGS)
+        get->timeouts++;
     if (get->output_failed || interrupt_seen())
         return GET_FAILED;
     int http = st ? 0 : http_fetch_status(get->fetcher);
