@@ -156,6 +156,8 @@ enum status checksum_read_request(struct checksum_request *request, const struct
     for (size_t i = 0; i < head->field_count && !st; i++) {
         const char *name = head->fields[i].name, *text = head->fields[i].value;
         const char *suffix = header_suffix(name);
+        if (!*text) /* some clients send options that are not set as empty headers */
+            continue;
         if (!strcasecmp(name, "x-amz-trailer") ||
             (!strcasecmp(name, "Trailer") && header_suffix(text))) {
             st = read_value(request, header_suffix(text) ? header_suffix(text) : "", NULL, why);

@@ -186,6 +186,16 @@ void s3_answer_change(struct s3 *s3, int status)
         s3_answer(s3, status);
 }
 
+void s3_keep_bucket(struct s3 *s3, edit_done *done)
+{
+    bool unmarked = s3->bucket_unmarked;
+    s3->bucket_unmarked = false;
+    if (unmarked)
+        change_mark(s3, true, done, s3);
+    else
+        done(s3, ST_OK, NULL, NULL);
+}
+
 void s3_head_bucket(struct s3 *s3)
 {
     http_reply_field(s3->req, "x-amz-bucket-region", "us-east-1");

@@ -602,10 +602,10 @@ void s3_complete_upload(struct s3 *s3)
     struct complete *complete = s3_state(s3, sizeof *complete, complete_clear);
     if (!complete)
         return;
-    complete->has_size = size != NULL;
+    complete->has_size = size && *size;
     if (!s3_name_upload(s3, &complete->upload.key))
         s3_refuse(s3, S3_NoSuchUpload, NULL);
-    else if (size && !input_is_number(size, &complete->size))
+    else if (complete->has_size && !input_is_number(size, &complete->size))
         s3_refuse(s3, S3_InvalidArgument, "x-amz-mp-object-size must be a number of bytes");
     else if (s3_read_checksum(s3, &complete->request))
         s3_read_document(s3, &document);

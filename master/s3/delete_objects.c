@@ -31,16 +31,28 @@ static void object_deleted(void *s3, enum status st, const char *why, const char
         s3_fail_writing(s3, st, st == ST_NOT_FOUND ? NULL : why);
 }
 
+static void delete_object(void *arg, enum status st UNUSED, const char *why UNUSED,
+                          const char *md5 UNUSED)
+{
+    struct s3 *s3 = arg;
+    s3_edit(s3, &s3->key, NULL, object_deleted, s3);
+}
+
+/* A conditional request may still be refused, and must then have changed nothing. */
 void s3_delete_object(struct s3 *s3)
 {
-    s3_edit(s3, &s3->key, NULL, object_deleted, s3);
+    if (s3_field(s3, "If-Match") || s3_field(s3, "If-None-Match") ||
+        s3_field(s3, "If-Unmodified-Since"))
+        delete_object(s3, ST_OK, NULL, NULL);
+    else
+        s3_keep_bucket(s3, delete_object);
 }
 
 struct deleting {
     struct s3 *s3;
     struct removal removal;
     unsigned count;
-    bool quiet, changed;
+    bool quiet;
     /* Of the <Object> that is being read: */
     struct buf key, match;
     enum s3_error error;
@@ -111,7 +123,6 @@ static void each_deleted(void *arg, const char *key, enum status st, const char 
 {
     struct deleting *deleting = arg;
     struct s3 *s3 = deleting->s3;
-    deleting->changed |= !st;
     if (st) {
         tell_error(s3, key, s3_error_of(st), why ? why : s3_why(st));
     } else if (!deleting->quiet) {
@@ -126,17 +137,25 @@ static void all_deleted(void *arg, enum status st)
     const struct deleting *deleting = arg;
     if (st)
         s3_fail(deleting->s3, st, NULL);
-    else if (deleting->changed)
-        s3_answer_change(deleting->s3, 200);
     else
         s3_answer(deleting->s3, 200);
+}
+
+static void start_removal(void *s3, enum status st UNUSED, const char *why UNUSED,
+                          const char *md5 UNUSED)
+{
+    struct deleting *deleting = ((struct s3 *)s3)->state;
+    removal_start(&deleting->removal);
 }
 
 static void document_read(void *state)
 {
     struct deleting *deleting = state;
     s3_may_take_long(deleting->s3);
-    removal_start(&deleting->removal);
+    if (deleting->removal.list.len)
+        s3_keep_bucket(deleting->s3, start_removal);
+    else
+        removal_start(&deleting->removal);
 }
 
 void s3_delete_objects(struct s3 *s3)

@@ -55,7 +55,7 @@ static const struct s3_operation operations[] = {
     {ON_OBJECT, HTTP_PUT, "partNumber", WRITES, s3_upload_part, "", CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, "acl", WRITES | VALUE, s3_put_acl, VERSION, CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY, s3_put_object, VERSION, CONDITIONS CHECKSUMS},
-    {ON_OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload, "", CHECKSUMS},
+    {ON_OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload, "", CONDITIONS CHECKSUMS},
     {ON_OBJECT, HTTP_POST, "uploadId", WRITES | AT_KEY, s3_complete_upload, "",
      CONDITIONS CHECKSUMS "x-amz-mp-object-size "},
     {ON_OBJECT, HTTP_DELETE, "uploadId", WRITES, s3_abort_upload, "", ""},

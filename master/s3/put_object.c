@@ -244,6 +244,15 @@ static void take_body(struct writing *writing)
     }
 }
 
+static bool object_satisfies(const struct stored *of, const struct conditions *conditions)
+{
+    char etag[META_ETAG];
+    uint64_t offset, length;
+    meta_etag(&of->meta, of->rec.md5, etag);
+    return conditions_status(conditions, etag, (time_t)(of->meta.time_ms / 1000), of->meta.size,
+                             &offset, &length) == 200;
+}
+
 static bool conditions_hold(struct s3 *s3, const struct stored *of)
 {
     const struct conditions conditions = {
@@ -252,11 +261,7 @@ static bool conditions_hold(struct s3 *s3, const struct stored *of)
         .if_modified_since = s3_field(s3, "x-amz-copy-source-if-modified-since"),
         .if_unmodified_since = s3_field(s3, "x-amz-copy-source-if-unmodified-since"),
     };
-    char etag[META_ETAG];
-    uint64_t offset, length;
-    meta_etag(&of->meta, of->rec.md5, etag);
-    return conditions_status(&conditions, etag, (time_t)(of->meta.time_ms / 1000), of->meta.size,
-                             &offset, &length) == 200;
+    return object_satisfies(of, &conditions);
 }
 
 /* "bytes=FIRST-LAST", and no other form. */
@@ -275,7 +280,7 @@ static enum s3_error read_range(const char *range, struct reader_spec *spec)
 static bool directive_is(const struct s3 *s3, const char *word)
 {
     const char *directive = s3_field(s3, "x-amz-metadata-directive");
-    return !strcasecmp(directive ? directive : "COPY", word);
+    return !strcasecmp(directive && *directive ? directive : "COPY", word);
 }
 
 static void copy(void *arg, enum status st)
@@ -411,10 +416,6 @@ static void begin(struct s3 *s3, unsigned kind, const struct key *key)
         writing->put.note = note_checksum;
     if (kind != UPLOAD && !source) {
         take_body(writing);
-    } else if (source && http_request_body_length(s3->req) > 0) {
-        s3_refuse(s3, S3_InvalidRequest,
-                  "the request has both x-amz-copy-source and a body, which would be discarded; "
-                  "send only one of them");
     } else if (s3_read_checksum(s3, &writing->named)) {
         if (kind == UPLOAD)
             write_marker(writing);
@@ -444,9 +445,50 @@ static void create_upload(void *arg, enum status st)
         s3_fail(s3, ST_IO, "the kernel gives no random bytes");
 }
 
+struct upload_condition {
+    struct s3 *s3;
+    struct stored current;
+};
+
+static void upload_condition_clear(void *state)
+{
+    stored_free(&((struct upload_condition *)state)->current);
+}
+
+/* As in MinIO, whose clients rely on it, the conditions are checked when the upload is created. */
+static void check_upload_condition(void *arg, enum status st)
+{
+    const struct upload_condition *condition = arg;
+    const struct stored *current = &condition->current;
+    struct s3 *s3 = condition->s3;
+    const struct conditions conditions = {
+        .if_match = s3_quoted(s3_field(s3, "If-Match"), s3->match),
+        .if_none_match = s3_quoted(s3_field(s3, "If-None-Match"), s3->none_match),
+        .if_unmodified_since = s3_field(s3, "If-Unmodified-Since"),
+    };
+    if (!st && !object_satisfies(current, &conditions))
+        s3_fail(s3, ST_CONDITION, NULL);
+    else if (st == ST_NOT_FOUND && conditions.if_match)
+        s3_fail(s3, st, NULL);
+    else
+        create_upload(s3, !st && s3->worker->master->config->s3_overwrite ? ST_NOT_FOUND : st);
+}
+
+static void create_upload_if(struct s3 *s3)
+{
+    struct upload_condition *condition = s3_state(s3, sizeof *condition, upload_condition_clear);
+    if (!condition)
+        return;
+    condition->current.key = s3->key;
+    stored_find(s3->worker, &condition->current, check_upload_condition, condition);
+}
+
 void s3_create_upload(struct s3 *s3)
 {
-    if (s3->worker->master->config->s3_overwrite)
+    if (s3_field(s3, "If-Match") || s3_field(s3, "If-None-Match") ||
+        s3_field(s3, "If-Unmodified-Since"))
+        create_upload_if(s3);
+    else if (s3->worker->master->config->s3_overwrite)
         create_upload(s3, ST_NOT_FOUND);
     else
         stored_check(s3->worker, &s3->key, create_upload, s3);

@@ -41,7 +41,6 @@ class AllowListTest(S3Test):
             self.unsupported(s3.post(k, None, {name: value}, uploads=""), name)
             self.unsupported(s3.copy(k, self.b + "/copy", {name: value}), name)
         self.unsupported(s3.put(self.b + "-new", None, {"x-amz-bucket-object-lock-enabled": "true"}), "lock")
-        self.unsupported(s3.post(k, None, {"If-None-Match": "*"}, uploads=""), "if-none-match")
         self.unsupported(s3.get(k, {"x-amz-server-side-encryption-customer-key": "k"}), "customer-key")
         self.refused(s3.put(self.b + "/copy", b"body", {"x-amz-copy-source": k}), 400, "InvalidRequest")
         self.expect(s3.head(self.b + "/copy"), 404)

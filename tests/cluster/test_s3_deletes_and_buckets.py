@@ -48,6 +48,15 @@ class RefusalTest(S3Test):
         self.ok(s3.put(name, form % b"<LocationConstraint>eu-west-1</LocationConstraint>"))
         self.ok(s3.put(name, b"0\r\n\r\n", {"Transfer-Encoding": "chunked"}))
 
+    def test_conditions_when_an_upload_is_created(self):
+        s3, key = self.s3, self.b + "/k"
+        self.refused(s3.post(key, None, {"If-Match": '"0"'}, uploads=""), 404, "NoSuchKey")
+        self.upload(key, fields={"If-None-Match": "*", "x-amz-checksum-algorithm": ""})
+        tag = self.ok(s3.put(key, b"v")).headers["etag"]
+        self.upload(key, fields={"If-Match": tag})
+        for condition in {"If-None-Match": "*"}, {"If-Match": '"0"'}:
+            self.refused(s3.post(key, None, condition, uploads=""), 412, "PreconditionFailed")
+
     def test_a_refused_request_writes_no_bucket_marker(self):
         s3, marker = self.s3, "/admin/s3/b/native"
         self.cluster.put("/native/k", b"v")
