@@ -238,6 +238,12 @@ class LimitsTest(WatchTest):
         c.wait_idle()
         c.master.stop()
         poll("the watch has ended", 10, lambda: watch.ended)
+        # The master records the disks that those writes created at its next health check, which
+        # advances the sequence. Let that happen before the restart that is examined.
+        c.start_master()
+        c.wait_idle()
+        c.master.stop()
+        c.client.close()
         c.start_master()
         now = c.admin("/admin/status")["sequence"]
         self.assertEqual(self.watch(c, since=now).status, 200)
