@@ -4,8 +4,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "tests/unit/suite.h"
@@ -49,9 +53,40 @@ START_TEST(sync_of_a_directory_after_a_shutdown)
 }
 END_TEST
 
+/* Makes cachestat(2) fail in this process, as it does before Linux 6.5. */
+static void remove_cachestat(void)
+{
+    enum { CACHESTAT = 451 };
+    struct sock_filter filter[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CACHESTAT, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+    struct sock_fprog program = {sizeof filter / sizeof filter[0], filter};
+    ck_assert_int_eq(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
+    ck_assert_int_eq(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program), 0);
+}
+
+/* A hole that nobody has read is not in the page cache. */
+START_TEST(page_cache_without_cachestat)
+{
+    enum { SIZE = 1024 * 1024 };
+    FILE *file = tmpfile();
+    ck_assert_ptr_nonnull(file);
+    int fd = fileno(file);
+    ck_assert_int_eq(write(fd, "x", 1), 1);
+    ck_assert_int_eq(ftruncate(fd, SIZE), 0);
+    remove_cachestat();
+    ck_assert_int_eq(disk_real.cached(fd, 0, 1), 1);
+    ck_assert_int_eq(disk_real.cached(fd, 0, SIZE), 0);
+    (void)fclose(file);
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {sync_of_a_directory_after_a_shutdown, NULL};
+    const TTest *const tests[] = {sync_of_a_directory_after_a_shutdown,
+                                  page_cache_without_cachestat, NULL};
     Suite *suite = suite_create("volume disk");
     suite_case(suite, "disk", tests);
     return suite_run(suite);
