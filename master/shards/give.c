@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/base/planted.h"
 #include "common/base/pool.h"
 #include "common/format/entry.h"
 #include "common/http/http_client.h"
@@ -451,8 +452,8 @@ static void begin_batch(void *arg)
     giver->parts = giver->map ? calloc(map->count, sizeof *giver->parts) : NULL;
     for (size_t i = 0; giver->parts && is_in_flight(map) && i < map->count; i++) {
         const struct shard_news *news = &giver->shards->peers[i].news;
-        giver->parts[i].has_it =
-            news->number == map->number && !news->astray && !strcmp(news->taken, map->sent);
+        giver->parts[i].has_it = news->number == map->number && !news->astray &&
+                                 !strcmp(news->taken, map->sent) && !planted("take-twice");
     }
     shards_release(giver->shards);
     if (!giver->map)
