@@ -110,6 +110,7 @@ class RestoredIndexTest(BackupTest):
         c = self.grown_store()
         self.start_restored(c, c.path("backup"))
         self.expect(c.get("/new"), 503)
+        self.assertIn(b"restored", self.run_tool(c, 1, "stat", "/new").stderr)
         c.volumes[1].stop()
         self.assertIn(c.volumes[1].address.encode(), self.run_tool(c, 2, "verify", "--repair").stderr)
         c.volumes[1].start()

@@ -34,6 +34,7 @@
 #include "common/format/scheme.h"
 #include "common/format/shard_map.h"
 #include "common/http/http_fetch.h"
+#include "common/http/http_tls.h"
 #include "tools/larder/bench/benchclient.h"
 #include "tools/larder/bench/benchplan.h"
 #include "tools/larder/bench/benchreport.h"
@@ -311,7 +312,11 @@ static bool server_is_there(struct run *run)
     const char *why = benchserver_resolve(&run->server, host, strlen(host));
     if (!why)
         why = benchserver_try(&run->server, ms > 60000 ? 60000 : ms);
-    if (why)
+    if (why && !strncmp(why, HTTP_TLS_FAULT, strlen(HTTP_TLS_FAULT)))
+        say_error("bench: no secure connection to %s: %s. Check --tls-ca, the host name, and "
+                  "whether the server uses TLS",
+                  host, why);
+    else if (why)
         say_error("bench: no connection to %s%s: %s. Is it running, and is the address right?",
                   url_scheme(), host, why);
     return !why;

@@ -122,8 +122,17 @@ static void print_rest(const struct info *info)
             record->garbage.list[i].generation);
 }
 
-/* A key without a record is told in client_explain()'s words, with the master's 404 as the reason.
- */
+/* A restored index has no record of newer keys, although they may exist. Only an ordinary read
+ * tells the two cases apart: it gets 503 instead of 404. */
+static void explain_missing(struct client *client, const char *master, const struct key *key)
+{
+    struct client *reader = client_new(master);
+    bool unknown = reader && !client_key_request(reader, "GET", key, "?redirect") &&
+                   client_status(reader) == 503;
+    client_explain(unknown ? reader : client, ST_OK, "find", key);
+    client_free(reader);
+}
+
 static int stat_key(const char *master, const struct key *key)
 {
     struct info info;
@@ -136,7 +145,7 @@ static int stat_key(const char *master, const struct key *key)
         enum status st = info_fetch(client, key, &info);
         result = EXIT_FAILED;
         if (st == ST_NOT_FOUND) {
-            client_explain(client, ST_OK, "find", key);
+            explain_missing(client, master, key);
         } else if (!st && !inventory_fetch(&volumes, client, NULL)) {
             print_record(&info);
             if (print_copies(fetcher, volumes, &info))
