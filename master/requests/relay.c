@@ -19,6 +19,7 @@
 #include "master/requests/flows.h"
 #include "master/requests/reader.h"
 #include "master/requests/sandbox.h"
+#include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 
 enum { TRIES = 3 }; /* with a key that is replaced under the reader's hands */
@@ -196,7 +197,10 @@ static void plain_describe(void *arg, const struct stored *value, char *lines, i
 static void plain_over(void *arg, enum status st)
 {
     struct plain *plain = arg;
-    if (st == ST_NOT_FOUND && plain->worker->master->config->fallback_url[0])
+    char why[SHARDS_WHY];
+    if (st == ST_LAGGING)
+        http_reply_status(plain->req, st, shards_why_untrusted(plain->worker->master->shards, why));
+    else if (st == ST_NOT_FOUND && plain->worker->master->config->fallback_url[0])
         route_by_key(plain->worker, plain->req, &plain->key, get_start);
     else if (st)
         http_reply_status(plain->req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
