@@ -27,6 +27,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/crypto.h"
 #include "common/base/log.h"
 #include "common/format/kept_fields.h"
 #include "common/http/http_server.h"
@@ -62,6 +63,8 @@ struct put {
     struct buf fields; /* that stay with the value (kept_fields.h) */
     struct buf why;    /* of a refusal that is this key's, or value's; empty: none */
     uint64_t received;
+    struct crypto_hash *sha256; /* only if a native request names the SHA-256 of its body */
+    unsigned char named_sha256[SHA256_SIZE];
     /* Of an order, which gives way while its source pauses: */
     enum { HOLDING, LEAVING, AWAY, RETURNING } lock;
     struct loop_timer *pause;
@@ -98,6 +101,29 @@ static bool may_be_empty(const struct http_request *req)
     return empty && strcmp(empty, "1") == 0;
 }
 
+/* The hash of an empty body is not checked: some versions of curl sign every upload with it. */
+static enum status read_sha256(struct put *put)
+{
+    static const char of_nothing[] =
+        "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+    const char *named = http_request_field(put->edit.req, "x-amz-content-sha256");
+    if (!named || put->sha256 || !strcmp(named, of_nothing) ||
+        !crypto_unhex(named, put->named_sha256))
+        return ST_OK;
+    if (!http_request_has_body(put->edit.req))
+        return ST_PAYLOAD_HASH;
+    put->sha256 = crypto_hash_new(CRYPTO_SHA256);
+    return put->sha256 ? ST_OK : ST_NO_MEMORY;
+}
+
+static enum status check_sha256(const struct put *put)
+{
+    unsigned char digest[SHA256_SIZE];
+    if (!crypto_hash_end(put->sha256, digest))
+        return ST_NO_MEMORY;
+    return crypto_equal(digest, put->named_sha256, sizeof digest) ? ST_OK : ST_PAYLOAD_HASH;
+}
+
 /* What a request of the plain API orders. */
 static enum status read_head(struct put *put)
 {
@@ -107,7 +133,7 @@ static enum status read_head(struct put *put)
         return ST_LENGTH_REQUIRED;
     if (md5 && md5_parse(md5, put->value.md5))
         return ST_BAD_REQUEST;
-    enum status st = ST_OK;
+    enum status st = read_sha256(put);
     for (size_t i = 0; i < KEPT_HTTP && !st; i++)
         st = kept_fields_add(&put->fields, kept_fields[i], http_request_field(req, kept_fields[i]));
     put->length = http_request_has_body(req) ? http_request_body_length(req) : 0;
@@ -248,7 +274,7 @@ static enum status start_replicas(struct put *put)
         .fields = put->value.fields,
         .digest = put->digest,
         .expected_md5 = put->value.md5[0] ? put->value.md5 : NULL,
-        .checked_late = put->value.source != NULL,
+        .checked_late = put->value.source || put->sha256,
         .parts = put->value.parts,
         .room = put_room,
         .done = put_replicated,
@@ -287,6 +313,8 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
     }
     size_t taken = replicate_data(put->rep, data, len);
     put->received += taken;
+    if (put->sha256)
+        crypto_hash_add(put->sha256, data, taken);
     put->starved = taken < len;
     if (limit && put->received > limit) { /* a chunked body did not say so before */
         put_end(put, ST_TOO_LARGE);
@@ -300,6 +328,8 @@ static void put_body_ended(void *arg, enum status st)
     struct put *put = arg;
     if (!st && put->received == 0 && put->edit.req && !may_be_empty(put->edit.req))
         st = ST_LENGTH_REQUIRED; /* chunked, and empty */
+    if (!st && put->sha256)
+        st = check_sha256(put);
     put->ended = true;
     if (st)
         put_end(put, st);
@@ -531,6 +561,7 @@ static void put_free(void *arg)
 {
     struct put *put = arg;
     replicate_free(put->rep);
+    crypto_hash_free(put->sha256);
     buf_free(&put->fields);
     buf_free(&put->why);
     buf_free(&put->part);

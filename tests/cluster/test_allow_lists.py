@@ -1,11 +1,22 @@
 """A request is carried out as asked or refused, on the S3 endpoint and on the native API."""
 from harness import SLOW, md5, poll
 from masters import MastersTest
-from s3 import S3Test, text
+from s3 import S3Test, sha256, text
 from test_31_s3_rights import ROOT, Doors, credentials
 
 LOCK = {"x_amz_object_lock_mode": "COMPLIANCE", "x_amz_object_lock_retain_until_date": "2099-01-01T00:00:00Z"}
 PLACEHOLDER = {"x_amz_checksum_crc32": "AAAAAA==", "x_amz_sdk_checksum_algorithm": "CRC32"}
+
+
+class BodyHashTest(S3Test):
+    def test_the_native_api_verifies_it(self):
+        c = self.store()
+        for number, body in enumerate((b"small", bytes(3 << 20))):
+            key = "/hashed/%d" % number
+            self.expect(c.put(key, body, x_amz_content_sha256="0" * 64), 400)
+            self.expect(c.get(key), 404)
+            self.soon(lambda key=key, body=body: c.put(key, body, x_amz_content_sha256=sha256(body)), 201)
+        self.expect(c.put("/hashed/curl", b"v", x_amz_content_sha256=sha256(b"")), 201)
 
 
 class AllowListTest(S3Test):
