@@ -131,7 +131,8 @@ static void edit_elsewhere(struct edit *edit)
 static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
-    if (shards_doubt(master->shards) > DOUBT_ASKING) { /* this is not the index of the volumes */
+    enum index_doubt doubt = shards_doubt(master->shards);
+    if (doubt == DOUBT_NO_QUORUM || doubt > DOUBT_ASKING) { /* this may be the wrong index */
         edit_end(edit, ST_UNAVAILABLE, NULL);
         return;
     }
@@ -319,6 +320,9 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     char text[VERDICT_TEXT];
     if (edit->locked)
         keylock_release(master->locks, &edit->key);
+    /* The verdict would begin with the volumes that are down, though the rest might be enough. */
+    if (st == ST_UNAVAILABLE && !why && shards_doubt(master->shards) == DOUBT_NO_QUORUM)
+        why = shards_why_untrusted(master->shards, text);
     if (st && !why)
         why = verdict_why(master, st, text);
     if (edit->order.done)

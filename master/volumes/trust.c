@@ -106,15 +106,16 @@ static enum index_doubt find_doubt(struct trust *trust, const struct tally *tall
     bool undecided = votes[VOTE_UNASKED] || votes[VOTE_UNCLAIMED];
     if (votes[VOTE_SHARD_GONE] > accepts)
         return DOUBT_SHARD_GONE;
-    if (votes[VOTE_OTHER_STORE] >= accepts && !shards_active(trust->master->shards) &&
+    /* Any index can claim a blank volume, so that does not outweigh a volume of another store. */
+    if ((votes[VOTE_OTHER_STORE] || !accepts) && !shards_active(trust->master->shards) &&
         !has_keys(trust)) {
         if (!tally->members)
             return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_ASKING : DOUBT_NONE;
-        if (undecided && (!accepts || votes[VOTE_OTHER_STORE]) && !tally->claimed)
+        if (undecided && !tally->claimed)
             return DOUBT_ASKING;
-        if (votes[VOTE_OTHER_STORE] > accepts)
+        if (votes[VOTE_OTHER_STORE])
             return DOUBT_OTHER_STORE;
-        if (!accepts && !tally->claimed)
+        if (!tally->claimed)
             return DOUBT_NO_VOLUME;
     }
     if (is_exposed(trust->master, tally))

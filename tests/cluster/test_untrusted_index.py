@@ -36,6 +36,26 @@ class WrongIndexTest(BackupTest):
             c.start_master(ready=False)
             self.assert_reads_refused(c, "http://127.0.0.1:%d" % port)
 
+    def test_empty_index_with_a_blank_volume(self):
+        port = free_port()
+        c = self.new_cluster(volumes=1, replicas=1, master_options=["--s3", str(port)])
+        self.expect(c.put("/b/k", "x"), 201)
+        self.lose_index(c)
+        used, blank = c.volumes[0], c.new_volume()
+        c.master = c.new_master(volumes=[used.address, blank.address])
+        c.start_master(ready=False)
+        poll("the blank volume is claimed", 10 * SLOW,
+             lambda: sorted(v["state"] for v in c.admin("/admin/volumes")["volumes"]) == ["foreign", "up"])
+        self.assert_reads_refused(c, "http://127.0.0.1:%d" % port)
+        self.expect(fetch("PUT", c.url + "/b/new", b"x"), 503)
+        self.assertRegex(fetch("GET", c.url + "/b/k").body, b"is --db right.*remove-volume --lost")
+        owner = fetch("GET", used.url + "/admin/owner").body
+        self.run_tool(c, 0, "remove-volume", "--lost", used.address)
+        c.wait_master_ready()
+        self.expect(c.put("/b/new", "x"), 201)
+        self.assertEqual(fetch("GET", used.url + "/admin/owner").body, owner)
+        self.assertEqual(len(c.places_with("/b/k")), 1)
+
     def test_a_new_store_has_no_keys(self):
         c = self.new_cluster(volumes=1, start=False)
         c.volumes[0].start()
@@ -61,7 +81,10 @@ class WrongIndexTest(BackupTest):
         c.start_master(ready=False)
         poll("the master waits for the others", 10 * SLOW,
              lambda: "only 1 of 3" in json.dumps(c.admin("/admin/volumes")))
-        self.expect(fetch("GET", c.url + "/after"), 503)
+        for method, key, body in ("GET", "/after", None), ("PUT", "/new", b"x"), ("DELETE", "/before", None):
+            self.assertRegex(self.expect(fetch(method, c.url + key, body), 503).body,
+                             b"fewer than half of the volumes.*Start the other.*remove-volume --lost")
+        self.assertEqual(json.loads(fetch("GET", c.url + "/?list").body)["keys"], ["/before"])
         c.master.stop()
         self.assertEqual(fetch("GET", behind.url + "/admin/owner").body, owner)
         shutil.rmtree(c.path("index"))
@@ -119,6 +142,22 @@ class RestoredIndexTest(BackupTest):
             self.assertEqual(self.expect(c.get(key), 200).body, key.encode())
         self.expect(c.get("/new"), 200)
         self.expect(c.get("/never"), 404)
+
+    def test_a_volume_that_left_after_the_backup(self):
+        c = self.new_cluster(volumes=2, replicas=1)
+        stays, leaves = c.volumes
+        self.expect(c.put("/k", "x"), 201)
+        path, _ = self.backup(c)
+        self.run_tool(c, 0, "drain", "--wait", leaves.address)
+        poll("it is removed", 30 * SLOW, lambda: c.larder("remove-volume", leaves.address).returncode == 0)
+        poll("the member list omits it", 10 * SLOW, lambda: (
+            lambda body: stays.address in body and leaves.address not in body)(
+                fetch("GET", stays.url + "/admin/members").body.decode()))
+        self.lose_index(c)
+        self.start_restored(c, path)
+        said = self.run_tool(c, 0, "verify", "--repair").stderr.decode()
+        self.assertIn("this index has the volume " + leaves.address, said)
+        self.assertNotIn("this index has the volume " + stays.address, said)
 
     def test_rebuild_with_a_forgotten_volume(self):
         c = self.grown_store()

@@ -87,9 +87,10 @@ const char *shards_explain_doubt(enum index_doubt doubt, const char **advice)
                   "--db right? See larder-recovery(7)";
         return "the index is new, and no volume has accepted it yet";
     case DOUBT_OTHER_STORE:
-        *advice = "Start the master with the index of these volumes: is --db right? If that index "
-                  "is lost, see larder-recovery(7)";
-        return "the index is empty, but the volumes hold objects";
+        *advice = "Use that store's index: is --db right? If it is lost, see larder-recovery(7). "
+                  "If the volume was named by mistake, run 'larder remove-volume --lost "
+                  "HOST:PORT', which leaves its files alone";
+        return "the index is empty, but a volume belongs to another store";
     case DOUBT_SHARD_GONE:
         *advice = "Stop this master. To use it again, start it with an empty --db and --join URL";
         return "the volumes say that this shard was removed, or that the store was rebuilt without "

@@ -165,6 +165,31 @@ static enum status add_volume(struct client *client, const char *address)
     return st ? st : ST_PEER;
 }
 
+static bool is_listed(const struct json *members, const struct inventory_volume *volume)
+{
+    for (size_t i = 0; i < json_count(members); i++) {
+        const struct json *member = json_item(members, i);
+        if (strcmp(text_of(member, "name"), volume->name) == 0 ||
+            strcmp(text_of(member, "address"), volume->address) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Such a volume is not removed here: it may have been added to the restored index on purpose. */
+static void report_unlisted(const struct lists *lists)
+{
+    const struct json *members = json_member(lists->newest, "volumes");
+    for (size_t i = 0; members && i < lists->count; i++) {
+        const struct inventory_volume *volume = inventory_volume(lists->inventory, i);
+        if (!inventory_left_out(lists->inventory, volume->name) && !is_listed(members, volume))
+            say_error("this index has the volume %s, but the newest member list on the volumes "
+                      "does not. It stays a member. If it was removed after the backup, drain and "
+                      "remove it again after the repair",
+                      volume->name);
+    }
+}
+
 static enum status add_once(struct client *client, const struct option_list *without,
                             const char *store, size_t *added)
 {
@@ -182,6 +207,8 @@ static enum status add_once(struct client *client, const struct option_list *wit
             st = add_volume(client, text_of(json_item(members, i), "address"));
             ++*added;
         }
+    if (!st && !*added)
+        report_unlisted(&lists);
     lists_free(&lists);
     inventory_free(inventory);
     return st;
