@@ -169,6 +169,12 @@ static void finish_text(const struct verify *verify, bool complete)
         }
     say("%s%s\n", buf_text(&text), complete ? "" : " (the check is not complete)");
     buf_free(&text);
+    const uint64_t *found = verify->of_problem;
+    if (!verify->repair && (found[PROBLEM_MISSING] || found[PROBLEM_SIZE] || found[PROBLEM_MD5]))
+        say_error("verify does not report its findings to the master, so 'larder status' and "
+                  "'larder repair' may still count these replicas as intact. To repair them, run "
+                  "'larder verify%s --repair'",
+                  verify->deep ? " --deep" : "");
 }
 
 /* --- threads that look at keys --- */
