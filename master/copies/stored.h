@@ -15,7 +15,9 @@ struct http_call_spec;
 struct master;
 struct worker;
 
-#define STORED_OUT_OF_REACH "no volume with a copy of it is up; try again later"
+#define STORED_OUT_OF_REACH                                                                        \
+    "no intact replica is available: its volumes are down, or its replicas are missing or "        \
+    "corrupt. Try again later; 'larder status' shows the cause"
 
 /* All zero but for the key at first. */
 struct stored {

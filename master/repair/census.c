@@ -37,6 +37,8 @@ struct sharding {
     uint64_t given;
 };
 
+enum { LOST_MAX = 4096 }; /* Further lost keys count as under-replicated, not as unreadable. */
+
 struct census {
     struct worker *worker;
     struct loop_timer *timer;
@@ -53,7 +55,37 @@ struct census {
     struct census_count now, own_now;
     struct census_report report;  /* but for its age; its count is that of the last whole one */
     uint64_t told_ms, told_state; /* `began_ms` and `state` of what is in it */
+    uint64_t lost[LOST_MAX];      /* a ring of lost_mark()s; 0 is an empty slot */
+    size_t lost_added;            /* how many were ever added to it */
+    _Atomic uint64_t lost_changes;
 };
+
+/* FNV-1a over a version of a key. It includes the reach stamp, because a volume that comes back may
+ * have an intact replica. */
+static uint64_t lost_mark(const void *key, size_t len, uint64_t generation, uint64_t reach)
+{
+    uint64_t mark = reach ^ generation * 1099511628211ULL;
+    for (size_t i = 0; i < len; i++)
+        mark = (mark ^ ((const unsigned char *)key)[i]) * 1099511628211ULL;
+    return mark | 1;
+}
+
+/* Returns the slot that holds the mark, or NULL. The caller holds the lock. */
+static uint64_t *find_lost(struct census *census, uint64_t mark)
+{
+    for (size_t i = 0; i < census->lost_added && i < LOST_MAX; i++)
+        if (census->lost[i] == mark)
+            return &census->lost[i];
+    return NULL;
+}
+
+static bool is_lost(struct census *census, const struct index_cursor *at, uint64_t generation)
+{
+    (void)pthread_mutex_lock(&census->lock);
+    bool lost = find_lost(census, lost_mark(at->key, at->key_len, generation, census->reach));
+    (void)pthread_mutex_unlock(&census->lock);
+    return lost;
+}
 
 /* Moves `cursor` to the entry below `prefix` that belongs to the walk's key, if there is one. */
 static bool find(struct census *census, struct index_cursor *cursor, const char *prefix,
@@ -102,6 +134,8 @@ static size_t count_copies(struct census *census, const struct index_cursor *at,
     }
     if (suspect_ms && copies && copies == view->place_count)
         copies--;
+    if (suspect_ms && copies && is_lost(census, at, view->generation))
+        copies = 0;
     *doubtful = copies < available;
     return copies;
 }
@@ -152,12 +186,18 @@ static struct sharding sharding_of(struct shards *shards)
     return now;
 }
 
+/* Changes whenever the keys may have to be counted again. */
+static uint64_t state_now(struct census *census)
+{
+    return state_of(census->worker->master->index) + atomic_load(&census->lost_changes);
+}
+
 static void begin(struct census *census, uint64_t reach, uint64_t list)
 {
     bool moved = reach != census->reach || list != census->list;
     census->walk.rest = list != census->list && census->began_ms ? REST_MOVED : REST;
     census->began_ms = loop_now_ms();
-    census->state = state_of(census->worker->master->index);
+    census->state = state_now(census);
     (void)pthread_mutex_lock(&census->lock);
     census->reach = reach;
     census->list = list;
@@ -217,7 +257,7 @@ static void census_tick(void *arg)
     uint64_t reach = volumes_reach_stamp(master->volumes);
     uint64_t list = sharding_of(master->shards).list;
     bool moved = reach != census->reach || list != census->list;
-    bool news = !census->report.whole || census->told_state != state_of(master->index);
+    bool news = !census->report.whole || census->told_state != state_now(census);
     if (moved)
         key_walk_stop(&census->walk);
     if (!census->walk.running && !index_warming(master->index) &&
@@ -278,6 +318,23 @@ void census_free(struct census *census)
 
 /* --- for others --- */
 
+void census_note_lost(struct census *census, const struct key *key, uint64_t generation, bool lost)
+{
+    if (!census)
+        return;
+    uint64_t reach = volumes_reach_stamp(census->worker->master->volumes);
+    uint64_t mark = lost_mark(key->bytes, key->len, generation, reach);
+    (void)pthread_mutex_lock(&census->lock);
+    uint64_t *slot = find_lost(census, mark);
+    if (lost && !slot)
+        census->lost[census->lost_added++ % LOST_MAX] = mark;
+    else if (!lost && slot)
+        *slot = 0;
+    if (lost != (slot != NULL))
+        atomic_fetch_add(&census->lost_changes, 1);
+    (void)pthread_mutex_unlock(&census->lock);
+}
+
 void census_hurry(struct census *census)
 {
     atomic_store(&census->hurried, true);
@@ -286,7 +343,7 @@ void census_hurry(struct census *census)
 /* Where nothing whole is known, of what was counted so far. */
 void census_look(struct census *census, struct census_report *report)
 {
-    uint64_t state = state_of(census->worker->master->index);
+    uint64_t state = state_now(census);
     uint64_t list = sharding_of(census->worker->master->shards).list;
     uint64_t reach = volumes_reach_stamp(census->worker->master->volumes);
     (void)pthread_mutex_lock(&census->lock);

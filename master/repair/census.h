@@ -13,6 +13,7 @@
 
 struct buf;
 struct census;
+struct key;
 struct worker;
 
 enum { CENSUS_COPIES = 8 }; /* keys with so many copies and more are counted together */
@@ -47,6 +48,11 @@ void census_free(struct census *census);
 
 /* Counts faster until the number of under-replicated keys stops changing. Any thread. */
 void census_hurry(struct census *census);
+
+/* Records whether the janitor has just found no intact replica of this version of a suspect key.
+ * The result is kept in memory only; the janitor finds it again after a restart. Any thread; does
+ * nothing if `census` is NULL. */
+void census_note_lost(struct census *census, const struct key *key, uint64_t generation, bool lost);
 
 /* Any thread. */
 void census_look(struct census *census, struct census_report *report);

@@ -25,6 +25,7 @@
 #include "master/copies/purge.h"
 #include "master/index/index.h"
 #include "master/index/keylock.h"
+#include "master/repair/census.h"
 
 /* A key that clients overwrite all the time is free for moments only. While it has little garbage,
  * the next round does as well. */
@@ -192,6 +193,9 @@ static void placed(void *arg, enum status st, uint64_t moved)
     if ((rec->state == KEY_DELETED && !rec->has_tombstone) ||
         (rec->state == KEY_PENDING && rec->garbage.count == 0))
         record_move(rec, KEY_ABSENT);
+    if (repair->places)
+        census_note_lost(repair->worker->master->census, &repair->key, rec->generation,
+                         rec->suspect && st == ST_NOT_FOUND);
     /* Looking did not help: volumes are away, or no copy is good. */
     repair->futile = repair->places && (st || (!moved && (rec->suspect || rec->few_copies)));
     if (!has_changed(repair)) {

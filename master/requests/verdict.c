@@ -180,18 +180,21 @@ static void look_at_backup(struct master *master, struct verdict *verdict)
         verdict_add(verdict, shards_active(master->shards) ? VERDICT_ALL : VERDICT_WRITES,
                     "Where a newer index is left, restart the master that has the old one on that; "
                     "else run 'larder verify --repair', which brings the two together",
-                    "the index was restored from a backup or is an older copy, and may not be what "
-                    "the volumes have");
+                    "the index was restored from a backup or is an older copy, %s",
+                    shards_active(master->shards) ? "and may not be what the volumes have"
+                                                  : "so reads may be stale: deleted keys may be "
+                                                    "served, and lists may lack newer keys");
 }
 
-static void look_at_doubt(struct master *master, struct verdict *verdict)
+/* `no_quorum` is the effect that DOUBT_NO_QUORUM has. */
+static void look_at_doubt(enum index_doubt doubt, enum verdict_effect no_quorum,
+                          struct verdict *verdict)
 {
     const char *advice;
-    enum index_doubt doubt = shards_doubt(master->shards);
     const char *cause = shards_explain_doubt(doubt, &advice);
     if (cause)
-        verdict_add(verdict, doubt == DOUBT_NO_QUORUM ? VERDICT_SOME_READS : VERDICT_ALL, advice,
-                    "%s", cause);
+        verdict_add(verdict, doubt == DOUBT_NO_QUORUM ? no_quorum : VERDICT_ALL, advice, "%s",
+                    cause);
 }
 
 /* Another master may write where this one does not: then it is sent all changes. */
@@ -368,7 +371,9 @@ static void look_at_disks(struct tally *tally, const struct volumes *volumes,
     tally->whole += closed == 0;
     tally->part += closed > 0 && closed < volumes->subvolumes;
     bool stalled = stalling && stalling == holding;
-    if (stalled || closed >= volumes->subvolumes) {
+    /* This volume responds, so it is not called down even if all of its disks are. */
+    bool disks_down = worst == VOLUME_DOWN && own != VOLUME_DOWN;
+    if (stalled || (closed >= volumes->subvolumes && !disks_down)) {
         add_name(&tally->volumes[stalled ? STALLED : (int)worst], volume->name, "");
         return;
     }
@@ -511,8 +516,8 @@ static void judge_values(const struct tally *tally, struct verdict *verdict)
                     tally->plain.names);
     if (tally->quarantined)
         verdict_add(verdict, VERDICT_CARE,
-                    "The master makes their copies anew from others. Look after the disk: it may "
-                    "be failing",
+                    "The master replaces each one if an intact replica exists. Check the disk: it "
+                    "may be failing",
                     "%" PRIu64 " damaged %s set aside (%s)", tally->quarantined,
                     tally->quarantined == 1 ? "value was" : "values were",
                     tally->quarantines.names);
@@ -574,12 +579,19 @@ static void look_at_volumes(struct master *master, struct verdict *verdict)
     struct volumes *volumes = master->volumes;
     unsigned replicas = master->config->replicas;
     struct tally tally = {.settling = volumes_settling(volumes, replicas)};
+    enum index_doubt doubt = shards_doubt(master->shards);
     count_volumes(&tally, volumes);
+    /* Without a quorum the master holds back writes to healthy volumes, so that cause is first. */
+    bool held = doubt == DOUBT_NO_QUORUM && tally.whole + tally.part == 0;
+    if (held)
+        look_at_doubt(doubt, VERDICT_WRITES, verdict);
     judge(&tally, replicas, master->config->min_replicas, verdict);
     verdict_of_draining(volumes, replicas, verdict);
     explain(volumes, verdict);
     judge_values(&tally, verdict);
     warn_of_layout(volumes, verdict);
+    if (!held)
+        look_at_doubt(doubt, VERDICT_SOME_READS, verdict);
 }
 
 /* --- all of it --- */
@@ -626,7 +638,8 @@ void verdict_of_master(struct master *master, struct verdict *verdict)
     struct shard_view view;
     if (!shards_view(master->shards, &view) || !view.emptied)
         look_at_volumes(master, verdict);
-    look_at_doubt(master, verdict);
+    else
+        look_at_doubt(shards_doubt(master->shards), VERDICT_SOME_READS, verdict);
 }
 
 void verdict_look(struct master *master, struct verdict *verdict)

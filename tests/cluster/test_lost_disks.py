@@ -1,4 +1,5 @@
 """Status, metrics, the console and `repair --wait` agree with the disks when disks or volumes go."""
+import glob
 import os
 import shutil
 import unittest
@@ -80,7 +81,57 @@ class ReplacedTest(ClusterTest):
         poll("the other volumes have all replicas", 20, lambda: not replicas.short(c, objects), every=0.1)
 
 
+class CorruptTest(ClusterTest):
+    def test_an_object_without_an_intact_replica(self):
+        c = self.new_cluster(volumes=3, subvolumes=2)
+        data = os.urandom(200)
+        self.assertEqual(c.put("/object", data).status, 201)
+        c.wait_idle()
+        files = [path for volume in c.volumes for path in glob.glob(volume.dir + "/**/L2*", recursive=True)]
+        self.assertEqual(len(files), 3)
+        for path in files:
+            with open(path, "r+b") as f:
+                f.write(bytes([data[0] ^ 1]))
+        self.assertEqual(c.larder("scrub", "--wait", "--patience", "1s").returncode, 1)
+        poll("it counts as unreadable", 30,
+             lambda: replicas.metric(c.master, "larder_keys_unreadable") == 1, every=0.1)
+        status = c.larder("status").stdout.decode()
+        self.assertIn("1 of 1 keys have no copy", status.splitlines()[0])
+        self.assertNotIn("is copying", status)
+        repair = c.larder("repair", "--wait", "--patience", "1s")
+        self.assertEqual(repair.returncode, 1)
+        self.assertIn(b"lost with a disk or corrupted", repair.stderr)
+
+    def test_verify_says_that_status_does_not_know_its_findings(self):
+        c = self.new_cluster(volumes=3, subvolumes=2)
+        replicas.fill(c)
+        os.remove(glob.glob(c.volumes[0].dir + "/**/L2*", recursive=True)[0])
+        done = c.larder("verify", "--settle", "0s")
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr.decode(), "'larder status' .* may still count.*verify --repair")
+
+
 class DownTest(ClusterTest):
+    def test_a_volume_whose_disks_are_swapped_is_not_called_down(self):
+        c = self.new_cluster(volumes=3, subvolumes=2)
+        replicas.fill(c)
+        volume = c.volumes[0]
+        volume.stop()
+        for old, new in (("sv00", "swap"), ("sv01", "sv00"), ("swap", "sv01")):
+            os.rename(volume.dir + "/" + old, volume.dir + "/" + new)
+        volume.start()
+        poll("status names the disks", 20, lambda: b"2 disks are down" in c.larder("status").stdout)
+        self.assertNotIn(b"Start it again", c.larder("status").stdout)
+
+    def test_a_missing_quorum_is_reported_first(self):
+        c = self.new_cluster(volumes=3, replicas=1, subvolumes=2)
+        replicas.fill(c)
+        for server in [c.master] + c.volumes[1:]:
+            server.stop()
+        c.master.start()
+        poll("status begins with the cause", 20, lambda: c.larder("status").stdout.startswith(
+            b"writes are refused: fewer than half of the volumes"))
+
     def test_one_disk_is_down(self):
         c = self.new_cluster(volumes=3, subvolumes=2)
         objects = replicas.fill(c)

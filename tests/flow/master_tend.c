@@ -1,5 +1,6 @@
 /* What the janitor does for one key, over fakes. */
 #include "master/copies/place_copies.h"
+#include "master/repair/census.h"
 #include "master/repair/repair_key.h"
 #include "tests/flow/fake_bury.h"
 #include "tests/flow/fake_index.h"
@@ -8,6 +9,11 @@
 #include "tests/flow/fake_master.h"
 
 #define VALUE "HASH00000000000000000000000000000001v1:1,v2:1"
+
+void census_note_lost(struct census *census UNUSED, const struct key *key UNUSED,
+                      uint64_t generation UNUSED, bool lost UNUSED)
+{
+}
 
 /* --- spreading, as far as the flow sees it --- */
 

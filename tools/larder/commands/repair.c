@@ -103,10 +103,9 @@ static int64_t left_to_count(void *arg, const struct watch_state *state, struct 
 
 /* Prints the master's own findings, so that the numbers and the advice are those of `larder
  * status`. */
-static void explain_shortfall(struct client *client, uint64_t below)
+static void explain_problems(struct client *client)
 {
     struct json *status;
-    say_error("%" PRIu64 " keys are under-replicated, and cannot be repaired now", below);
     if (watch_fetch(client, "/admin/status", &status))
         return;
     const struct json *problems = json_member(status, "problems");
@@ -132,8 +131,19 @@ static enum watch_end confirm(struct healing *healing, const struct watch_state 
     *again = end == WATCH_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
     if (end != WATCH_DONE || *again || !state.below)
         return end;
-    explain_shortfall(healing->client, state.below);
+    say_error("%" PRIu64 " keys are under-replicated, and cannot be repaired now", state.below);
+    explain_problems(healing->client);
     return WATCH_STUCK;
+}
+
+/* Waits until the repair queue is empty. If it gets stuck, prints what the master knows about it.
+ */
+static enum watch_end wait_for_queue(const struct healing *healing)
+{
+    enum watch_end end = watch_repairs(healing->client, healing->patience_ms);
+    if (end == WATCH_STUCK)
+        explain_problems(healing->client);
+    return end;
 }
 
 /* A sweep flags keys; the janitor repairs them. The two are waited for one after the other, since
@@ -156,7 +166,7 @@ static enum watch_end repair(struct healing *healing)
         /* Keys with a replica on a disk that is down are not flagged, but they are counted. */
         uint64_t few = state.below > state.sweep_flagged ? state.below : state.sweep_flagged;
         progress_say("# keys, # of them with too few copies", (uint64_t[]){state.sweep_keys, few});
-        end = watch_repairs(healing->client, healing->patience_ms);
+        end = wait_for_queue(healing);
         if (end == WATCH_DONE)
             end = confirm(healing, &state, &again);
     }
@@ -365,7 +375,7 @@ static enum watch_end wait_for_repairs(const struct healing *scrub)
 {
     if (!scrub->damaged)
         return WATCH_DONE;
-    enum watch_end end = watch_repairs(scrub->client, scrub->patience_ms);
+    enum watch_end end = wait_for_queue(scrub);
     if (end == WATCH_DONE && scrub->only_volumes && scrub->untold) {
         say_error("%" PRIu64 " damaged values could not be told to the master, and are not "
                   "repaired: 'larder scrub --master-only' finds them",
