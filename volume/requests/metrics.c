@@ -78,8 +78,7 @@ static void add_requests(struct buf *text, const struct service_counters *counte
          counters->batched_requests},
         {"holes_total", "counter", "Readers sent to a master for another copy.", counters->holes},
         {"reads_verified_total", "counter",
-         "Values compared with their MD5 before or while they were sent.",
-         counters->reads_verified},
+         "Reads that were compared with an MD5 or with block checksums.", counters->reads_verified},
         {"reads_damaged_total", "counter",
          "Values that a reader wanted, and that were damaged or unreadable.",
          counters->reads_damaged},
@@ -134,7 +133,7 @@ static const struct {
      offsetof(struct subvolume_report, errors)},
     {"subvolume_quarantined", "gauge", "Damaged values that were set aside.",
      offsetof(struct subvolume_report, quarantined)},
-    {"subvolume_stalled_milliseconds", "gauge", "How long its syncs have been stalled, or 0.",
+    {"subvolume_stalled_seconds", "gauge", "How long its syncs have been stalled, or 0.",
      offsetof(struct subvolume_report, stalled_ms)},
     {"subvolume_state", "gauge", "1 for the state that the subvolume is in.", 0},
 };
@@ -156,7 +155,10 @@ static void add_subvolume(void *arg, struct subvolume *sub)
     subvolume_report(sub, &report);
     if (!report.present)
         return;
-    if (value)
+    if (value == offsetof(struct subvolume_report, stalled_ms))
+        buf_addf(pass->text, "larder_volume_%s{subvolume=\"%s\"} %" PRIu64 "\n", name, report.name,
+                 report.stalled_ms / 1000);
+    else if (value)
         buf_addf(pass->text, "larder_volume_%s{subvolume=\"%s\"} %" PRIu64 "\n", name, report.name,
                  *(const uint64_t *)((const char *)&report + value));
     for (int state = SUBVOLUME_UP; !value && state <= SUBVOLUME_MISSING; state++)
