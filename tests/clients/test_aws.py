@@ -1,5 +1,6 @@
 """The aws command: bodies with their SHA-256 over HTTP, in chunks with a trailing CRC over TLS."""
 import json
+import os
 
 from harness import poll
 from store import CA, MIB, ClientTest, sample, value
@@ -17,6 +18,10 @@ class Plain(ClientTest):
     def test_sync_move_and_remove(self):
         files = sample(17 * MIB)
         self.write("up", files)
+        # LastModified has whole seconds, as in S3, so a file that was uploaded within the second in
+        # which it was written would look newer than its object.
+        for name in files:
+            os.utime(self.home / "up" / name, (1e9, 1e9))
         self.aws("sync", "up", self.uri + "/a")
         self.expect_stored({"a/" + name: data for name, data in files.items()})
         self.assertEqual(self.aws("sync", "up", self.uri + "/a"), "")
