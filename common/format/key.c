@@ -9,6 +9,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/text.h"
+#include "common/format/query.h"
 
 bool key_is_own(const char *bytes, size_t len)
 {
@@ -101,22 +102,12 @@ void key_encode(struct buf *out, const void *bytes, size_t len)
 }
 
 /* Where the value of a parameter lies in a query, as sent; false without that parameter. */
-static bool find_parameter(const char *query, size_t len, const char *name, const char **value,
-                           size_t *value_len)
+static bool find_parameter(const char *query, size_t len, const char *name, struct parameter *found)
 {
     size_t name_len = strlen(name);
-    const char *end = query + len;
-    while (query < end) {
-        const char *stop = memchr(query, '&', (size_t)(end - query));
-        size_t part = (size_t)((stop ? stop : end) - query);
-        if (part >= name_len && memcmp(query, name, name_len) == 0 &&
-            (part == name_len || query[name_len] == '=')) {
-            *value = query + name_len + (part > name_len);
-            *value_len = part > name_len ? part - name_len - 1 : 0;
+    for (size_t at = 0; query_next(query, len, &at, found);)
+        if (found->name_len == name_len && memcmp(found->name, name, name_len) == 0)
             return true;
-        }
-        query += part + 1;
-    }
     return false;
 }
 
@@ -124,16 +115,15 @@ static bool find_parameter(const char *query, size_t len, const char *name, cons
 long key_query(const char *query, size_t len, const char *name, char *to, size_t max)
 {
     char plain[4 * KEY_MAX]; /* large enough for a key of which every byte is escaped */
-    const char *value;
-    size_t value_len;
-    if (!find_parameter(query, len, name, &value, &value_len))
+    struct parameter found;
+    if (!find_parameter(query, len, name, &found))
         return -1;
-    if (max == 0 || value_len > sizeof plain)
+    if (max == 0 || found.value_len > sizeof plain)
         return -2;
     /* '+' is a space in queries, though not in paths. */
-    for (size_t i = 0; i < value_len; i++)
-        plain[i] = value[i] == '+' ? ' ' : value[i];
-    long n = key_decode(to, max - 1, plain, value_len);
+    for (size_t i = 0; i < found.value_len; i++)
+        plain[i] = found.value[i] == '+' ? ' ' : found.value[i];
+    long n = key_decode(to, max - 1, plain, found.value_len);
     if (n < 0)
         return -2;
     to[n] = 0;
@@ -142,7 +132,6 @@ long key_query(const char *query, size_t len, const char *name, char *to, size_t
 
 bool key_query_has(const char *query, size_t len, const char *name)
 {
-    const char *value;
-    size_t value_len;
-    return find_parameter(query, len, name, &value, &value_len);
+    struct parameter found;
+    return find_parameter(query, len, name, &found);
 }
