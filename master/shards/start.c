@@ -163,14 +163,6 @@ enum status shards_open(struct shards *shards, struct config *config)
     return st;
 }
 
-bool shards_keep_volumes(struct shards *shards)
-{
-    const struct shard_map *map = shards_hold(shards);
-    bool is_first = shard_map_first(map) == map->self;
-    shards_release(shards);
-    return is_first;
-}
-
 enum status shards_start(struct shards *shards)
 {
     struct worker *worker = shards->master->workers;

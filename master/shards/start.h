@@ -14,9 +14,6 @@ struct shards *shards_new(struct master *master) MUST_CHECK;
  * options that were not given. What fails is logged. */
 enum status shards_open(struct shards *shards, struct config *config) MUST_CHECK;
 
-/* Whether --volumes counts here. */
-bool shards_keep_volumes(struct shards *shards) MUST_CHECK;
-
 /* When the workers listen, before their threads run. */
 enum status shards_start(struct shards *shards) MUST_CHECK;
 

@@ -129,17 +129,6 @@ static void note_identity(struct check *check, const char *name, const char *id)
     note(check, name, decide_identity);
 }
 
-/* Also returns true in a store without shards. */
-static bool is_first_shard(struct shards *shards)
-{
-    if (!shards_active(shards))
-        return true;
-    const struct shard_map *map = shards_hold(shards);
-    bool first = shard_map_first(map) == map->self;
-    shards_release(shards);
-    return first;
-}
-
 /* Stores what has changed about the volume's disks. `facts` is a copy, and is changed. */
 static void note_disks(struct check *check, const char *name, struct volume_facts *facts)
 {
@@ -147,7 +136,7 @@ static void note_disks(struct check *check, const char *name, struct volume_fact
     if (check->noting || facts->removed || (facts->fresh && facts->id[0]) ||
         !master_may_write(master) || index_restored(master->index) || index_health(master->index))
         return;
-    check->decides = is_first_shard(master->shards);
+    check->decides = !shards_active(master->shards) || shards_keep_volumes(master->shards);
     if (disks_update(master->volumes, name, check->decides, facts))
         note(check, name, decide_disks);
 }

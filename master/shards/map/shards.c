@@ -63,6 +63,14 @@ bool shards_are_unknown(struct shards *shards)
     return restored;
 }
 
+bool shards_keep_volumes(struct shards *shards)
+{
+    const struct shard_map *map = shards_hold(shards);
+    bool is_first = shard_map_first(map) == map->self;
+    shards_release(shards);
+    return is_first;
+}
+
 void shards_set_doubt(struct shards *shards, enum index_doubt doubt)
 {
     shards->doubt = doubt;

@@ -46,6 +46,9 @@ bool shards_are_unknown(struct shards *shards) MUST_CHECK;
     "Start this master with --join URL of one of them; if all their indexes are lost, 'larder "    \
     "rebuild'"
 
+/* Returns whether this is the first shard, which keeps the list of volumes for all of them. */
+bool shards_keep_volumes(struct shards *shards) MUST_CHECK;
+
 /* Why the volumes do not confirm that this index is theirs; master/volumes/trust.c decides it. */
 enum index_doubt {
     DOUBT_NONE,
