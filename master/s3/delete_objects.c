@@ -41,8 +41,7 @@ static void delete_object(void *arg, enum status st UNUSED, const char *why UNUS
 /* A conditional request may still be refused, and must then have changed nothing. */
 void s3_delete_object(struct s3 *s3)
 {
-    if (s3_field(s3, "If-Match") || s3_field(s3, "If-None-Match") ||
-        s3_field(s3, "If-Unmodified-Since"))
+    if (s3_is_conditional(s3))
         delete_object(s3, ST_OK, NULL, NULL);
     else
         s3_keep_bucket(s3, delete_object);
@@ -121,7 +120,7 @@ static bool element(void *state, const char *name, const char *text)
 
 static void each_deleted(void *arg, const char *key, enum status st, const char *why)
 {
-    struct deleting *deleting = arg;
+    const struct deleting *deleting = arg;
     struct s3 *s3 = deleting->s3;
     if (st) {
         tell_error(s3, key, s3_error_of(st), why ? why : s3_why(st));

@@ -16,7 +16,7 @@
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
-/* The door refuses every version except "null". */
+/* door_open() refuses every versionId except "null". */
 #define VERSION "versionId "
 /* "metadata" (MinIO) and "allow-unordered" (Ceph) permit responses that are not required. */
 #define LISTING                                                                                    \

@@ -7,7 +7,6 @@
 
 #include "master/requests/edit.h"
 
-struct catalog;
 struct s3;
 
 /* buckets.c */
@@ -67,8 +66,6 @@ bool s3_name_part(const struct s3 *s3, struct key *part) MUST_CHECK;
 void s3_find_upload(struct s3 *s3, void (*found)(void *s3, enum status st));
 /* For `found`. False: the request was answered. */
 bool s3_is_open(struct s3 *s3, enum status st) MUST_CHECK;
-/* Has a catalog ask for its parts behind that number. */
-void s3_want_parts(struct catalog *page, const struct key *upload, uint64_t after);
 
 /* forward.c */
 /* To that shard; 0: to the writer of this one. */

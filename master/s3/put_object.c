@@ -485,8 +485,7 @@ static void create_upload_if(struct s3 *s3)
 
 void s3_create_upload(struct s3 *s3)
 {
-    if (s3_field(s3, "If-Match") || s3_field(s3, "If-None-Match") ||
-        s3_field(s3, "If-Unmodified-Since"))
+    if (s3_is_conditional(s3))
         create_upload_if(s3);
     else if (s3->worker->master->config->s3_overwrite)
         create_upload(s3, ST_NOT_FOUND);

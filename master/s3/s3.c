@@ -86,6 +86,12 @@ const char *s3_field(const struct s3 *s3, const char *name)
     return http_head_field(s3->head, name);
 }
 
+bool s3_is_conditional(const struct s3 *s3)
+{
+    return s3_field(s3, "If-Match") || s3_field(s3, "If-None-Match") ||
+           s3_field(s3, "If-Unmodified-Since");
+}
+
 bool s3_has(const struct s3 *s3, const char *name)
 {
     return key_query_has(s3->head->query, s3->head->query_len, name);

@@ -60,6 +60,8 @@ enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path
 /* Returns whether the method is GET or HEAD. */
 bool s3_reads(const struct s3 *s3);
 const char *s3_field(const struct s3 *s3, const char *name);
+/* Returns whether the request has a header that makes a change conditional. */
+bool s3_is_conditional(const struct s3 *s3);
 /* Whether the query has a parameter. Appends its value; false: that is malformed. */
 bool s3_has(const struct s3 *s3, const char *name);
 bool s3_text(const struct s3 *s3, const char *name, struct buf *out) MUST_CHECK;

@@ -51,7 +51,8 @@ bool s3_is_open(struct s3 *s3, enum status st)
     return !st;
 }
 
-void s3_want_parts(struct catalog *page, const struct key *upload, uint64_t after)
+/* Makes the page list the parts that come after the given part number. */
+static void want_parts(struct catalog *page, const struct key *upload, uint64_t after)
 {
     struct key first;
     names_part(&first, upload, (after < PARTS_MAX ? (unsigned)after : PARTS_MAX) + 1);
@@ -195,7 +196,7 @@ static void upload_found(void *arg, enum status st)
         s3_refuse(s3, S3_InvalidArgument, NULL);
         return;
     }
-    s3_want_parts(&parts->page, &parts->upload.key, parts->after);
+    want_parts(&parts->page, &parts->upload.key, parts->after);
     parts->page.limit = parts->most < LISTED_MAX ? (size_t)parts->most : LISTED_MAX;
     catalog_start(&parts->page, s3->worker, parts_listed, parts);
 }
