@@ -125,14 +125,15 @@ struct disk_queue *subvolume_queue(struct subvolume *sub)
 }
 
 /* The name's prefix is this process's, so that temp files of a dead one can be told and removed;
- * the number is unique in it. The directory for them may be missing on a disk that was never
- * written to. It needs no fsync: what matters leaves it. */
+ * the number is unique in it. */
 void subvolume_name_temp(struct subvolume *sub, char name[SUBVOLUME_TEMP_NAME])
 {
     (void)snprintf(name, SUBVOLUME_TEMP_NAME, ".larder/tmp/%s-%llx", sub->home->temp_prefix,
                    (unsigned long long)atomic_fetch_add(&sub->temps, 1));
 }
 
+/* The directory for temporary files may be missing on a disk that was never written to. It needs no
+ * fsync, because every file that matters is renamed out of it. */
 int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEMP_NAME])
 {
     const int flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW;

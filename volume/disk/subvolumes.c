@@ -207,7 +207,6 @@ static enum status open_all(struct subvolumes *all, char **error)
     return ST_OK;
 }
 
-/* What was opened is -1 until it is, so subvolumes_free() can end whatever there is. */
 /* Replaces the error with the cause and its remedy, if the file system shows one. */
 static void add_advice(const char *dir, enum status st, char **error)
 {
@@ -221,6 +220,7 @@ static void add_advice(const char *dir, enum status st, char **error)
     buf_free(&remedy);
 }
 
+/* What was opened is -1 until it is, so subvolumes_free() can end whatever there is. */
 enum status subvolumes_open(struct subvolumes **all, const struct subvolumes_options *options,
                             char **error)
 {
