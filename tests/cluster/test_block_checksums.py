@@ -96,6 +96,20 @@ class RangeTest(ChecksumTest):
         self.assertLessEqual(len(body), 5 * MIB)
         self.assertTrue(body == DATA[:len(body)])
 
+    def test_a_corrupt_replica_breaks_off_only_one_download(self):
+        """The scrub needs much longer to examine this object than the client needs to try again."""
+        c = self.store(volumes=2)
+        key, data = self.b + "/large", DATA * 6
+        self.ok(self.s3.put(key, data))
+        self.path = next(path for path in files_of(c, key) if path.startswith(c.volumes[0].dir + "/"))
+        flip_in_file(self.path, MIB // 2)
+        self.assertLessEqual(len(self.received(c)), MIB // 2)
+        retry = fetch("GET", self.volume_url(c, self.path), None, {"Range": "bytes=0-99"}, follow=False)
+        if retry.status == 206:  # on a stalled machine, the repair may have come first
+            self.assertTrue(read(self.path) == data, "the corrupt replica is still being served")
+        else:
+            self.assertIn("?avoid=", self.expect(retry, 302).headers["location"])
+
     def test_an_older_corrupt_object_sends_nothing(self):
         c = self.one_replica()
         forget_checksums(c)

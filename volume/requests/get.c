@@ -12,7 +12,8 @@
  *
  * If the first chunk is corrupt or unreadable, the client is redirected to another replica
  * (answer_elsewhere) or gets an error. If a later chunk is, the connection is closed. In both cases
- * the scrub examines the object and moves it to the quarantine.
+ * the scrub examines the object and moves it to the quarantine. Until it has, clients that ask for
+ * a large object are redirected too.
  *
  * A client may pause for minutes while it holds a chunk, so chunks share a memory budget. When that
  * is used up, a small object is sent from the page cache right after it was verified, and a large
@@ -265,11 +266,23 @@ static void read_again(void *arg)
     flow_continue(&get->flow, get_read, get_next);
 }
 
+/* The scrub has a low priority and reads the whole object twice, which can take minutes. Without
+ * this redirect, a client whose download broke off could hit the same block on every retry. */
+static bool redirect_if_suspect(struct get *get)
+{
+    const struct store_at *at = &get->flow.at;
+    return get->blocks && !get->started &&
+           scrub_is_suspect(get->flow.service->scrub, at->subvolume, at->file) &&
+           answer_elsewhere(&get->flow);
+}
+
 static void get_next(void *arg)
 {
     struct get *get = arg;
     if (get->flow.result)
         get_fail(get);
+    else if (redirect_if_suspect(get))
+        get_free(get);
     else if (get->check == CHECK_AGAIN)
         read_again(get);
     else if (get->check == CHECK_WAIT)

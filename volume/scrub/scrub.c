@@ -87,6 +87,7 @@ struct lane {
     bool running;
     dev_t device;
     uint64_t tend_at; /* loop_now_ms() when it looks at positions and quarantines; 0: now */
+    const struct finding *examining; /* the suspect that it has taken out of the list, or NULL */
     /* The thread's: */
     char *buffer;      /* made before the thread, freed by scrub_free() */
     struct part *part; /* whose round it reads, or whose quarantine */
@@ -459,11 +460,13 @@ static void attend(struct lane *lane)
     while (has_come(lane)) {
         struct finding **at = find_for(lane);
         struct finding *finding = *at ? take_out(at) : NULL;
+        lane->examining = finding && finding->state == SUSPECT ? finding : NULL;
         (void)pthread_mutex_unlock(&scrub->lock);
         bool done = finding && see_to(lane, finding);
         if (!finding)
             tend_all(lane);
         (void)pthread_mutex_lock(&scrub->lock);
+        lane->examining = NULL;
         if (done)
             free(finding);
         else if (finding)
@@ -776,6 +779,23 @@ void scrub_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
     if (scrub->parts[subvolume])
         add_finding(scrub, scrub->parts[subvolume], path, "", SUSPECT);
     (void)pthread_mutex_unlock(&scrub->lock);
+}
+
+static bool suspects(const struct finding *finding, const struct part *part, const char *path)
+{
+    return finding && finding->state == SUSPECT && finding->part == part &&
+           !strcmp(finding->path, path);
+}
+
+bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
+{
+    (void)pthread_mutex_lock(&scrub->lock);
+    const struct part *part = scrub->parts[subvolume];
+    bool found = part && part->lane && suspects(part->lane->examining, part, path);
+    for (const struct finding *f = scrub->findings; f && !found; f = f->next)
+        found = suspects(f, part, path);
+    (void)pthread_mutex_unlock(&scrub->lock);
+    return found;
 }
 
 /* What runs at the usual rate begins anew, because whoever asks wants to know of every value as it

@@ -53,6 +53,8 @@ void scrub_look(struct scrub *scrub);
  * One that waits already is not noted twice; beyond 1024 it is left to the next round. `path` is
  * copied. */
 void scrub_suspect(struct scrub *scrub, unsigned subvolume, const char *path);
+/* Returns true from scrub_suspect() until the object has been examined. */
+bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path) MUST_CHECK;
 
 /* Begins a round on all disks now, at `rate` bytes a second each (UINT64_MAX: as fast as they can).
  * One that was asked for before and still runs goes on, at the new rate. */
