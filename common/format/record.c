@@ -111,6 +111,7 @@ enum status record_set_places(struct record *rec, const char *const *places, siz
     free_strings(rec->places, rec->place_count);
     rec->places = list;
     rec->place_count = n;
+    rec->bad = (struct bad_replicas){0};
     return ST_OK;
 }
 
@@ -155,7 +156,7 @@ bool record_has_due(const struct record *rec, uint64_t now)
         if (rec->garbage.list[i].due <= now)
             return true;
     bool repair_alone = !rec->has_tombstone && !rec->holder_count && !rec->maybe_count &&
-                        (rec->few_copies || rec->suspect);
+                        (rec->few_copies || rec->suspect || record_bad_bits(rec));
     return rec->garbage.count == 0 && !repair_alone;
 }
 
@@ -211,6 +212,24 @@ void record_drop_holder(struct record *rec, const char *place)
 {
     drop_string(rec->holders, &rec->holder_count, place);
     drop_string(rec->maybes, &rec->maybe_count, place);
+}
+
+uint64_t record_place_bit(const struct record *rec, const char *place)
+{
+    for (size_t i = 0; i < rec->place_count && i < RECORD_COPIES_MAX; i++)
+        if (strcmp(rec->places[i], place) == 0)
+            return UINT64_C(1) << i;
+    return 0;
+}
+
+uint64_t record_bad_bits(const struct record *rec)
+{
+    return rec->bad.missing | rec->bad.corrupt;
+}
+
+bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b)
+{
+    return a.missing == b.missing && a.corrupt == b.corrupt;
 }
 
 bool record_has_place(const struct record *rec, const char *place)

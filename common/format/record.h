@@ -46,6 +46,12 @@ struct copies {
     size_t count;
 };
 
+/* Replicas that are known to be bad. Bit N stands for the record's place N. */
+struct bad_replicas {
+    uint64_t missing; /* It is not there, or its volume reports the wrong MD5. */
+    uint64_t corrupt; /* It has the wrong size or content, although its volume may serve it. */
+};
+
 struct record {
     enum key_state state;
     uint64_t generation;   /* of the version that readers see */
@@ -53,6 +59,7 @@ struct record {
     char md5[MD5_HEX + 1]; /* of its value; "" where it is not known (--no-md5sum, old data) */
     char **places;         /* where its copies stand, best first */
     size_t place_count;
+    struct bad_replicas bad;
     struct copies garbage; /* copies to remove: old versions, a PUT that is under way or failed */
     uint64_t tombstone;    /* versions up to this one are deleted; valid where has_tombstone */
     bool has_tombstone;
@@ -119,7 +126,7 @@ enum status record_entomb(struct record *rec) MUST_CHECK;
  */
 uint64_t record_next_generation(const struct record *rec, uint64_t now_ms);
 
-/* Replaces the list of places; copies the strings. */
+/* Replaces the list of places, and forgets which replicas were bad. Copies the strings. */
 enum status record_set_places(struct record *rec, const char *const *places,
                               size_t count) MUST_CHECK;
 
@@ -146,6 +153,12 @@ void record_drop_garbage(struct record *rec, uint64_t generation, const char *pl
 void record_drop_holder(struct record *rec, const char *place);
 /* Notes a volume that is about to be asked to keep a tombstone; no-op for one of either list. */
 enum status record_add_maybe(struct record *rec, const char *place) MUST_CHECK;
+
+/* Returns the bit that stands for `place` in struct bad_replicas, or 0 if the record lacks it. */
+uint64_t record_place_bit(const struct record *rec, const char *place);
+/* Returns the bits of all replicas that are missing or corrupt. */
+uint64_t record_bad_bits(const struct record *rec);
+bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
 
 /* True where one of the places is `place`. */
 bool record_has_place(const struct record *rec, const char *place);

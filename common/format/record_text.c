@@ -200,6 +200,10 @@ static enum status decode_work_line(struct record *rec, char *rest, uint64_t *du
         rec->few_left = (unsigned)left;
     } else if (strcmp(word, "suspect") == 0) {
         rec->suspect = good = !*rest;
+    } else if (strcmp(word, "missing") == 0) {
+        good = parse_number(rest, &rec->bad.missing);
+    } else if (strcmp(word, "corrupt") == 0) {
+        good = parse_number(rest, &rec->bad.corrupt);
     } else if (strcmp(word, "since") == 0) {
         good = parse_number(rest, &rec->since);
     }
@@ -213,7 +217,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     bool pending = rec->state == KEY_PENDING;
     bool repair = rec->few_copies || rec->suspect;
     if (!pending && !rec->has_tombstone && !repair && !rec->garbage.count && !rec->holder_count &&
-        !rec->maybe_count)
+        !rec->maybe_count && !record_bad_bits(rec))
         return false;
     buf_adds(out, "W1\n");
     if (rec->has_tombstone)
@@ -224,6 +228,10 @@ bool record_encode_work(const struct record *rec, struct buf *out)
         buf_addf(out, "few %zu\n", rec->place_count);
     if (rec->suspect)
         buf_adds(out, "suspect\n");
+    if (rec->bad.missing)
+        buf_addf(out, "missing %llu\n", (unsigned long long)rec->bad.missing);
+    if (rec->bad.corrupt)
+        buf_addf(out, "corrupt %llu\n", (unsigned long long)rec->bad.corrupt);
     if (repair && rec->since)
         buf_addf(out, "since %llu\n", (unsigned long long)rec->since);
     uint64_t due = 0;
