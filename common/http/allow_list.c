@@ -29,10 +29,10 @@ static bool value_is(const struct parameter *item, const char *value, size_t len
     return item->value_len == len && !strncasecmp(item->value, value, len);
 }
 
-static bool turns_off(const struct parameter *flag)
+static bool turns_on(const struct parameter *flag)
 {
-    return value_is(flag, "false", 5) || value_is(flag, "no", 2) || value_is(flag, "off", 3) ||
-           value_is(flag, "0", 1);
+    return !flag->value_len || value_is(flag, "true", 4) || value_is(flag, "yes", 3) ||
+           value_is(flag, "y", 1) || value_is(flag, "on", 2) || value_is(flag, "1", 1);
 }
 
 static bool find(const char *list, const struct parameter *item,
@@ -44,7 +44,7 @@ static bool find(const char *list, const struct parameter *item,
         if ((*mark == '*' ? item->name_len < len : item->name_len != len) ||
             compare(list, item->name, len) != 0)
             continue;
-        if (*mark == '?' ? !turns_off(item)
+        if (*mark == '?' ? turns_on(item)
                          : *mark != '=' || value_is(item, mark + 1, (size_t)(end - mark) - 1))
             return true;
     }
@@ -75,12 +75,55 @@ bool allow_parameter(const char *list, const struct parameter *parameter)
            allow_list_has(list, parameter) || allow_list_has(cache_busters, parameter);
 }
 
+static struct parameter item_of(const struct http_field *header)
+{
+    return (struct parameter){.name = header->name,
+                              .name_len = strlen(header->name),
+                              .value = header->value,
+                              .value_len = strlen(header->value)};
+}
+
 bool allow_header(const char *list, const struct http_field *header)
 {
-    const struct parameter item = {.name = header->name,
-                                   .name_len = strlen(header->name),
-                                   .value = header->value,
-                                   .value_len = strlen(header->value)};
+    const struct parameter item = item_of(header);
     return !item.value_len || find(harmless_headers, &item, strncasecmp) ||
            find(list, &item, strncasecmp);
+}
+
+/* The operations themselves refuse an empty uploadId, partNumber or from. */
+static const char *ambiguous_parameter(const struct http_head *head)
+{
+    static const char *const targets[] = {"versionId", "uploadId", "partNumber", "from"};
+    for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
+        struct parameter first = {0}, next;
+        for (size_t at = 0; query_next(head->query, head->query_len, &at, &next);) {
+            if (next.name_len != strlen(targets[i]) ||
+                memcmp(next.name, targets[i], next.name_len) != 0)
+                continue;
+            if (!first.name)
+                first = next;
+            if (allow_list_has("versionId= ", &next) || next.value_len != first.value_len ||
+                memcmp(next.value, first.value, next.value_len) != 0)
+                return targets[i];
+        }
+    }
+    return NULL;
+}
+
+const char *allow_find_ambiguous(const struct http_head *head)
+{
+    static const char never_empty[] = "If-Match If-None-Match If-Unmodified-Since x-amz-if-* "
+                                      "x-amz-copy-source-if-* x-amz-write-offset-bytes ";
+    static const char single[] =
+        "If-Unmodified-Since Content-MD5 x-amz-content-sha256 "
+        "x-amz-copy-source* x-amz-metadata-directive x-amz-mp-object-size ";
+    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++) {
+        const struct parameter item = item_of(at);
+        if (at->value[strspn(at->value, ", \t")]
+                ? strcmp(http_head_field(head, at->name), at->value) != 0 &&
+                      find(single, &item, strncasecmp)
+                : find(never_empty, &item, strncasecmp))
+            return at->name;
+    }
+    return ambiguous_parameter(head);
 }

@@ -8,7 +8,7 @@
  *   name         the name with any value
  *   prefix*      every name that starts with the prefix
  *   name=value   the name with this value only, in any letter case
- *   name?        a flag, unless its value tries to turn it off ("false", "no", "off" or "0")
+ *   name?        a flag without a value, or with "true", "yes", "y", "on" or "1"
  */
 #ifndef LARDER_COMMON_ALLOW_LIST_H
 #define LARDER_COMMON_ALLOW_LIST_H
@@ -30,6 +30,14 @@ bool allow_parameter(const char *list, const struct parameter *parameter) MUST_C
 /* Returns whether the header is on the list, is empty, or is an x-amz- header that is harmless in
  * every request. Names are not case-sensitive. */
 bool allow_header(const char *list, const struct http_field *header) MUST_CHECK;
+
+/* Returns the name of a parameter or header that selects or restricts a change, but is empty or has
+ * two different values. Returns NULL if there is none. An empty one usually comes from a variable
+ * that was not set, and ignoring it would widen the change. */
+const char *allow_find_ambiguous(const struct http_head *head) MUST_CHECK;
+#define ALLOW_AMBIGUOUS                                                                            \
+    "'%.*s' is empty or has two different values, so nothing was changed. Send it once with a "    \
+    "value, or leave it out"
 
 /* Returns whether a name starts with "x-amz-", in any letter case. */
 bool allow_is_amz(const char *name, size_t len) MUST_CHECK;

@@ -96,7 +96,12 @@ static bool has_own_chunks(const struct http_request *req)
 static bool check_headers(struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
+    const char *ambiguous = allow_find_ambiguous(head);
     char why[320];
+    if (ambiguous) {
+        (void)snprintf(why, sizeof why, ALLOW_AMBIGUOUS, ALLOW_NAME_SHOWN, ambiguous);
+        return refuse(req, ST_BAD_REQUEST, why);
+    }
     if (http_request_field(req, "Content-Range") || http_request_field(req, "Range"))
         return refuse(req, ST_BAD_REQUEST, /* RFC 9110, 14.5 */
                       "a value can only be written whole, and this is a part of one "

@@ -103,12 +103,12 @@ static bool element(void *state, const char *name, const char *text)
         if (deleting->key.len || strlen(text) > NAME_MAX_ECHOED)
             return false;
         buf_addf(&deleting->key, "%s%s", s3->key.bytes, text);
-    } else if (!strcmp(name, "ETag") && *text) {
+    } else if (!strcmp(name, "ETag")) {
         if (deleting->match.len)
             return false;
         buf_adds(&deleting->match, s3_quoted(text, s3->match));
         return strlen(text) < META_ETAG && !strpbrk(text, "\r\n"); /* it becomes a field */
-    } else if (!strcmp(name, "VersionId") && *text && strcmp(text, "null") != 0) {
+    } else if (!strcmp(name, "VersionId") && strcmp(text, "null") != 0) {
         deleting->error = S3_NoSuchVersion;
     } else if (!strcmp(name, "Size") || !strcmp(name, "LastModifiedTime")) {
         deleting->error = S3_NotImplemented;

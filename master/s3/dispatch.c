@@ -214,6 +214,13 @@ bool s3_dispatch(struct s3 *s3)
     for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++)
         if (!accepts_header(s3, at))
             return refuse_name(s3, "header", at->name, strlen(at->name));
+    const char *ambiguous = s3_reads(s3) ? NULL : allow_find_ambiguous(head);
+    if (ambiguous) {
+        char why[320];
+        (void)snprintf(why, sizeof why, ALLOW_AMBIGUOUS, ALLOW_NAME_SHOWN, ambiguous);
+        s3_refuse(s3, S3_InvalidArgument, why);
+        return false;
+    }
     if (is_copy_with_body(s3)) {
         s3_refuse(s3, S3_InvalidRequest,
                   "A request with x-amz-copy-source cannot have a body. Send only one of the two");

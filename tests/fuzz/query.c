@@ -14,6 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         if (allow_is_amz(parameter.name, parameter.name_len))
             check(!allow_parameter("flag? prefix* name=value ", &parameter),
                   "an x-amz- parameter is not taken for a harmless one");
+    check(!allow_find_ambiguous(&head) || len, "an empty query is not ambiguous");
     if (query_headers_merge(&head, &merged) || !merged)
         return 0;
     for (size_t i = 0; i < merged->field_count; i++)
