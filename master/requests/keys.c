@@ -93,6 +93,18 @@ static void add_garbage(struct buf *out, const struct copies *garbage)
     buf_addc(out, ']');
 }
 
+/* Lists the places whose bits are set, if there are any. */
+static void add_bad(struct buf *out, const char *name, const struct record *rec, uint64_t bits)
+{
+    char *places[RECORD_COPIES_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < rec->place_count && i < RECORD_COPIES_MAX; i++)
+        if (bits >> i & 1)
+            places[count++] = rec->places[i];
+    if (count)
+        add_strings(out, name, places, count);
+}
+
 /* Members that say nothing are left out, but for those that every record has (larder-protocol(7)).
  */
 static void add_record(struct worker *worker, struct buf *out, const struct key *key,
@@ -109,6 +121,8 @@ static void add_record(struct worker *worker, struct buf *out, const struct key 
         buf_adds(out, ",\"few\":true");
     if (rec->suspect)
         buf_adds(out, ",\"suspect\":true");
+    add_bad(out, "missing", rec, rec->bad.missing);
+    add_bad(out, "corrupt", rec, rec->bad.corrupt);
     if (rec->has_tombstone)
         buf_addf(out, ",\"tombstone\":%" PRIu64, rec->tombstone);
     if (rec->garbage.count)
