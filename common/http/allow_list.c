@@ -75,19 +75,19 @@ bool allow_parameter(const char *list, const struct parameter *parameter)
            allow_list_has(list, parameter) || allow_list_has(cache_busters, parameter);
 }
 
-static struct parameter item_of(const struct http_field *header)
+bool allow_list_has_header(const char *list, const struct http_field *header)
 {
-    return (struct parameter){.name = header->name,
-                              .name_len = strlen(header->name),
-                              .value = header->value,
-                              .value_len = strlen(header->value)};
+    const struct parameter item = {.name = header->name,
+                                   .name_len = strlen(header->name),
+                                   .value = header->value,
+                                   .value_len = strlen(header->value)};
+    return find(list, &item, strncasecmp);
 }
 
 bool allow_header(const char *list, const struct http_field *header)
 {
-    const struct parameter item = item_of(header);
-    return !item.value_len || find(harmless_headers, &item, strncasecmp) ||
-           find(list, &item, strncasecmp);
+    return !*header->value || allow_list_has_header(harmless_headers, header) ||
+           allow_list_has_header(list, header);
 }
 
 /* The operations themselves refuse an empty uploadId, partNumber or from. */
@@ -118,11 +118,10 @@ const char *allow_find_ambiguous(const struct http_head *head)
         "If-Unmodified-Since Content-MD5 x-amz-content-sha256 "
         "x-amz-copy-source* x-amz-metadata-directive x-amz-mp-object-size ";
     for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++) {
-        const struct parameter item = item_of(at);
-        if (at->value[strspn(at->value, ", \t")]
-                ? strcmp(http_head_field(head, at->name), at->value) != 0 &&
-                      find(single, &item, strncasecmp)
-                : find(never_empty, &item, strncasecmp))
+        bool empty = !at->value[strspn(at->value, ", \t")];
+        if ((empty && allow_list_has_header(never_empty, at)) ||
+            (allow_list_has_header(single, at) &&
+             strcmp(http_head_field(head, at->name), at->value) != 0))
             return at->name;
     }
     return ambiguous_parameter(head);

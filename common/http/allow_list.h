@@ -23,6 +23,9 @@ enum { ALLOW_NAME_SHOWN = 64 }; /* An error message repeats at most this many by
 /* Returns whether the parameter is on the list. Names are case-sensitive. */
 bool allow_list_has(const char *list, const struct parameter *parameter) MUST_CHECK;
 
+/* Returns whether the header is on the list. Names are not case-sensitive. */
+bool allow_list_has_header(const char *list, const struct http_field *header) MUST_CHECK;
+
 /* Returns whether the parameter is on the list, or cannot change the meaning of any request. The
  * latter are cache busters, and labels that start with "x-" but not with "x-amz-". */
 bool allow_parameter(const char *list, const struct parameter *parameter) MUST_CHECK;

@@ -19,6 +19,7 @@
 #include "master/requests/put.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
+#include "master/s3/host.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/removal.h"
@@ -227,15 +228,32 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
     s3_answer_change(s3, 200);
 }
 
+static void create_unless_in_host(struct s3 *s3, enum status st)
+{
+    if (st == ST_NOT_FOUND)
+        change_mark(s3, true, created, s3);
+    else if (st)
+        s3_fail(s3, st, NULL);
+    else
+        s3_refuse(
+            s3, S3_InvalidRequest,
+            "The host name starts with the name of a bucket, so this could be an empty upload "
+            "or a CreateBucket. " S3_HOST_ADVICE ". Otherwise, start the master with "
+            "--s3-domain and the whole host name, or create the bucket at its IP address");
+}
+
 /* rclone makes the bucket before it uploads, also with rights to a part of it only. */
 static void create_missing(struct s3 *s3, enum status st)
 {
+    struct key in_host;
     if (st != ST_NOT_FOUND)
         created(s3, st, NULL, NULL);
     else if (!s3_may(s3, RIGHT_WRITE, &s3->key))
         s3_fail(s3, ST_DENIED, NULL);
     else if (!is_good_name(s3))
         s3_refuse(s3, S3_InvalidBucketName, NULL);
+    else if (s3_bucket_suspected_in_host(s3, &in_host))
+        s3_find_bucket(s3, &in_host, false, create_unless_in_host);
     else
         change_mark(s3, true, created, s3);
 }

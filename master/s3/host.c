@@ -1,10 +1,10 @@
 #include "master/s3/host.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#include "common/format/kept_fields.h"
 #include "common/http/allow_list.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -58,15 +58,41 @@ static bool names_object_operation(const struct http_head *head)
     return false;
 }
 
+/* SDKs and HTTP libraries send these types with any request, including CreateBucket. */
+static bool is_default_type(const char *type)
+{
+    return !*type || strcasestr(type, "/xml") || strcasestr(type, "/octet-stream") ||
+           strcasestr(type, "/x-www-form-urlencoded");
+}
+
 /* CreateBucket recognizes an upload by its body. The headers give away an empty upload. */
 static bool has_object_header(const struct http_head *head)
 {
-    for (size_t i = 0; i < head->field_count; i++)
-        if (kept_fields_is_users(head->fields[i].name) ||
-            !strcasecmp(head->fields[i].name, "x-amz-copy-source") ||
-            !strcasecmp(head->fields[i].name, "x-amz-sdk-checksum-algorithm"))
+    static const char always[] = "x-amz-meta-* x-amz-copy-source x-amz-sdk-checksum-algorithm "
+                                 "Content-Disposition Content-Language Expires ";
+    static const char without_body[] = "x-amz-checksum-crc* x-amz-checksum-sha* Content-Encoding ";
+    const char *type = http_head_field(head, "Content-Type");
+    bool empty = !http_head_has_body(head);
+    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++)
+        if (allow_list_has_header(always, at) || (empty && allow_list_has_header(without_body, at)))
             return true;
-    return false;
+    return empty && type && !is_default_type(type);
+}
+
+bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket)
+{
+    const char *host = s3_field(s3, "Host");
+    if (!s3_host_may_name_bucket(s3) || http_head_has_body(s3->head) ||
+        (!strchr(s3->key.bytes, '.') && s3->head->path[s3->head->path_len - 1] != '/'))
+        return false;
+    int len = (int)strcspn(host, ".");
+    if (!len || len > KEY_BUCKET_MAX)
+        return false;
+    bucket->len = (size_t)snprintf(bucket->bytes, sizeof bucket->bytes, "/%.*s/", len, host);
+    for (char *c = bucket->bytes; *c; c++)
+        *c = (char)tolower((unsigned char)*c);
+    return strcmp(bucket->bytes, "/admin/") != 0 &&
+           account_sees(s3->signer.account, bucket->bytes, bucket->len);
 }
 
 bool s3_is_misaddressed(const struct s3 *s3)

@@ -20,6 +20,32 @@ class HostTest(S3Test):
         self.assertEqual(texts(web.get("/"), "Buckets/Bucket/Name"), [self.b[1:]])
         self.ok(web.put(self.b + "/path-style", b"v", x_id="PutObject"))
 
+    def test_empty_uploads_to_a_host_that_is_not_configured(self):
+        c = self.store(volumes=1)
+        unknown = door_of(c.master, host="web.store.test")
+        known = door_of(c.master, host=self.b[1:].upper() + ".store.test:9000")
+        for answer in (unknown.put("/empty.txt", b"", {"Content-Type": "text/plain"}),
+                       unknown.put("/folder/", b"", {"Content-Type": "application/x-directory"}),
+                       unknown.put("/empty", b"", {"x-amz-checksum-crc32": "AAAAAA=="}),
+                       unknown.put("/empty", b"", {"Content-Disposition": "inline"}),
+                       known.put("/empty.txt", b""), known.put("/folder/", b"")):
+            self.refused(answer, 400, "InvalidRequest")
+            self.assertRegex(text(answer, "Message"), "path style.*--s3-domain")
+        self.assertEqual(texts(self.s3.get("/"), "Buckets/Bucket/Name"), [self.b[1:]])
+
+    def test_buckets_are_created_at_a_host_name(self):
+        c = self.store("--s3-domain", "backup.test", volumes=1)
+        named = door_of(c.master, host="s3.store.test")
+        for number, kind in enumerate(("", "application/xml", "application/octet-stream",
+                                       "application/x-www-form-urlencoded; charset=utf-8")):
+            self.ok(named.put("/new.%d/" % number, b"", {"Content-Type": kind}))
+        self.ok(named.put("/backup"))
+        like_a_bucket = door_of(c.master, host="backup.other.test")
+        self.ok(like_a_bucket.put("/plain"))
+        self.ok(like_a_bucket.put("/backup/"))
+        self.ok(like_a_bucket.put("/with.body/", b"<CreateBucketConfiguration/>"))
+        self.ok(door_of(c.master, host="backup.test").put("/in.domain/"))
+
     def test_spellings_of_the_domain(self):
         c = self.store("--s3-domain", "https://S3.Test.:9000/", volumes=1)
         self.ok(self.s3.put(self.b + "/k", b"v"))
