@@ -30,7 +30,10 @@ struct replicate_spec {
     int64_t length;     /* of the value, -1: not known */
     const char *type;   /* Content-Type to keep, or NULL */
     const char *fields; /* others to keep, as lines (kept_fields.h); or NULL */
-    bool digest;        /* compute the MD5, and compare it with what the volumes say they stored */
+    /* If not NULL, replicate_end() replaces `fields` with these, unless they were sent already.
+     * `type` must then stay valid until that call. */
+    const char *const *last_fields;
+    bool digest; /* compute the MD5, and compare it with what the volumes say they stored */
     const char
         *expected_md5;  /* 32 hex digits, or NULL. The last byte is held back until it matched */
     bool checked_there; /* instead, the volumes compare with expected_md5 before they store

@@ -272,6 +272,7 @@ static enum status start_replicas(struct put *put)
         .length = put->length,
         .type = put->value.type,
         .fields = put->value.fields,
+        .last_fields = put->value.last_fields ? &put->value.fields : NULL,
         .digest = put->digest,
         .expected_md5 = put->value.md5[0] ? put->value.md5 : NULL,
         .checked_late = put->value.source || put->sha256,
@@ -330,6 +331,8 @@ static void put_body_ended(void *arg, enum status st)
         st = ST_LENGTH_REQUIRED; /* chunked, and empty */
     if (!st && put->sha256)
         st = check_sha256(put);
+    if (!st && put->value.last_fields)
+        put->value.fields = put->value.last_fields(put->edit.order.arg);
     put->ended = true;
     if (st)
         put_end(put, st);

@@ -16,6 +16,9 @@ struct put_order {
     struct http_source *source; /* NULL: the value is empty */
     const char *type;           /* NULL: none */
     const char *fields;         /* lines that are kept with it (kept_fields.h), or NULL */
+    /* If not NULL, returns the lines that replace `fields` when the source has ended. The volumes
+     * get them only with a small value, which is not sent before that. Gets the order's `arg`. */
+    const char *(*last_fields)(void *arg);
     /* May append more of them at the source's end, for the index alone; gets the order's `arg`. */
     void (*note)(void *arg, struct buf *lines);
     char md5[MD5_HEX + 1]; /* that it must have, or "" */

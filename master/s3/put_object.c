@@ -220,7 +220,14 @@ static enum status take_part_fields(struct writing *writing)
     return buf_ok(&writing->fields) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* A checksum in a trailer arrives too late for the volumes, so only the index has it. */
+static const char *fields_with_trailer(void *arg)
+{
+    struct writing *writing = arg;
+    kept_checksum_add(&writing->fields, checksum_of(writing), NULL);
+    return writing->fields.data;
+}
+
+/* The index keeps the checksum even if the volumes have no space for it. */
 static void note_checksum(void *arg, struct buf *lines)
 {
     kept_checksum_add_to_index(lines, checksum_of(arg));
@@ -240,6 +247,8 @@ static void take_body(struct writing *writing)
         s3_fail(s3, ST_LENGTH_REQUIRED, NULL);
     } else if (s3_open_payload(s3, true)) {
         writing->put.source = payload_source(s3->payload);
+        if (checksum_of(writing)->algorithm && !checksum_of(writing)->base64[0])
+            writing->put.last_fields = fields_with_trailer;
         store(writing, writing->kind == PART ? take_part_fields(writing) : take_fields(writing));
     }
 }

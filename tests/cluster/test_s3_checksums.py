@@ -161,6 +161,34 @@ class ChecksumTest(Checksums):
 
 
 class RebuildTest(Checksums):
+    def rebuild(self, c):
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        done = c.larder("rebuild", "--db", c.path("index"), "--subvolumes", "2",
+                        "--volumes", ",".join(c.names()), master=False)
+        self.assertEqual(done.returncode, 0, done)
+        c.start_master()
+
+    def test_checksums_in_trailers(self):
+        c = self.store()
+        values = {"%s/%d" % (self.b, size): PART[:size] for size in (0, 5, 65536, 65537)}
+        for key, value in values.items():
+            self.ok(self.s3.put(key, b"older", {header("CRC32"): checksum("CRC32", b"older")}))
+            body = (b"%x\r\n%s\r\n" % (len(value), value) if value else b"") + (
+                "0\r\n%s:%s\r\n\r\n" % (header("CRC32"), checksum("CRC32", value))).encode()
+            self.ok(self.s3.put(key, body, {**STREAMING, "x-amz-trailer": header("CRC32"),
+                                            "x-amz-decoded-content-length": len(value),
+                                            "x-amz-meta-owner": "ann"}))
+            self.has_checksum(key, "CRC32", checksum("CRC32", value))
+        self.rebuild(c)
+        large = self.b + "/65537"
+        self.assertNotIn(header("CRC32"), self.ok(self.s3.head(large, MODE)).headers)
+        self.ok(self.s3.copy(large, large, {"x-amz-checksum-algorithm": "CRC32"}))
+        self.rebuild(c)
+        for key, value in values.items():
+            self.has(key, value, {"x-amz-meta-owner": "ann"})
+            self.has_checksum(key, "CRC32", checksum("CRC32", value))
+
     def test_checksums_survive(self):
         c = self.store()
         joined, copy = self.b + "/joined", self.b + "/copy"
@@ -168,12 +196,7 @@ class RebuildTest(Checksums):
         self.ok(self.s3.post(joined, document("SHA256", sums), uploadId=upload))
         self.ok(self.s3.copy(joined, copy, {"x-amz-checksum-algorithm": "CRC32"}))
         self.wait_no_uploads(c)
-        c.master.stop()
-        shutil.rmtree(c.path("index"))
-        done = c.larder("rebuild", "--db", c.path("index"), "--subvolumes", "2",
-                        "--volumes", ",".join(c.names()), master=False)
-        self.assertEqual(done.returncode, 0, done)
-        c.start_master()
+        self.rebuild(c)
         self.has_checksum(joined, "SHA256", composite("SHA256", PARTS))
         self.has_checksum(copy, "CRC32", checksum("CRC32", WHOLE))
         told = self.s3.get(joined, {"x-amz-object-attributes": "ObjectParts"}, attributes="")
