@@ -2,6 +2,7 @@
 import os
 import re
 import shlex
+import shutil
 import socket
 import subprocess
 import unittest
@@ -65,6 +66,18 @@ class StartTest(CauseTest):
             self.assertIn("may not read private", said)
             self.assertNotIn("openssl rand", said)
 
+    def test_a_privileged_port(self):
+        first = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
+        if first.exists() and int(first.read_text()) <= 1:
+            self.skipTest("every user may listen on every port here")
+        os.mkdir(self.c.path("own"))
+        os.chmod(self.c.path("own"), 0o777)
+        for name, *args in (("larder-master", "-p", 1), ("larder-master", "-p", 0, "--s3", 1),
+                            ("larder-volume", "-p", 1)):
+            self.assertIn("CAP_NET_BIND_SERVICE",
+                          self.fails(name, "-d", "own/" + name, "--listen", "127.0.0.1", *args,
+                                     user=None if os.getuid() else NOBODY))
+
     def test_an_ipv6_address_in_brackets(self):
         try:
             socket.create_server(("::1", 0), family=socket.AF_INET6).close()
@@ -75,6 +88,56 @@ class StartTest(CauseTest):
         poll("the master listens", 30 * SLOW, lambda: "event=listening" in master.log_text())
         with Raw(master.port, host="::1") as connection:
             self.expect(connection.send(b"GET /admin/health HTTP/1.0\r\n\r\n").answer(), 200)
+
+
+class FileSystemTest(CauseTest):
+    def setUp(self):
+        super().setUp()
+        self.disk = self.c.path("disk")
+        os.mkdir(self.disk)
+        if os.getuid() or subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m,nr_inodes=200",
+                                          "larder-test", self.disk], capture_output=True).returncode:
+            self.skipTest("it needs the permission to mount")
+        self.addCleanup(subprocess.run, ["umount", "-l", self.disk], check=True)
+        self.starts("larder-master", "used-master")
+        self.starts("larder-volume", "used-volume")
+
+    def starts(self, name, directory):
+        log = Path(self.c.path("start.log"))
+        with open(log, "w") as file, subprocess.Popen(
+                [BIN + "/" + name, "-d", "disk/" + directory, "-p", "0", "--listen", "127.0.0.1"],
+                cwd=self.c.dir, stderr=file) as server:
+            try:
+                poll("the server starts or exits", 30 * SLOW, every=0.02, condition=lambda: (
+                    server.poll() is not None or "=127.0.0.1 port=" in log.read_text()))
+                self.assertIsNone(server.poll(), log.read_text())
+            finally:
+                server.terminate()
+
+    def all_fail(self, cause, *directories):
+        for directory in directories:
+            name = "larder-" + directory.partition("-")[2]
+            self.assertRegex(self.fails(name, "-d", "disk/" + directory, "-p", 0), cause)
+
+    def test_read_only(self):
+        subprocess.run(["mount", "-o", "remount,ro", self.disk], check=True)
+        self.all_fail("mounted read-only.*mount it read-write",
+                      "new-master", "used-master", "new-volume", "used-volume")
+
+    def test_full(self):
+        for number, content in enumerate((bytes(9 << 20), b"")):  # no blocks, then no inodes
+            fill = Path(self.disk, "fill")
+            fill.mkdir()
+            with self.assertRaises(OSError):
+                for i in range(200):
+                    (fill / str(i)).write_bytes(content)
+            self.all_fail("no space left.*df -i", "new%d-master" % number, "used-master",
+                          "new%d-volume" % number)
+            self.starts("larder-volume", "used-volume")  # It can still serve reads and deletes.
+            shutil.rmtree(fill)
+            self.starts("larder-master", "used-master")
+            self.starts("larder-master", "new%d-master" % number)
+            self.starts("larder-volume", "new%d-volume" % number)
 
 
 class CommandTest(CauseTest):

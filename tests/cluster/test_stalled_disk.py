@@ -76,6 +76,23 @@ class StalledTest(ClusterTest):
                 resume()
         poll("the volume is used again", 20, lambda: states()[hung.address] == "up", every=0.1)
 
+    def test_the_only_volume_hangs(self):
+        c = self.new_cluster(volumes=1, replicas=1)
+        self.expect(c.put("/before", "x"), 201)
+        resume = self.delay_syncs(c.volumes[0], 600)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            try:
+                pool.submit(fetch, "PUT", c.key_url("/first"), b"x", timeout=120 * SLOW)
+                poll("the master is not ready", 60 * SLOW, every=0.2,
+                     condition=lambda: c.request("GET", "/admin/ready").status == 503)
+                refusal = self.expect(c.put("/second", "x"), 503).body.decode()
+                self.assertIn("stalled because syncs do not complete", refusal)
+                self.assertEqual(self.expect(c.get("/before"), 200).body, b"x")
+            finally:
+                resume()
+        poll("writes are accepted again", 60 * SLOW, every=0.1,
+             condition=lambda: c.put("/after", "x").status == 201)
+
 
 if __name__ == "__main__":
     unittest.main()
