@@ -230,7 +230,7 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
 
 static void create_unless_in_host(struct s3 *s3, enum status st)
 {
-    if (st == ST_NOT_FOUND)
+    if (st == ST_NOT_FOUND || st == ST_LAGGING)
         change_mark(s3, true, created, s3);
     else if (st)
         s3_fail(s3, st, NULL);
@@ -246,7 +246,9 @@ static void create_unless_in_host(struct s3 *s3, enum status st)
 static void create_missing(struct s3 *s3, enum status st)
 {
     struct key in_host;
-    if (st != ST_NOT_FOUND)
+    /* A new store may not know yet that the bucket is missing. Writing the marker is safe either
+     * way, and is refused if the index accepts no writes. */
+    if (st != ST_NOT_FOUND && st != ST_LAGGING)
         created(s3, st, NULL, NULL);
     else if (!s3_may(s3, RIGHT_WRITE, &s3->key))
         s3_fail(s3, ST_DENIED, NULL);
