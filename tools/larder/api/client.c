@@ -32,8 +32,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
-#include "common/http/http_signing.h"
-#include "common/http/http_tls.h"
+#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
@@ -422,20 +421,13 @@ enum status client_send(struct client *client, const struct http_call_spec *spec
     return st == ST_UNAVAILABLE ? ST_SHARD : st;
 }
 
-/* Waiting does not help against a wrong certificate, scheme or secret. */
-static bool is_misconfigured(const char *why)
-{
-    return strstr(why, HTTP_TLS_FAULT "its certificate") || strstr(why, "use http") ||
-           strstr(why, "(" HTTP_REFUSED_FAULT);
-}
-
 bool client_again(const struct client *client, enum status st, unsigned *tries)
 {
     int http = st ? status_http(st) : client_status(client);
     bool passes = http == 307 || http == 409 || http == 502 || http == 503;
     bool gone = client->silent_since && loop_now_ms() - client->silent_since >= GONE_MS;
     bool misconfigured =
-        st == ST_UNAVAILABLE && client->count == 1 && is_misconfigured(client->why[0]);
+        st == ST_UNAVAILABLE && client->count == 1 && failure_is_misconfiguration(client->why[0]);
     if (!passes || gone || misconfigured || *tries == RETRIES)
         return false;
     interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);
@@ -576,12 +568,6 @@ bool client_reason(const struct client *client, struct buf *out)
     return true;
 }
 
-/* After a TLS error or a refused signature, the server is running, and `why` has the remedy. */
-static bool is_running(const char *why)
-{
-    return strstr(why, "(" HTTP_TLS_FAULT) || strstr(why, "(" HTTP_REFUSED_FAULT);
-}
-
 static const char *advice_for(const char *why)
 {
     static const int lookup_errors[] = {EAI_NONAME, EAI_AGAIN, EAI_FAIL, EAI_NODATA};
@@ -606,7 +592,7 @@ static void explain_no_master(const struct client *client, struct buf *out)
     bool proxy_failed = false, running = false;
     for (size_t i = 0; i < client->count; i++) {
         proxy_failed |= proxy_is_at_fault(client->why[i]);
-        running |= is_running(client->why[i]);
+        running |= failure_is_rejection(client->why[i]);
         advice = *advice ? advice : proxy_advice(client->why[i]);
     }
     buf_adds(out, proxy_failed ? ": the request failed at the proxy for"
@@ -632,7 +618,7 @@ void client_why(const struct client *client, enum status st, struct buf *out)
     } else if (st == ST_PEER) {
         buf_addf(out, ": the connection to %s broke off; try again", master);
     } else if (st == ST_SHARD &&
-               (proxy_is_at_fault(client->other_why) || is_running(client->other_why))) {
+               (proxy_is_at_fault(client->other_why) || failure_is_rejection(client->other_why))) {
         buf_addf(out, ": the store points to its master at %s: %s%s", master, client->other_why,
                  proxy_advice(client->other_why));
     } else if (st == ST_SHARD) {

@@ -22,7 +22,7 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
-#include "common/http/http_signing.h"
+#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/proxy.h"
 
@@ -72,7 +72,7 @@ static enum status fetch(struct http_fetcher *fetcher, const struct http_call_sp
         st = http_fetch(fetcher, spec);
         *http = st ? 0 : http_fetch_status(fetcher);
         if (!is_passing(st, *http) || interrupt_seen() ||
-            (st && strstr(http_fetch_why(fetcher), HTTP_REFUSED_FAULT)))
+            (st && failure_is_misconfiguration(http_fetch_why(fetcher))))
             break;
     }
     if (st)

@@ -10,9 +10,8 @@
 #include "common/format/owner.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
-#include "common/http/http_signing.h"
-#include "common/http/http_tls.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
@@ -149,8 +148,7 @@ enum status topology_ask_all(struct topology *topology, struct client *client, c
         return st;
     if (!topology->map->number)
         say_error("could not %s: this master has not joined the store yet; ask another", doing);
-    else if (proxy_is_at_fault(topology->why) || strstr(topology->why, HTTP_TLS_FAULT) ||
-             strstr(topology->why, HTTP_REFUSED_FAULT))
+    else if (proxy_is_at_fault(topology->why) || failure_is_rejection(topology->why))
         say_error("could not %s, which takes all shards: %s%s", doing, topology->why,
                   proxy_advice(topology->why));
     else

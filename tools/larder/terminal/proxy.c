@@ -13,8 +13,7 @@
 #include "common/format/address.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
-#include "common/http/http_signing.h"
-#include "common/http/http_tls.h"
+#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/say.h"
 
 enum { DEFAULT_PORT = 1080 }; /* libcurl's, for every kind of proxy */
@@ -100,7 +99,6 @@ bool proxy_is_at_fault(const char *why)
 /* After a TLS error or a refused signature, the server is known to be reachable. */
 const char *proxy_advice(const char *why)
 {
-    bool unreachable = strstr(why, "no connection") && !strstr(why, "(" HTTP_TLS_FAULT) &&
-                       !strstr(why, "(" HTTP_REFUSED_FAULT);
+    bool unreachable = strstr(why, "no connection") && !failure_is_rejection(why);
     return (proxy_is_used() ? proxy_is_at_fault(why) : unreachable) ? advice : "";
 }
