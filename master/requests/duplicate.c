@@ -62,7 +62,8 @@ static void duplicate_stored(void *arg, enum status st, const char *why, const c
         http_reply_field(copy->req, "Content-Md5", md5);
         http_reply(copy->req, 201, NULL, 0);
     } else if (st != ST_SHARD || !route_if_gone(copy->worker, copy->req, &copy->key)) {
-        http_reply_status(copy->req, st == ST_DIGEST ? ST_CORRUPT : st, why);
+        bool corrupt = st == ST_DIGEST && !strcmp(copy->put.md5, copy->original.rec.md5);
+        http_reply_status(copy->req, corrupt ? ST_CORRUPT : st, why);
     }
     reader_free(copy->put.source);
     stored_free(&copy->original);
@@ -81,7 +82,9 @@ static void duplicate_found(void *arg, enum status st)
                                      .request = order.request,
                                      .value = &copy->original,
                                      .length = copy->original.meta.size};
-    memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
+    /* Some clients send the MD5 of every body, which is empty here. */
+    if (!copy->put.md5[0] || !strcmp(copy->put.md5, MD5_OF_NOTHING))
+        memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
     copy->put.original = &copy->original;
     copy->put.overwrite = copy->worker->master->config->overwrite;
     if (!st) { /* A composite checksum does not apply to the copy, which has no parts. */
@@ -106,5 +109,9 @@ void duplicate_start(struct worker *worker, struct http_request *req, const stru
         return;
     }
     *copy = (struct duplicate){.worker = worker, .req = req, .key = *key, .original.key = *from};
-    stored_find(worker, &copy->original, duplicate_found, copy);
+    const char *md5 = http_request_field(req, "Content-MD5");
+    if (md5 && md5_parse(md5, copy->put.md5))
+        duplicate_stored(copy, ST_BAD_REQUEST, "Content-MD5 must be an MD5 in hex or base64", NULL);
+    else
+        stored_find(worker, &copy->original, duplicate_found, copy);
 }

@@ -27,6 +27,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/signature.h"
 #include "common/base/crypto.h"
 #include "common/base/log.h"
 #include "common/format/kept_fields.h"
@@ -107,10 +108,10 @@ static enum status read_sha256(struct put *put)
     static const char of_nothing[] =
         "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
     const char *named = http_request_field(put->edit.req, "x-amz-content-sha256");
-    if (!named || put->sha256 || !strcmp(named, of_nothing) ||
-        !crypto_unhex(named, put->named_sha256))
+    if (!named || !*named || put->sha256 || !strcmp(named, of_nothing) ||
+        !strcmp(named, UNSIGNED_PAYLOAD))
         return ST_OK;
-    if (!http_request_has_body(put->edit.req))
+    if (!crypto_unhex(named, put->named_sha256) || !http_request_has_body(put->edit.req))
         return ST_PAYLOAD_HASH;
     put->sha256 = crypto_hash_new(CRYPTO_SHA256);
     return put->sha256 ? ST_OK : ST_NO_MEMORY;

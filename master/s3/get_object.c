@@ -116,6 +116,18 @@ static bool has_unsigned_override(const struct s3 *s3)
     return false;
 }
 
+/* Leaving out an override could show a page that was meant to be downloaded. */
+static bool has_invalid_override(const struct s3 *s3)
+{
+    bool invalid = false;
+    for (size_t i = 0; s3->head->query_len && i < OVERRIDES && !invalid; i++) {
+        struct buf text = BUF_INIT;
+        invalid = !s3_text(s3, overrides[i].parameter, &text) || strpbrk(buf_text(&text), "\r\n");
+        buf_free(&text);
+    }
+    return invalid;
+}
+
 void s3_get_object(struct s3 *s3)
 {
     static const struct relay_door door = {.narrow = narrow, .describe = describe, .over = over};
@@ -123,6 +135,13 @@ void s3_get_object(struct s3 *s3)
         s3_refuse(s3, S3_InvalidRequest,
                   "Only a signed request can override response headers. Remove the response- "
                   "parameters, or use a presigned URL");
+        return;
+    }
+    if (has_invalid_override(s3)) {
+        s3_refuse(
+            s3, S3_InvalidArgument,
+            "A response- parameter is not valid as a header. Percent-encode it, keep it under "
+            "4 KiB, and leave out line breaks");
         return;
     }
     if (s3_has(s3, "partNumber")) {

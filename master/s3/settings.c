@@ -71,14 +71,19 @@ void s3_get_setting(struct s3 *s3)
     s3_answer(s3, 200);
 }
 
-/* Returns whether the credentials file gives anonymous clients access to a part of the bucket. */
+/* Returns whether the credentials file gives anonymous clients access to the object, or to a part
+ * of the bucket if the request names no object. */
 static bool is_public(const struct s3 *s3)
 {
     struct credentials *credentials = s3->worker->master->credentials;
     struct account *anonymous;
     if (!credentials || !credentials_find(credentials, NULL, &anonymous))
         return false;
-    bool sees = account_sees(anonymous, s3->key.bytes, s3->bucket_len);
+    const struct key *key = &s3->key;
+    bool sees = key->len == s3->bucket_len
+                    ? account_sees(anonymous, key->bytes, key->len)
+                    : account_may(anonymous, RIGHT_READ, key->bytes, key->len) ||
+                          account_may(anonymous, RIGHT_WRITE, key->bytes, key->len);
     account_release(anonymous);
     return sees;
 }
@@ -125,6 +130,10 @@ static void acl_read(void *state)
     if (acl->differs)
         s3_refuse(acl->s3, S3_NotImplemented,
                   "there are no access lists: rights are given in the file of --credentials");
+    else if (is_public(acl->s3))
+        s3_refuse(acl->s3, S3_NotImplemented,
+                  "A private ACL would have no effect, because anonymous clients would keep their "
+                  "access. Change the 'anonymous' line in the master's --credentials file");
     else
         s3_answer(acl->s3, 200);
 }

@@ -17,6 +17,16 @@ class BodyHashTest(S3Test):
             self.expect(c.get(key), 404)
             self.soon(lambda key=key, body=body: c.put(key, body, x_amz_content_sha256=sha256(body)), 201)
         self.expect(c.put("/hashed/curl", b"v", x_amz_content_sha256=sha256(b"")), 201)
+        self.expect(c.put("/hashed/cut", b"v", x_amz_content_sha256=sha256(b"w")[:40]), 400)
+
+    def test_a_native_copy_verifies_content_md5(self):
+        c = self.store(volumes=1)
+        self.expect(c.put("/source", b"v"), 201)
+        for number, (named, status) in enumerate(((md5(b"w"), 422), ("nonsense", 400),
+                                                  (md5(b"v"), 201), (md5(b""), 201))):
+            key = "/copy%d" % number
+            self.expect(c.request("PUT", key, b"", {"Content-MD5": named}, "from=/source"), status)
+            self.expect(c.get(key), 200 if status == 201 else 404)
 
 
 class AllowListTest(S3Test):

@@ -22,6 +22,17 @@ class RefusalTest(S3Test):
         answer = self.ok(self.s3.get("/pub/a.png", expires=60, response_content_type="a/b"))
         self.assertEqual(answer.headers["content-type"], "a/b")
 
+    def test_an_override_is_never_dropped(self):
+        for value in ("attachment; filename=a\nb", "attachment; filename=" + "a" * 5000):
+            self.refused(self.s3.get(self.k, response_content_disposition=value), 400, "InvalidArgument")
+
+    def test_a_private_acl_on_what_stays_public(self):
+        private = {"x-amz-acl": "private"}
+        for path in ("/pub", "/pub/a.png"):
+            self.refused(self.s3.put(path, None, private, acl=""), 501, "NotImplemented")
+        for path in (self.b, self.k):
+            self.ok(self.s3.put(path, None, private, acl=""))
+
     def test_failed_condition_is_named(self):
         s3, k = self.s3, self.k
         for answer, condition in (
