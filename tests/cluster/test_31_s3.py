@@ -168,8 +168,8 @@ class ValueTest(S3Test):
             self.assertEqual(answer.headers["etag"], etag(PART[:size]))
             self.has(key, PART[:size], {**FIELDS, "etag": etag(PART[:size])})
             self.assertEqual(self.s3.head(key).headers["content-length"], str(size))
-        answer = self.s3.head(key, response_content_type="a/b", response_expires="1\r\nMore: x")
-        self.assertEqual(answer.headers["content-type"], "a/b")
+        self.assertEqual(self.s3.head(key, response_content_type="a/b").headers["content-type"], "a/b")
+        answer = self.expect(self.s3.head(key, response_expires="1\r\nMore: x"), 400)
         self.assertNotIn("more", answer.headers)
 
     def test_limits(self):
