@@ -89,12 +89,15 @@ void disks_seen(struct volume *volume, const struct volume_report *report)
                  volume_readable(report->subvolumes[0].state);
     for (size_t i = 0; i < VOLUME_DISKS; i++)
         volume->marks[i] = known ? MARK_BLANK : MARK_UNKNOWN;
+    memset(volume->stamps, 0, sizeof volume->stamps);
     if (!known)
         return;
     volume->marks[0] = mark_of(report->id);
     for (size_t i = 0; i < report->subvolume_count; i++) {
         const struct subvolume_report *disk = &report->subvolumes[i];
         size_t slot = slot_of(disk->name);
+        if ((slot || !*disk->name) && volume_readable(disk->state))
+            volume->stamps[slot] = disk->stamps;
         if (!slot)
             continue;
         if (volume_readable(disk->state) && disk->id[0])
@@ -106,10 +109,16 @@ void disks_seen(struct volume *volume, const struct volume_report *report)
     }
 }
 
+static bool is_older_copy(const struct disk_stamps *stamps, uint64_t remembered)
+{
+    return stamps->found < remembered && remembered < stamps->first;
+}
+
 /* True if the disk was replaced, and `facts` do not say so yet. */
 static bool is_news(const struct volume *volume, const struct volume_facts *facts, size_t slot)
 {
     return is_replacement(facts->local.disks[slot].mark, volume->marks[slot]) ||
+           is_older_copy(&volume->stamps[slot], facts->local.disks[slot].stamp) ||
            (slot == 0 && facts->replaced_ms != facts->local.replaced_ms);
 }
 
@@ -139,7 +148,8 @@ bool disks_need_sweep(const struct volume *volume, const struct volume_facts *be
     for (size_t i = 0; i < VOLUME_DISKS; i++) {
         const struct disk_facts *was = &before->local.disks[i], *is = &facts->local.disks[i];
         char name[DISK_NAME];
-        bool replaced = is->unswept && (!was->unswept || is_replacement(was->mark, is->mark));
+        bool replaced = is->unswept && (!was->unswept || is_replacement(was->mark, is->mark) ||
+                                        is_older_copy(&volume->stamps[i], was->stamp));
         if (replaced)
             log_event(LOG_WARN, "volumes",
                       "volume=%s%s%s event=disk-replaced advice=\"its replicas count as missing "
@@ -182,15 +192,18 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
         bool swept = !replaced && disk->unswept && volumes->swept_epoch == volumes->epoch;
         bool learned = mark >= MARK_OWNED && mark != disk->mark;
         bool back = decides && facts->given_up[i] && mark != MARK_UNKNOWN;
+        bool written = volume->stamps[i].last > disk->stamp;
         if (replaced || learned)
             disk->mark = mark;
+        if (replaced || written)
+            disk->stamp = volume->stamps[i].last;
         if (replaced || swept)
             disk->unswept = replaced;
         if (swept)
             disk->swept_ms = loop_wall_ms();
         if (back)
             facts->given_up[i] = false;
-        changed = changed || replaced || swept || learned || back;
+        changed = changed || replaced || swept || learned || written || back;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     facts->local.replaced_ms = facts->replaced_ms;
@@ -260,6 +273,8 @@ void disks_describe_local(struct buf *out, const struct volume_facts *facts)
             continue;
         buf_addf(out, "%s\"%s\":{\"mark\":\"%" PRIx64 "\"", count++ ? "," : ",\"disks\":{",
                  disks_name(i, name), disk->mark);
+        if (disk->stamp)
+            buf_addf(out, ",\"stamp\":%" PRIu64, disk->stamp);
         if (disk->swept_ms)
             buf_addf(out, ",\"swept\":%" PRIu64, disk->swept_ms);
         buf_adds(out, disk->unswept ? ",\"unswept\":true}" : "}");
@@ -275,6 +290,7 @@ static void read_disk(void *arg, const char *name, const struct json *value)
     if (slot || !*name)
         facts->local.disks[slot] =
             (struct disk_facts){.mark = mark ? strtoull(mark, NULL, 16) : MARK_UNKNOWN,
+                                .stamp = (uint64_t)json_int(json_member(value, "stamp"), 0),
                                 .swept_ms = (uint64_t)json_int(json_member(value, "swept"), 0),
                                 .unswept = json_bool(json_member(value, "unswept"), false)};
 }

@@ -1,8 +1,9 @@
 /*
  * Notices when a disk has been replaced, and remembers which disks an operator has given up.
  *
- * The index stores a mark for each disk, which is derived from the disk's identity. When a health
- * check reports a different mark, the replicas that were recorded there cannot be trusted:
+ * The index stores a mark for each disk, which is derived from the disk's identity. It also
+ * stores the disk's last stamp (volume/disk/write_stamp.h). When a health check reports a different
+ * mark, or stamps that show an older copy of the disk, the replicas there cannot be trusted:
  *
  *   1. The new mark is stored, and the disk becomes "unswept". All its replicas count as missing.
  *   2. A sweep flags every key that has a replica there as suspect.

@@ -82,6 +82,10 @@ static void add_subvolume(void *arg, const char *name, const struct json *value)
     const char *id = json_text(json_member(value, "id"));
     if (id && strlen(id) == IDENTITY_SIZE)
         memcpy(sub->id, id, sizeof sub->id);
+    const struct json *stamps = json_member(value, "stamps");
+    sub->stamps = (struct disk_stamps){.found = (uint64_t)json_int(json_item(stamps, 0), 0),
+                                       .first = (uint64_t)json_int(json_item(stamps, 1), 0),
+                                       .last = (uint64_t)json_int(json_item(stamps, 2), 0)};
     sub->stalled_ms = (uint64_t)json_int(json_member(value, "stalled_ms"), 0);
     if (sub->stalled_ms && sub->state == VOLUME_UP)
         sub->state = sub->stalled_ms < HUNG_MS ? VOLUME_SLOW : VOLUME_READ_ONLY;

@@ -48,6 +48,11 @@ struct ranked {
     bool keeps; /* see volumes_keeps() */
 };
 
+/* See volume/disk/write_stamp.h. All are 0 if the volume reports none. */
+struct disk_stamps {
+    uint64_t found, first, last;
+};
+
 struct subvolume_report {
     char name[16]; /* "sv00", or "" for the volume's own directory */
     enum volume_state state;
@@ -55,6 +60,7 @@ struct subvolume_report {
     uint64_t quarantined;       /* values that were set aside as damaged */
     uint64_t stalled_ms;        /* for how long its syncs have not completed; 0 if they do */
     char id[IDENTITY_SIZE + 1]; /* empty if it has none yet, or its volume does not report it */
+    struct disk_stamps stamps;
     uint64_t device;   /* the same for disks that share a file system; 0: it does not tell */
     struct turn owner; /* of this store, but not of this master's turn; "": none such */
     bool owner_heard;  /* … within the last second */
@@ -109,6 +115,7 @@ enum { VOLUME_DISKS = 1 + 0x100 };
 
 struct disk_facts {
     uint64_t mark;     /* identifies the disk that was last seen here */
+    uint64_t stamp;    /* the highest stamp that this disk has reported */
     uint64_t swept_ms; /* unix time at which the sweep after its last replacement ended */
     bool unswept;      /* it was replaced, and that sweep has not ended yet */
 };

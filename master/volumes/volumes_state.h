@@ -36,7 +36,8 @@ struct volume {
     char why[VOLUMES_WHY];    /* that something of it may not be used; "": nothing */
     struct subvolume_report *subvolumes;
     size_t subvolume_count;
-    uint64_t marks[VOLUME_DISKS]; /* of its disks, as last reported; see disks.h */
+    uint64_t marks[VOLUME_DISKS];            /* of its disks, as last reported; see disks.h */
+    struct disk_stamps stamps[VOLUME_DISKS]; /* likewise */
     struct layout_warning warnings[LAYOUT_WARNINGS];
     bool lacks_shards; /* as its last report has them */
     bool takes_batches;

@@ -2,6 +2,7 @@
 import collections
 import json
 import os
+import pathlib
 import re
 
 from harness import fetch, poll
@@ -15,10 +16,27 @@ def fill(cluster, count=60):
         answer = cluster.put(key, data)
         assert answer.status == 201, answer
     cluster.wait_idle()
-    poll("the master has seen every subvolume", 20, lambda: all(
+    poll("the master has seen every subvolume", 20, lambda: cluster.subvolumes == 1 or all(
         volume["kind"] == "plain" or len(volume["subvolumes"]) > cluster.subvolumes
         for volume in cluster.admin("/admin/volumes")["volumes"]))
     return objects
+
+
+def stamps(volume):
+    """Returns the stamp that each disk of a volume has now, or None while one has none."""
+    disks = [""] + os.listdir(volume.dir + "/.larder/subvolumes")
+    paths = [pathlib.Path(volume.dir, disk, ".larder", "stamp") for disk in disks]
+    return [int(path.read_text()) for path in paths] if all(map(os.path.exists, paths)) else None
+
+
+def wait_recorded(cluster, masters):
+    """Waits until the indexes of these masters have the identity and stamp of every disk."""
+    def recorded():
+        found = [stamps(volume) for volume in cluster.volumes]
+        indexes = [fetch("GET", master.url + "/admin/checkpoint?own").body for master in masters]
+        return all(found) and all(b'"stamp":%d' % stamp in index
+                                  for index in indexes for disks in found for stamp in disks)
+    poll("the index has recorded all disks", 30, recorded, every=0.1)
 
 
 def on_disks(objects, volumes):

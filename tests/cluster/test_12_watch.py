@@ -7,6 +7,7 @@ import threading
 import time
 import unittest
 
+import replicas
 from harness import (BIN, SLOW, SMALL, Client, fetch, md5, poll, quote)
 from test_08_tools import ToolTest
 
@@ -238,10 +239,14 @@ class LimitsTest(WatchTest):
         c.wait_idle()
         c.master.stop()
         poll("the watch has ended", 10, lambda: watch.ended)
-        # The master records the disks that those writes created at its next health check, which
-        # advances the sequence. Let that happen before the restart that is examined.
+        # The master records the identities and stamps of the disks in the background, which advances
+        # the sequence. A restarted volume has its final stamps, so wait until those are recorded.
+        for volume in c.volumes:
+            volume.stop()
+            volume.start()
         c.start_master()
         c.wait_idle()
+        replicas.wait_recorded(c, [c.master])
         c.master.stop()
         c.client.close()
         c.start_master()

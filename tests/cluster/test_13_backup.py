@@ -87,19 +87,15 @@ class TakingTest(BackupTest):
         for key in keys:
             self.expect(c.put(key, key), 201)
         c.wait_idle()
-
-        # The next health check finds the subvolumes that the writes created, and stores them in the index.
-        def disks_are_recorded():
-            entries = Checkpoint(self.run_tool(c, 0, "backup", "-").stdout).entries
-            return all(('"%s"' % name).encode() in entries[b"!v" + volume.address.encode()]
-                       for volume in c.volumes for name in os.listdir(volume.dir) if name.startswith("sv"))
-        poll("the index has all subvolumes", 20 * SLOW, disks_are_recorded, every=0.1)
+        # The index records the identities and stamps of the disks in the background.
+        before = c.admin("/admin/status")["sequence"]
         path, done = self.backup(c)
         self.assertIn(b"30 keys", done.stdout)
         self.assertEqual(os.listdir(c.dir).count("backup.part"), 0)
         taken = Checkpoint(self.read(path))
         self.assertEqual(taken.keys(), keys)
-        self.assertEqual(taken.sequence, c.admin("/admin/status")["sequence"])
+        self.assertLessEqual(before, taken.sequence)
+        self.assertLessEqual(taken.sequence, c.admin("/admin/status")["sequence"])
         self.assertEqual(taken.entries[b"!msequence"], b"%d" % taken.sequence)
         self.assertEqual(taken.store, c.admin("/admin/status")["id"])
         # To standard output, the same but for its id and the chain.

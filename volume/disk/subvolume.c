@@ -69,6 +69,9 @@ struct subvolume {
     dev_t device;           /* these two say which directory the last check saw */
     ino_t inode;
     uint64_t free, total, used, files, errors, quarantined;
+    uint64_t writes; /* calls of subvolume_note_written() */
+    struct write_stamp stamp;
+    bool stamping;           /* a thread is updating it */
     uint64_t checking_since; /* loop_now_ms(); 0: nobody looks */
     enum subvolume_state state;
 };
@@ -231,6 +234,7 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
         .errors = sub->errors,
         .quarantined = sub->quarantined,
         .stalled_ms = sub->device ? disk_queue_stalled_ms(subvolume_queue(sub)) : 0,
+        .stamp = sub->stamp,
         .device = sub->device,
         .present = sub->was_present || sub->id[0] || sub->failed || sub->refused,
         .no_attributes = sub->present && sub->no_attributes,
@@ -272,6 +276,7 @@ void subvolume_note_written(struct subvolume *sub, uint64_t bytes)
 {
     uint64_t taken = (bytes + BLOCK - 1) / BLOCK * BLOCK;
     (void)pthread_mutex_lock(&sub->lock);
+    sub->writes++;
     sub->free = sub->free > taken ? sub->free - taken : 0;
     if (sub->present && has_no_room(sub, sub->free)) {
         sub->full = true;
@@ -638,6 +643,30 @@ static void probe_sync(struct subvolume *sub)
     (void)disk->close(root);
 }
 
+/* This is not part of the check, because a disk whose syncs hang must remain readable. */
+static void update_stamp(struct subvolume *sub)
+{
+    if (disk_queue_stalled_ms(subvolume_queue(sub)))
+        return;
+    (void)pthread_mutex_lock(&sub->lock);
+    struct write_stamp stamp = sub->stamp;
+    uint64_t writes = sub->writes;
+    bool starts = sub->id[0] && state_now(sub) < SUBVOLUME_READ_ONLY && !sub->stamping;
+    sub->stamping = sub->stamping || starts;
+    (void)pthread_mutex_unlock(&sub->lock);
+    if (!starts)
+        return;
+    int root = openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (root >= 0 && subvolume_is_at(sub, root))
+        write_stamp_update(&stamp, root, writes);
+    if (root >= 0)
+        (void)close(root);
+    (void)pthread_mutex_lock(&sub->lock);
+    sub->stamp = stamp;
+    sub->stamping = false;
+    (void)pthread_mutex_unlock(&sub->lock);
+}
+
 /* For the subvolume, and for others of its disk. */
 static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64_t since)
 {
@@ -677,6 +706,8 @@ bool subvolume_check(struct subvolume *sub, bool wait)
     (void)pthread_mutex_unlock(&sub->check_lock);
     if (!wait && subvolume_device(sub) && disk_queue_needs_probe(queue))
         probe_sync(sub);
+    if (!wait)
+        update_stamp(sub);
     return true;
 }
 

@@ -17,6 +17,7 @@
 #include "common/base/durable.h"
 #include "common/base/status.h"
 #include "volume/disk/path.h"
+#include "volume/disk/write_stamp.h"
 
 struct disk;
 struct disk_owner;
@@ -49,8 +50,9 @@ struct subvolume_report {
     uint64_t quarantined;       /* values that were set aside as damaged */
     uint64_t stalled_ms;        /* see disk_queue_stalled_ms() */
     char id[IDENTITY_SIZE + 1]; /* the identity that it must have; empty if it has none yet */
-    dev_t device;               /* tells subvolumes that share a file system */
-    bool present;               /* false: nothing was ever seen of it */
+    struct write_stamp stamp;
+    dev_t device;       /* tells subvolumes that share a file system */
+    bool present;       /* false: nothing was ever seen of it */
     bool no_attributes; /* values are stored without their MD5 there, so damage is not found */
 };
 

@@ -209,6 +209,9 @@ static void add_health(void *arg, struct subvolume *sub)
              report.quarantined, report.no_attributes ? ",\"attributes\":false" : "");
     if (report.stalled_ms)
         buf_addf(&health->text, ",\"stalled_ms\":%" PRIu64, report.stalled_ms);
+    if (health->owners && report.stamp.first)
+        buf_addf(&health->text, ",\"stamps\":[%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]",
+                 report.stamp.found, report.stamp.first, report.stamp.last);
     if (health->owners) {
         struct owner owner;
         bool heard;
