@@ -28,11 +28,12 @@ struct spot {
     char place[VOLUME_NAME_MAX + 16];
     bool wanted;
     bool recorded;
-    bool keeps;  /* a copy there counts: volumes_keeps() */
-    bool asked;  /* whether its copy is there, and has said so */
-    bool seen;   /* it is there */
-    bool target; /* it is to get one, */
-    bool stored; /* and has it durably */
+    bool keeps;            /* a copy there counts: volumes_keeps() */
+    bool asked;            /* whether its copy is there, and has said so */
+    bool seen;             /* it is there */
+    bool missing, corrupt; /* see struct bad_replicas; such a copy is not `seen` */
+    bool target;           /* it is to get one, */
+    bool stored;           /* and has it durably */
 };
 
 /* Owns itself, from place_copies_start() to place_copies_finish(), on the worker's loop. */
@@ -44,6 +45,7 @@ struct place_copies {
     struct spot *spots;    /* those that are wanted, best first, then the others */
     size_t count;
     const char **sources, **targets; /* into `spots`; room for all of them */
+    const char *last_source;         /* of `sources`; a failed copy returns its status */
     bool every;                      /* all copies are looked at, also those that do not count */
     uint64_t length;                 /* of the value, as a copy says it */
     uint64_t moved;                  /* bytes written, over all targets */
@@ -65,7 +67,10 @@ static void add_spot(struct place_copies *of, const char *place, bool wanted)
     struct spot *spot = &of->spots[of->count++];
     (void)snprintf(spot->place, sizeof spot->place, "%s", place);
     spot->wanted = wanted;
+    uint64_t bit = record_place_bit(of->rec, place);
     spot->recorded = record_has_place(of->rec, place);
+    spot->missing = of->rec->bad.missing & bit;
+    spot->corrupt = of->rec->bad.corrupt & bit;
     spot->keeps = volumes_keeps(of->worker->master->volumes, place);
 }
 
@@ -131,6 +136,18 @@ static enum status look(struct place_copies *of)
                         place_copies_looked, of);
 }
 
+static void note_bad_replicas(struct place_copies *of)
+{
+    struct record *rec = of->rec;
+    rec->bad = (struct bad_replicas){0};
+    for (size_t i = 0; i < of->count; i++) {
+        const struct spot *spot = &of->spots[i];
+        uint64_t bit = spot->stored ? 0 : record_place_bit(rec, spot->place);
+        rec->bad.missing |= spot->missing ? bit : 0;
+        rec->bad.corrupt |= spot->corrupt ? bit : 0;
+    }
+}
+
 /* What the answers say; true where there is a copy. No answer is no proof that it is gone. */
 static bool note_answers(struct place_copies *of, const struct fanout_answer *answer)
 {
@@ -145,9 +162,15 @@ static bool note_answers(struct place_copies *of, const struct fanout_answer *an
         spot->asked = !answer->st && (answer->http == 200 || answer->http == 404);
         if (spot->seen && answer->length > 0)
             of->length = (uint64_t)answer->length;
+        if (spot->asked) { /* A HEAD does not show that the content is corrupt. */
+            spot->missing = !spot->seen;
+            spot->corrupt = spot->corrupt && spot->seen;
+            spot->seen = spot->seen && !spot->corrupt;
+        }
         found = found || spot->seen;
         answer++;
     }
+    note_bad_replicas(of);
     return found;
 }
 
@@ -157,13 +180,15 @@ static bool has_copy(const struct spot *spot)
     return spot->stored || spot->seen || (spot->recorded && !spot->asked && spot->keeps);
 }
 
-/* Wanted places without a copy, as far as they can take one now. How many. */
-static size_t choose_targets(struct place_copies *of)
+/* Wanted places without a copy, as far as they can take one now. How many. A corrupt copy is
+ * overwritten only if an intact one was `found`, and an MD5 can confirm that. */
+static size_t choose_targets(struct place_copies *of, bool found)
 {
     size_t count = 0;
+    bool overwrites = found && of->rec->md5[0];
     for (size_t i = 0; i < of->count; i++) {
         struct spot *spot = &of->spots[i];
-        spot->target = spot->wanted && !has_copy(spot) &&
+        spot->target = spot->wanted && !has_copy(spot) && (!spot->corrupt || overwrites) &&
                        volume_writable(volumes_state(of->worker->master->volumes, spot->place));
         if (spot->target)
             of->targets[count++] = spot->place;
@@ -238,7 +263,7 @@ static enum status note_result(struct place_copies *of)
     count = 0;
     for (size_t i = 0; i < of->count; i++) {
         const struct spot *spot = &of->spots[i];
-        bool may = has_copy(spot) || (spot->recorded && !spot->asked);
+        bool may = has_copy(spot) || spot->corrupt || (spot->recorded && !spot->asked);
         if (complete ? !spot->wanted : !may)
             continue;
         list[count++] = spot->place;
@@ -248,6 +273,7 @@ static enum status note_result(struct place_copies *of)
     enum status st = move_places(rec, list, count, loop_wall_ms() + config->grace_ms);
     if (st)
         return st;
+    note_bad_replicas(of);
     rec->few_copies = kept < config->replicas || kept < count;
     rec->suspect = unsure && (rec->suspect || count > config->replicas);
     if (!rec->few_copies && !rec->suspect)
@@ -259,17 +285,27 @@ static enum status note_result(struct place_copies *of)
 
 /* --- the steps --- */
 
+/* If nothing better is left, a copy that was reported as corrupt is tried as a source. The report
+ * may be out of date, and the MD5 keeps wrong bytes from spreading. */
+static bool has_last_resort(const struct place_copies *of)
+{
+    for (size_t i = 0; i < of->count; i++)
+        if (of->spots[i].corrupt && of->spots[i].asked)
+            return of->rec->md5[0];
+    return false;
+}
+
 static void place_copies_looked(void *arg, const struct fanout_answer *answers, size_t count UNUSED)
 {
     struct place_copies *of = arg;
     bool found = note_answers(of, answers);
     bool again = !found && !of->every;
-    size_t targets = found ? choose_targets(of) : 0;
+    size_t targets = found || (!again && has_last_resort(of)) ? choose_targets(of, found) : 0;
     enum status st = ST_NOT_FOUND;
     if (again) {
         of->every = true;
         st = look(of);
-    } else if (found) {
+    } else if (found || targets) {
         st = targets ? save_intent(of) : note_result(of);
     }
     if (st || (!again && !targets))
@@ -286,6 +322,10 @@ static void place_copies_intent_saved(void *arg, enum status st)
     for (size_t i = 0; i < of->count; i++)
         if (of->spots[i].seen)
             of->sources[sources++] = of->spots[i].place;
+    bool last_resort = sources == 0;
+    for (size_t i = 0; i < of->count && last_resort; i++)
+        if (of->spots[i].corrupt && of->spots[i].asked)
+            of->sources[sources++] = of->spots[i].place;
     for (size_t i = 0; i < of->count && !of->every; i++) {
         const struct spot *spot = &of->spots[i];
         if (spot->recorded && !spot->seen && !spot->keeps &&
@@ -294,6 +334,7 @@ static void place_copies_intent_saved(void *arg, enum status st)
     }
     for (size_t i = 0; i < of->count; i++)
         targets += of->spots[i].target;
+    of->last_source = of->sources[sources - 1];
     const struct copy_spec spec = {.worker = of->worker,
                                    .request = of->request,
                                    .key = of->key,
@@ -324,11 +365,14 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
         struct spot *spot = &of->spots[i];
         spot->stored = spot->target && *stored;
         stored += spot->target;
+        spot->corrupt = spot->corrupt || (st == ST_CORRUPT && spot->place == of->last_source);
         of->moved += spot->stored ? bytes : 0;
         if (spot->stored && of->rec->state == KEY_UNLINKED)
             items[count++] =
                 (struct fanout_item){spot->place, of->rec->generation, of->rec->naming, NULL};
     }
+    if (st == ST_CORRUPT)
+        note_bad_replicas(of);
     if (!st && count == 0) {
         place_copies_flagged(of, NULL, 0);
         return;
@@ -379,13 +423,24 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     of->rec = rec;
     of->done = done;
     of->arg = arg;
-    of->every = rec->suspect; /* each of its copies is in doubt */
+    of->every = rec->suspect || record_bad_bits(rec); /* each of its copies is in doubt */
     enum status st = choose_spots(of);
     if (!st)
         st = look(of);
     if (st)
         place_copies_free(of);
     return st;
+}
+
+bool place_copies_is_hopeless(struct worker *worker, const struct record *rec)
+{
+    struct volumes *volumes = worker->master->volumes;
+    size_t left = 0;
+    for (size_t i = 0; i < rec->place_count; i++)
+        left += !(record_bad_bits(rec) >> i & 1) &&
+                (volumes_keeps(volumes, rec->places[i]) ||
+                 volume_readable(volumes_state(volumes, rec->places[i])));
+    return (rec->place_count && !left) || (rec->bad.corrupt && !rec->md5[0]);
 }
 
 bool place_copies_would_help(struct worker *worker, const struct key *key, const struct record *rec)

@@ -23,6 +23,7 @@ struct worker;
  *
  * `done` is called once, never before place_copies_start() returned: ST_OK where the copies are as
  * wanted now; ST_NOT_FOUND where the volumes that are up hold none of them; else why it stopped.
+ * In every case the record's bad replicas are updated from what the volumes said.
  * `moved` counts the bytes written. ST_NO_MEMORY: nothing will be called.
  */
 enum status place_copies_start(struct worker *worker, const char *request, const struct key *key,
@@ -33,5 +34,9 @@ enum status place_copies_start(struct worker *worker, const char *request, const
 /* False where it could add no copy now: no place without one can take it. Asks no volume. */
 bool place_copies_would_help(struct worker *worker, const struct key *key,
                              const struct record *rec) MUST_CHECK;
+
+/* Returns true if only an operator can help: every replica is bad or on a volume that is gone, or
+ * replicas differ and no MD5 says which one is right. Asks no volume. */
+bool place_copies_is_hopeless(struct worker *worker, const struct record *rec) MUST_CHECK;
 
 #endif

@@ -25,10 +25,11 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    REST = 49,         /* times what a page took: a fiftieth of a core */
-    REST_MOVED = 4,    /* after keys have moved between shards, when the last count is far off */
-    CHECK_MS = 1000,   /* between two looks at the volumes */
-    REST_MIN_MS = 2000 /* between two counts; and at least as long as the last one took */
+    REST = 49,           /* times what a page took: a fiftieth of a core */
+    REST_MOVED = 4,      /* after keys have moved between shards, when the last count is far off */
+    CHECK_MS = 1000,     /* between two looks at the volumes */
+    CHECK_SOON_MS = 250, /* the same while replicas are bad, so that their repair shows promptly */
+    REST_MIN_MS = 2000   /* between two counts; and at least as long as the last one took */
 };
 
 /* Of the map of shards; all zero without one. */
@@ -36,8 +37,6 @@ struct sharding {
     uint64_t list; /* the last by which no keys moved */
     uint64_t given;
 };
-
-enum { LOST_MAX = 4096 }; /* Further lost keys count as under-replicated, not as unreadable. */
 
 struct census {
     struct worker *worker;
@@ -55,37 +54,10 @@ struct census {
     struct census_count now, own_now;
     struct census_report report;  /* but for its age; its count is that of the last whole one */
     uint64_t told_ms, told_state; /* `began_ms` and `state` of what is in it */
-    uint64_t lost[LOST_MAX];      /* a ring of lost_mark()s; 0 is an empty slot */
-    size_t lost_added;            /* how many were ever added to it */
-    _Atomic uint64_t lost_changes;
+    _Atomic uint64_t findings;    /* calls of census_outdate() */
+    uint64_t findings_now,
+        findings_told; /* its value when this count began, and the last whole one */
 };
-
-/* FNV-1a over a version of a key. It includes the reach stamp, because a volume that comes back may
- * have an intact replica. */
-static uint64_t lost_mark(const void *key, size_t len, uint64_t generation, uint64_t reach)
-{
-    uint64_t mark = reach ^ generation * 1099511628211ULL;
-    for (size_t i = 0; i < len; i++)
-        mark = (mark ^ ((const unsigned char *)key)[i]) * 1099511628211ULL;
-    return mark | 1;
-}
-
-/* Returns the slot that holds the mark, or NULL. The caller holds the lock. */
-static uint64_t *find_lost(struct census *census, uint64_t mark)
-{
-    for (size_t i = 0; i < census->lost_added && i < LOST_MAX; i++)
-        if (census->lost[i] == mark)
-            return &census->lost[i];
-    return NULL;
-}
-
-static bool is_lost(struct census *census, const struct index_cursor *at, uint64_t generation)
-{
-    (void)pthread_mutex_lock(&census->lock);
-    bool lost = find_lost(census, lost_mark(at->key, at->key_len, generation, census->reach));
-    (void)pthread_mutex_unlock(&census->lock);
-    return lost;
-}
 
 /* Moves `cursor` to the entry below `prefix` that belongs to the walk's key, if there is one. */
 static bool find(struct census *census, struct index_cursor *cursor, const char *prefix,
@@ -106,38 +78,39 @@ static bool find_meta(struct census *census, const struct index_cursor *at,
            meta_look(meta, census->metas.value, view->generation, view->md5);
 }
 
-/* Returns the unix time since which the key has been suspect, or 0 if it is not. */
-static uint64_t suspect_since(struct census *census, const struct index_cursor *at)
-{
-    struct record work;
-    uint64_t since = 0;
-    record_init(&work);
-    if (find(census, &census->work, INDEX_WORK, at) &&
-        !record_decode(&work, NULL, 0, census->work.value, census->work.value_len) && work.suspect)
-        since = work.since ? work.since : 1;
-    record_free(&work);
-    return since;
-}
+/* What the index knows about the replicas of a key. */
+struct tally {
+    size_t copies;           /* are available and known to exist */
+    bool doubtful, reported; /* see struct census_count */
+};
 
-/* Counts the replicas that are available and known to exist. A suspect key lacks at least one. */
-static size_t count_copies(struct census *census, const struct index_cursor *at,
-                           const struct record_view *view, bool *doubtful)
+/* A suspect key lacks at least one replica. The janitor cannot replace a corrupt replica of an
+ * object that has no MD5. */
+static struct tally count_copies(struct census *census, const struct index_cursor *at,
+                                 const struct record_view *view)
 {
     struct volumes *volumes = census->worker->master->volumes;
-    uint64_t suspect_ms = suspect_since(census, at);
-    size_t available = 0, copies = 0;
+    struct tally tally = {0};
+    struct record work;
+    size_t available = 0;
+    record_init(&work);
+    if (find(census, &census->work, INDEX_WORK, at))
+        (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
+    uint64_t suspect_ms = work.suspect && !work.since ? 1 : work.suspect ? work.since : 0;
+    uint64_t bad = record_bad_bits(&work);
     for (size_t i = 0; i < view->place_count; i++) {
         if (!volume_readable(volumes_state(volumes, view->places[i])))
             continue;
         available++;
-        copies += !volumes_in_doubt(volumes, view->places[i], suspect_ms);
+        tally.copies += !(bad >> i & 1) && !volumes_in_doubt(volumes, view->places[i], suspect_ms);
     }
-    if (suspect_ms && copies && copies == view->place_count)
-        copies--;
-    if (suspect_ms && copies && is_lost(census, at, view->generation))
-        copies = 0;
-    *doubtful = copies < available;
-    return copies;
+    if (work.suspect && tally.copies && tally.copies == view->place_count)
+        tally.copies--;
+    tally.doubtful = tally.copies < available;
+    tally.reported =
+        (bad && !work.suspect && !work.few_copies) || (work.bad.corrupt && !view->md5[0]);
+    record_free(&work);
+    return tally;
 }
 
 /* On the pool. */
@@ -145,20 +118,21 @@ static unsigned count_key(void *arg, const struct index_cursor *at)
 {
     struct census *census = arg;
     struct record_view view;
-    bool doubtful = false;
     if (record_look(&view, at->value, at->value_len))
         return KEY_WALK_DAMAGED;
-    size_t copies = view.state == KEY_LIVE ? count_copies(census, at, &view, &doubtful) : 0;
+    struct tally tally =
+        view.state == KEY_LIVE ? count_copies(census, at, &view) : (struct tally){0};
     struct meta meta;
     bool sized = view.state == KEY_LIVE && find_meta(census, at, &view, &meta);
     struct census_count *count = key_is_own(at->key, at->key_len) ? &census->own_now : &census->now;
     (void)pthread_mutex_lock(&census->lock);
     if (view.state == KEY_LIVE) {
         count->keys++;
-        count->doubtful += doubtful;
+        count->doubtful += tally.doubtful;
+        count->reported += tally.reported;
         count->sized += sized;
         count->bytes += sized ? meta.size : 0;
-        count->copies[copies < CENSUS_COPIES ? copies : CENSUS_COPIES]++;
+        count->copies[tally.copies < CENSUS_COPIES ? tally.copies : CENSUS_COPIES]++;
     } else {
         count->unlinked++;
     }
@@ -186,18 +160,13 @@ static struct sharding sharding_of(struct shards *shards)
     return now;
 }
 
-/* Changes whenever the keys may have to be counted again. */
-static uint64_t state_now(struct census *census)
-{
-    return state_of(census->worker->master->index) + atomic_load(&census->lost_changes);
-}
-
 static void begin(struct census *census, uint64_t reach, uint64_t list)
 {
     bool moved = reach != census->reach || list != census->list;
     census->walk.rest = list != census->list && census->began_ms ? REST_MOVED : REST;
     census->began_ms = loop_now_ms();
-    census->state = state_now(census);
+    census->findings_now = atomic_load(&census->findings);
+    census->state = state_of(census->worker->master->index);
     (void)pthread_mutex_lock(&census->lock);
     census->reach = reach;
     census->list = list;
@@ -247,6 +216,7 @@ static void counted(void *arg, enum status st)
     take_totals(&census->report);
     census->told_ms = census->began_ms;
     census->told_state = census->state;
+    census->findings_told = census->findings_now;
     (void)pthread_mutex_unlock(&census->lock);
 }
 
@@ -257,15 +227,16 @@ static void census_tick(void *arg)
     uint64_t reach = volumes_reach_stamp(master->volumes);
     uint64_t list = sharding_of(master->shards).list;
     bool moved = reach != census->reach || list != census->list;
-    bool news = !census->report.whole || census->told_state != state_now(census);
+    bool news = !census->report.whole || census->told_state != state_of(master->index);
+    bool outdated = census->findings_told != atomic_load(&census->findings);
     if (moved)
         key_walk_stop(&census->walk);
     if (!census->walk.running && !index_warming(master->index) &&
-        (moved || (news && loop_now_ms() >= census->next_ms)))
+        (moved || outdated || (news && loop_now_ms() >= census->next_ms)))
         begin(census, reach, list);
-    if (atomic_load(&census->hurried))
+    if (outdated || atomic_load(&census->hurried))
         census->walk.rest = REST_MOVED;
-    loop_timer_set(census->timer, CHECK_MS);
+    loop_timer_set(census->timer, census->report.count.doubtful ? CHECK_SOON_MS : CHECK_MS);
 }
 
 struct census *census_new(struct worker *worker)
@@ -318,21 +289,10 @@ void census_free(struct census *census)
 
 /* --- for others --- */
 
-void census_note_lost(struct census *census, const struct key *key, uint64_t generation, bool lost)
+void census_outdate(struct census *census)
 {
-    if (!census)
-        return;
-    uint64_t reach = volumes_reach_stamp(census->worker->master->volumes);
-    uint64_t mark = lost_mark(key->bytes, key->len, generation, reach);
-    (void)pthread_mutex_lock(&census->lock);
-    uint64_t *slot = find_lost(census, mark);
-    if (lost && !slot)
-        census->lost[census->lost_added++ % LOST_MAX] = mark;
-    else if (!lost && slot)
-        *slot = 0;
-    if (lost != (slot != NULL))
-        atomic_fetch_add(&census->lost_changes, 1);
-    (void)pthread_mutex_unlock(&census->lock);
+    if (census)
+        atomic_fetch_add(&census->findings, 1);
 }
 
 void census_hurry(struct census *census)
@@ -343,7 +303,7 @@ void census_hurry(struct census *census)
 /* Where nothing whole is known, of what was counted so far. */
 void census_look(struct census *census, struct census_report *report)
 {
-    uint64_t state = state_now(census);
+    uint64_t state = state_of(census->worker->master->index);
     uint64_t list = sharding_of(census->worker->master->shards).list;
     uint64_t reach = volumes_reach_stamp(census->worker->master->volumes);
     (void)pthread_mutex_lock(&census->lock);
@@ -355,6 +315,7 @@ void census_look(struct census *census, struct census_report *report)
     }
     if (report->keys < report->count.keys)
         take_totals(report);
+    report->whole &= census->findings_told == atomic_load(&census->findings);
     bool same = report->whole && state == census->told_state;
     report->age_ms = same || !census->told_ms ? 0 : loop_now_ms() - census->told_ms;
     (void)pthread_mutex_unlock(&census->lock);
@@ -376,10 +337,12 @@ void census_json(const struct census_report *report, unsigned wanted, struct buf
              "\"census\":{\"keys\":%" PRIu64 ",\"unlinked\":%" PRIu64
              ",\"whole\":%s,\"counted\":%" PRIu64 ",\"age_seconds\":%" PRIu64
              ",\"wanted\":%u,\"below\":%" PRIu64 ",\"own\":%" PRIu64 ",\"own_below\":%" PRIu64
-             ",\"doubtful\":%" PRIu64 ",\"own_doubtful\":%" PRIu64 ",\"copies\":[",
+             ",\"doubtful\":%" PRIu64 ",\"own_doubtful\":%" PRIu64 ",\"reported\":%" PRIu64
+             ",\"own_reported\":%" PRIu64 ",\"copies\":[",
              report->keys, count->unlinked, report->whole ? "true" : "false", count->keys,
              report->age_ms / 1000, wanted, census_below(count, wanted), report->own.keys,
-             census_below(&report->own, wanted), count->doubtful, report->own.doubtful);
+             census_below(&report->own, wanted), count->doubtful, report->own.doubtful,
+             count->reported, report->own.reported);
     unsigned last = CENSUS_COPIES;
     while (last > wanted && !count->copies[last])
         last--;

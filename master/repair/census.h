@@ -13,7 +13,6 @@
 
 struct buf;
 struct census;
-struct key;
 struct worker;
 
 enum { CENSUS_COPIES = 8 }; /* keys with so many copies and more are counted together */
@@ -23,6 +22,7 @@ struct census_count {
     uint64_t sized, bytes; /* those whose size the index has; the sum of these sizes */
     uint64_t unlinked;     /* hidden, their values kept */
     uint64_t doubtful;     /* have a replica that was lost or corrupted on a working disk */
+    uint64_t reported;     /* have a bad replica that is not being repaired */
     uint64_t copies[CENSUS_COPIES + 1]; /* keys by copies within reach */
 };
 
@@ -49,10 +49,10 @@ void census_free(struct census *census);
 /* Counts faster until the number of under-replicated keys stops changing. Any thread. */
 void census_hurry(struct census *census);
 
-/* Records whether the janitor has just found no intact replica of this version of a suspect key.
- * The result is kept in memory only; the janitor finds it again after a restart. Any thread; does
- * nothing if `census` is NULL. */
-void census_note_lost(struct census *census, const struct key *key, uint64_t generation, bool lost);
+/* Says that the bad replicas of a key have changed. The count is not `whole` until the keys have
+ * been counted again, which then happens without delay. Any thread; does nothing if `census` is
+ * NULL. */
+void census_outdate(struct census *census);
 
 /* Any thread. */
 void census_look(struct census *census, struct census_report *report);

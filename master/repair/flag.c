@@ -16,6 +16,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/keylock.h"
+#include "master/repair/census.h"
 #include "master/repair/janitor.h"
 #include "master/shards/map/shards.h"
 
@@ -26,6 +27,9 @@ struct flag {
     struct worker *worker;
     struct key key;
     enum flag_reason reason;
+    bool reports; /* The next two fields apply instead of `reason`. */
+    uint64_t generation;
+    struct bad_replicas bad;
     bool locked;
     unsigned tries;           /* that found the key locked */
     struct loop_timer *pause; /* between two; NULL: none was needed */
@@ -40,21 +44,46 @@ static void flag_turned(void *arg);
 static void flag_committed(void *arg, enum status st);
 static void flag_finish(struct flag *flag, enum status st);
 
+static bool start(const struct flag *wanted)
+{
+    struct flag *flag = malloc(sizeof *flag);
+    if (!flag)
+        return false;
+    *flag = *wanted;
+    flag->message = (struct loop_message){.fn = flag_turned, .arg = flag};
+    loop_post(flag->worker->loop, &flag->message);
+    return true;
+}
+
 bool flag_start(struct worker *worker, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg)
 {
-    struct flag *flag = calloc(1, sizeof *flag);
-    if (!flag)
+    return start(&(struct flag){
+        .worker = worker, .key = *key, .reason = reason, .flagged = flagged, .arg = arg});
+}
+
+bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
+                       const struct bad_replicas *bad, void (*flagged)(void *arg, enum status st),
+                       void *arg)
+{
+    return start(&(struct flag){.worker = worker,
+                                .key = *key,
+                                .reports = true,
+                                .generation = generation,
+                                .bad = *bad,
+                                .flagged = flagged,
+                                .arg = arg});
+}
+
+static bool set_bad_replicas(struct flag *flag)
+{
+    struct record *rec = &flag->rec;
+    struct bad_replicas before = rec->bad;
+    if (!rec->place_count || rec->generation != flag->generation)
         return false;
-    flag->worker = worker;
-    flag->key = *key;
-    flag->reason = reason;
-    flag->flagged = flagged;
-    flag->arg = arg;
-    flag->message.fn = flag_turned;
-    flag->message.arg = flag;
-    loop_post(worker->loop, &flag->message);
-    return true;
+    uint64_t places = UINT64_MAX >> (RECORD_COPIES_MAX - rec->place_count);
+    rec->bad = (struct bad_replicas){flag->bad.missing & places, flag->bad.corrupt & places};
+    return !bad_replicas_equal(before, rec->bad);
 }
 
 /* True where the record has changed. */
@@ -95,7 +124,7 @@ static void flag_turned(void *arg)
     enum status st = gone ? ST_SHARD : ST_BUSY;
     if (flag->locked)
         st = index_get_all(master->index, &flag->key, &flag->rec);
-    if (st || !set_flag(flag)) {
+    if (st || !(flag->reports ? set_bad_replicas(flag) : set_flag(flag))) {
         flag_finish(flag, st);
         return;
     }
@@ -108,7 +137,7 @@ static void flag_turned(void *arg)
 static void flag_committed(void *arg, enum status st)
 {
     struct flag *flag = arg;
-    if (!st && flag->reason == FLAG_SUSPECT)
+    if (!st && !flag->reports && flag->reason == FLAG_SUSPECT)
         janitor_wake(flag->worker->master->janitor);
     flag_finish(flag, st); /* a failed write was logged */
 }
@@ -118,6 +147,8 @@ static void flag_finish(struct flag *flag, enum status st)
 {
     if (flag->locked)
         keylock_release(flag->worker->master->locks, &flag->key);
+    if (flag->reports && !st)
+        census_outdate(flag->worker->master->census);
     if (flag->flagged)
         flag->flagged(flag->arg, st);
     index_change_free(&flag->change);

@@ -3,9 +3,11 @@
 #define LARDER_MASTER_FLAG_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "common/base/status.h"
 
+struct bad_replicas;
 struct key;
 struct worker;
 
@@ -24,5 +26,11 @@ enum flag_reason {
  */
 bool flag_start(struct worker *worker, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg);
+
+/* Like flag_start(), but records which replicas of this generation are bad, and starts no repair.
+ * Nothing is written if the key has a different generation by now. */
+bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
+                       const struct bad_replicas *bad, void (*flagged)(void *arg, enum status st),
+                       void *arg);
 
 #endif

@@ -56,12 +56,15 @@ struct round {
     uint64_t settled;               /* keys for which nothing is left to be done */
     struct tally cleared, repaired; /* keys whose garbage was to be removed; all others */
     bool repairs;                   /* copies may be made now; else garbage is removed only */
-    uint64_t wall_ms;               /* the time by which garbage is due or not */
+    bool takes_reports; /* replicas that `larder verify` has reported are repaired, too */
+    uint64_t hopeless;  /* keys for which place_copies_is_hopeless() was true */
+    uint64_t wall_ms;   /* the time by which garbage is due or not */
     unsigned first,
         pass; /* up to --replicas: keys with so many copies left; the last: all others */
     /* The pool's while a page is read: */
     uint64_t keys;      /* with work, those included whose time has not come, */
     uint64_t to_repair; /* of them */
+    uint64_t reported;  /* of those, the keys that only `takes_reports` has added */
     uint64_t oldest_ms; /* since when the oldest of these needs it; 0: none */
 };
 
@@ -91,7 +94,8 @@ struct janitor {
     uint64_t settled_at_ms;   /* a volume that came back is settled then; 0: none did */
     uint64_t writer_since_ms; /* of several masters, for so long this one writes; 0: it does not */
     /* For any thread, each number for itself: */
-    _Atomic uint64_t waiting, settled, repairs, oldest_ms, rounds;
+    _Atomic uint64_t waiting, settled, repairs, hopeless, oldest_ms, rounds;
+    _Atomic bool takes_reports; /* for the next round */
 };
 
 static uint64_t lesser(uint64_t a, uint64_t b)
@@ -121,7 +125,12 @@ static unsigned judge_key(void *arg, const struct index_cursor *at)
     unsigned reason = KEY_WALK_PASS;
     if (pass_of(janitor, &work) == round->pass) {
         bool needs_repair = work.few_copies || work.suspect;
-        round->keys++;
+        if (!needs_repair && record_bad_bits(&work) && round->takes_reports) {
+            needs_repair = true;
+            round->reported++;
+        }
+        /* A report alone is no work until somebody asks for a repair. */
+        round->keys += needs_repair || work.garbage.count || record_has_due(&work, round->wall_ms);
         round->to_repair += needs_repair;
         if (needs_repair && work.since && (!round->oldest_ms || work.since < round->oldest_ms))
             round->oldest_ms = work.since;
@@ -158,6 +167,7 @@ static void key_cleared(void *arg, enum repair_key_end end)
 static void key_repaired(void *arg, enum repair_key_end end)
 {
     struct janitor *janitor = arg;
+    janitor->round.hopeless += end == REPAIR_KEY_HOPELESS;
     count_end(janitor, &janitor->round.repaired, end);
 }
 
@@ -201,6 +211,7 @@ static bool is_settled_writer(struct janitor *janitor)
     if (!master_may_write(master)) {
         atomic_store(&janitor->waiting, 0);
         atomic_store(&janitor->repairs, 0);
+        atomic_store(&janitor->hopeless, 0);
         atomic_store(&janitor->oldest_ms, 0);
         janitor->writer_since_ms = 0;
         sweep_forget(janitor->sweep);
@@ -227,6 +238,7 @@ static void begin_round(void *arg)
     bool repairs = now >= janitor->repair_due_ms;
     bool by_urgency = repairs && round->to_repair;
     *round = (struct round){.began_ms = now, .wall_ms = loop_wall_ms(), .repairs = repairs};
+    round->takes_reports = atomic_exchange(&janitor->takes_reports, false);
     round->first = round->pass = by_urgency ? 1 : master->config->replicas;
     janitor->pausing = janitor->heard = false;
     sweep_tick(janitor->sweep);
@@ -294,6 +306,10 @@ static void round_over(void *arg, enum status st UNUSED)
     }
     atomic_store(&janitor->waiting, round->keys - round->settled);
     atomic_store(&janitor->repairs, round->to_repair);
+    if (round->repairs)
+        atomic_store(&janitor->hopeless, round->hopeless);
+    if (round->reported) /* Some of them may have been locked. */
+        atomic_store(&janitor->takes_reports, true);
     atomic_store(&janitor->oldest_ms, round->oldest_ms);
     atomic_fetch_add(&janitor->rounds, 1);
     janitor->pausing = true;
@@ -424,6 +440,7 @@ void janitor_free(struct janitor *janitor)
 
 void janitor_demand_sweep(struct janitor *janitor)
 {
+    atomic_store(&janitor->takes_reports, true);
     sweep_demand(janitor->sweep);
     janitor_wake(janitor);
 }
@@ -453,9 +470,9 @@ void janitor_json(struct janitor *janitor, struct buf *out)
 {
     buf_addf(out,
              "\"repair\":{\"queue\":%" PRIu64 ",\"oldest_seconds\":%" PRIu64 ",\"rounds\":%" PRIu64
-             "},\n",
-             atomic_load(&janitor->repairs), oldest_seconds(janitor),
-             atomic_load(&janitor->rounds));
+             ",\"unrepairable\":%" PRIu64 "},\n",
+             atomic_load(&janitor->repairs), oldest_seconds(janitor), atomic_load(&janitor->rounds),
+             atomic_load(&janitor->hopeless));
     sweep_json(janitor->sweep, out);
     audit_json(janitor->audit, out);
 }

@@ -25,8 +25,9 @@ void janitor_free(struct janitor *janitor);
 
 /* There is something to do: ends the pause between two rounds. Any thread; no-op for NULL. */
 void janitor_wake(struct janitor *janitor);
-/* What an operator asks for: a look through the index for keys that need repair (sweep.h); a
- * comparison of index and volumes (audit.h). Any thread. */
+/* What an operator asks for: a look through the index for keys that need repair (sweep.h), which
+ * also repairs the bad replicas that `larder verify` has reported; a comparison of index and
+ * volumes (audit.h). Any thread. */
 void janitor_demand_sweep(struct janitor *janitor);
 void janitor_demand_audit(struct janitor *janitor);
 

@@ -41,6 +41,7 @@ struct repair {
     bool copies;
     struct record rec;
     struct buf before; /* as it was read, so that what has not changed is not written again */
+    struct bad_replicas bad_before;
     bool locked;
     bool places; /* its copies were looked at, and may have changed */
     bool futile; /* … and it is no better than before */
@@ -70,6 +71,9 @@ static void told(void *arg)
 /* Everything of the worker's loop is freed on it; only the message goes back. */
 static void finish(struct repair *repair, enum repair_key_end end)
 {
+    if (end == REPAIR_KEY_LATER && repair->copies &&
+        place_copies_is_hopeless(repair->worker, &repair->rec))
+        end = REPAIR_KEY_HOPELESS;
     if (repair->locked)
         keylock_release(repair->worker->master->locks, &repair->key);
     loop_timer_free(repair->pause);
@@ -117,6 +121,7 @@ static void locked(void *arg)
         return;
     }
     enum status st = index_get_all(master->index, &repair->key, &repair->rec);
+    repair->bad_before = repair->rec.bad;
     bool has_work = write_down(repair, &repair->before);
     /* After a failed write what the index says may be another thing soon: nothing is erased by it.
      */
@@ -162,6 +167,10 @@ static void cleared(void *arg)
 {
     struct repair *repair = arg;
     enum status st = ST_OK;
+    if (repair->copies && record_bad_bits(&repair->rec) && !repair->rec.suspect) {
+        repair->rec.suspect = true;
+        repair->rec.since = repair->rec.since ? repair->rec.since : loop_wall_ms();
+    }
     repair->places = wants_copies(repair);
     if (repair->places)
         st =
@@ -193,9 +202,6 @@ static void placed(void *arg, enum status st, uint64_t moved)
     if ((rec->state == KEY_DELETED && !rec->has_tombstone) ||
         (rec->state == KEY_PENDING && rec->garbage.count == 0))
         record_move(rec, KEY_ABSENT);
-    if (repair->places)
-        census_note_lost(repair->worker->master->census, &repair->key, rec->generation,
-                         rec->suspect && st == ST_NOT_FOUND);
     /* Looking did not help: volumes are away, or no copy is good. */
     repair->futile = repair->places && (st || (!moved && (rec->suspect || rec->few_copies)));
     if (!has_changed(repair)) {
@@ -215,6 +221,8 @@ static void committed(void *arg, enum status st)
     struct buf work = BUF_INIT;
     bool more = record_encode_work(&repair->rec, &work);
     buf_free(&work);
+    if (!bad_replicas_equal(repair->bad_before, repair->rec.bad))
+        census_outdate(repair->worker->master->census);
     if (st || (more && repair->futile))
         finish(repair, REPAIR_KEY_LATER);
     else

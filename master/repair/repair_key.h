@@ -17,12 +17,13 @@ enum repair_key_end {
     REPAIR_KEY_MORE,  /* what was to be done now is done; more is to come */
     REPAIR_KEY_LATER, /* nothing could be done: a volume is away, no copy is good, or it is not due
                          yet */
-    REPAIR_KEY_BUSY   /* somebody else works on the key now */
+    REPAIR_KEY_HOPELESS, /* see place_copies_is_hopeless() */
+    REPAIR_KEY_BUSY      /* somebody else works on the key now */
 };
 
-/* Works on the loop of `worker`; from any thread. `copies`: also on its copies, where they are few
- * or suspect; else on garbage and tombstones only. `done` is called once, on the loop `home`, never
- * before repair_key_start() returned; false: nothing will be called (no memory). */
+/* Works on the loop of `worker`; from any thread. `copies`: also on its copies, where they are few,
+ * suspect or bad; else on garbage and tombstones only. `done` is called once, on the loop `home`,
+ * never before repair_key_start() returned; false: nothing will be called (no memory). */
 bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key, bool copies,
                       void (*done)(void *arg, enum repair_key_end end), void *arg) MUST_CHECK;
 

@@ -227,6 +227,7 @@ static const struct {
     {"/admin/remove-volume", true, membership_remove},
     {"/admin/volume-keys", false, membership_count},
     {"/admin/damaged", true, damage_start},
+    {"/admin/findings", true, findings_start},
     {"/admin/repair", true, repair},
     {"/admin/scrub", true, scrub},
     {"/admin/volumes", false, list_volumes},

@@ -36,6 +36,8 @@ void list_sizes_part(struct worker *worker, struct http_request *req);
 void watch_feed(struct worker *worker, struct http_request *req);
 /* GET /admin/checkpoint. */
 void checkpoint_start(struct worker *worker, struct http_request *req);
+/* POST /admin/findings. */
+void findings_start(struct worker *worker, struct http_request *req);
 /* POST /admin/reconcile. */
 void reconcile_start(struct worker *worker, struct http_request *req);
 /*

@@ -63,9 +63,11 @@ void status_sum_census(const struct shard_answers *all, struct census_report *ce
     *census = (struct census_report){
         .count = {.keys = status_fold(all, "census", "counted", STATUS_SUM),
                   .unlinked = status_fold(all, "census", "unlinked", STATUS_SUM),
-                  .doubtful = status_fold(all, "census", "doubtful", STATUS_SUM)},
+                  .doubtful = status_fold(all, "census", "doubtful", STATUS_SUM),
+                  .reported = status_fold(all, "census", "reported", STATUS_SUM)},
         .own = {.keys = status_fold(all, "census", "own", STATUS_SUM),
                 .doubtful = status_fold(all, "census", "own_doubtful", STATUS_SUM),
+                .reported = status_fold(all, "census", "own_reported", STATUS_SUM),
                 .copies = {unreadable,
                            status_fold(all, "census", "own_below", STATUS_SUM) - unreadable}},
         .whole = steady && status_fold(all, "census", "whole", STATUS_LEAST),
@@ -88,6 +90,7 @@ static void write_upkeep(const struct shard_answers *all, struct buf *out)
         bool flag;
     } rows[] = {
         {"repair", "queue", STATUS_SUM, false},
+        {"repair", "unrepairable", STATUS_SUM, false},
         {"repair", "oldest_seconds", STATUS_MOST, false},
         {"repair", "rounds", STATUS_LEAST, false},
         {"sweep", "running", STATUS_MOST, true},

@@ -181,20 +181,20 @@ static void look_at_backup(struct master *master, struct verdict *verdict)
                     "Where a newer index is left, restart the master that has the old one on that; "
                     "else run 'larder verify --repair', which brings the two together",
                     "the index was restored from a backup or is an older copy, %s",
-                    shards_active(master->shards) ? "and may not be what the volumes have"
-                                                  : "so reads may be stale: deleted keys may be "
-                                                    "served, and lists may lack newer keys");
+                    shards_active(master->shards)
+                        ? "and may not be what the volumes have"
+                        : "so only objects that have not changed since then can be read, and lists "
+                          "are incomplete or refused");
 }
 
-/* `no_quorum` is the effect that DOUBT_NO_QUORUM has. */
-static void look_at_doubt(enum index_doubt doubt, enum verdict_effect no_quorum,
+/* `partial` is the effect of the doubts that leave the index readable. */
+static void look_at_doubt(enum index_doubt doubt, enum verdict_effect partial,
                           struct verdict *verdict)
 {
     const char *advice;
     const char *cause = shards_explain_doubt(doubt, &advice);
     if (cause)
-        verdict_add(verdict, doubt == DOUBT_NO_QUORUM ? no_quorum : VERDICT_ALL, advice, "%s",
-                    cause);
+        verdict_add(verdict, doubt < DOUBT_ASKING ? partial : VERDICT_ALL, advice, "%s", cause);
 }
 
 /* Another master may write where this one does not: then it is sent all changes. */
@@ -312,8 +312,8 @@ static const struct {
      "that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
      "HOST:PORT/svXX'"},
     {STALLED, "stalled because syncs do not complete",
-     "Check the disk and the kernel log on that machine. New objects go to other volumes until "
-     "syncs complete again",
+     "Check the disk and the kernel log on that machine. The disk is used again automatically when "
+     "syncs complete",
      NULL},
     {VOLUME_FOREIGN, "not of this store",
      "Look at what answers there; see 'Replaced' in larder-volume(8)", NULL},
@@ -507,8 +507,8 @@ static void judge_values(const struct tally *tally, struct verdict *verdict)
 {
     if (tally->replaced.count)
         verdict_add(verdict, VERDICT_CARE, REPAIR_ADVICE,
-                    "%s %s replaced, so the replicas there count as missing", tally->replaced.names,
-                    tally->replaced.count == 1 ? "was" : "were");
+                    "%s %s replaced or rolled back, so the replicas there count as missing",
+                    tally->replaced.names, tally->replaced.count == 1 ? "was" : "were");
     if (tally->plain.count)
         verdict_add(verdict, VERDICT_CARE,
                     "Use a file system with user attributes for them, such as ext4 or XFS",
@@ -605,14 +605,18 @@ static void judge_copies(const struct census_count *count, const char *what, uns
         verdict_add(
             verdict, VERDICT_SOME_READS,
             count->doubtful
-                ? "The master is checking their replicas. If this remains after 'larder "
-                  "repair --wait', the objects were lost with a disk or corrupted: put the "
-                  "old disk back, or delete them; 'larder verify' lists them"
+                ? "Their replicas are missing or corrupt. If this remains after 'larder repair "
+                  "--wait', the objects were lost with a disk or corrupted: put the old disk back, "
+                  "or delete them; 'larder verify' lists them"
                 : "Bring back the volumes or disks that are down: no other has these values",
             "%" PRIu64 " of %" PRIu64 " %s have no copy within reach", none, count->keys, what);
     if (below > none)
         verdict_add(verdict, VERDICT_CARE,
-                    count->doubtful >= below - none
+                    count->reported > none
+                        ? "Replicas were found to be missing or corrupt; 'larder verify' lists "
+                          "them. Run 'larder repair --wait' to replace them. If an object has no "
+                          "MD5 and its replicas differ, upload it again"
+                    : count->doubtful >= below - none
                         ? REPAIR_ADVICE
                         : "Replicas on a volume or disk that is down are copied to other volumes "
                           "after --down-after, or when it is given up. Each replica of an object "

@@ -7,6 +7,8 @@ import unittest
 import replicas
 from console import Console
 from harness import ClusterTest, poll
+from masters import MastersTest
+from shards import ShardsTest
 
 
 def replace_disk(volume, disk):
@@ -81,6 +83,55 @@ class ReplacedTest(ClusterTest):
         poll("the other volumes have all replicas", 20, lambda: not replicas.short(c, objects), every=0.1)
 
 
+class ReplacedWithShardsTest(ShardsTest):
+    def test_every_shard_refills_the_disk(self):
+        """One shard is down during the replacement, and notices it after its restart."""
+        c = self.new_store(shards=2, volumes=3, subvolumes=2)
+        objects = replicas.fill(c)
+        second = c.shards[1]
+        replicas.wait_recorded(c, c.shards)
+        second.kill()
+        replace_disk(c.volumes[0], "sv00")
+        c.volumes[0].start()
+        own = set(c.own_keys(c.master))
+        poll("the first shard has copied its replicas", 30,
+             lambda: not own & set(replicas.short(c, objects)), every=0.1)
+        self.assertTrue(replicas.short(c, objects))
+        self.assertEqual(c.larder("status").returncode, 1)
+        second.start()
+        repair = c.larder("repair", "--wait")
+        self.assertEqual(repair.returncode, 0, repair.stderr)
+        replicas.confirm(c, objects)
+
+
+class ReplacedWithMastersTest(MastersTest):
+    def test_a_new_leader_finishes_the_repair(self):
+        c = self.new_masters(masters=2, volumes=3, subvolumes=2)
+        objects = replicas.fill(c)
+        leader, follower = c.writer(), c.followers()[0]
+        replicas.wait_recorded(c, [leader])
+        volume = c.volumes[0]
+        replace_disk(volume, "sv01")
+        volume.argv += ["--reserve", "1000TiB"]
+        volume.start()
+        missing = len(replicas.short(c, objects))
+        for master in (leader, follower):
+            poll("%s counts the missing replicas" % master.name, 30,
+                 lambda m=master: replicas.metric(m, "larder_keys_below") == missing, every=0.1)
+        leader.stop()
+        volume.stop()
+        del volume.argv[-2:]
+        volume.start()
+        self.assertIs(c.writer(), follower)
+        leader.start()
+        repair = c.larder("repair", "--wait")
+        self.assertEqual(repair.returncode, 0, repair.stderr)
+        self.assertEqual(replicas.short(c, objects), [])
+        for master in c.masters:
+            poll("%s reports a healthy store" % master.name, 30,
+                 lambda m=master: c.larder("status", "-m", m.url).returncode == 0, every=0.2)
+
+
 class CorruptTest(ClusterTest):
     def test_an_object_without_an_intact_replica(self):
         c = self.new_cluster(volumes=3, subvolumes=2)
@@ -101,14 +152,6 @@ class CorruptTest(ClusterTest):
         repair = c.larder("repair", "--wait", "--patience", "1s")
         self.assertEqual(repair.returncode, 1)
         self.assertIn(b"lost with a disk or corrupted", repair.stderr)
-
-    def test_verify_says_that_status_does_not_know_its_findings(self):
-        c = self.new_cluster(volumes=3, subvolumes=2)
-        replicas.fill(c)
-        os.remove(glob.glob(c.volumes[0].dir + "/**/L2*", recursive=True)[0])
-        done = c.larder("verify", "--settle", "0s")
-        self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stderr.decode(), "'larder status' .* may still count.*verify --repair")
 
 
 class DownTest(ClusterTest):

@@ -1,4 +1,5 @@
 /* A key is noted as needing repair, over fakes. */
+#include "master/repair/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/janitor.h"
 #include "tests/flow/fake_index.h"
@@ -24,6 +25,10 @@ static unsigned rings;
 void janitor_wake(struct janitor *janitor UNUSED)
 {
     rings++;
+}
+
+void census_outdate(struct census *census UNUSED)
+{
 }
 
 static void setup(void)

@@ -156,7 +156,7 @@ START_TEST(lost_and_damaged_copies_are_made_anew)
     volumes_answer("404 200=" OTHER " 200");
     ck_assert_str_eq(fake_index.work, "");
     index_commits();
-    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "W1;missing 3;"); /* until they have been copied */
     ck_assert(strstr(trace, "copy:v3->v1v2 ") != NULL);
     copying_ends(ST_OK, "SS");
     index_commits();

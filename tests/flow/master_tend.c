@@ -10,9 +10,13 @@
 
 #define VALUE "HASH00000000000000000000000000000001v1:1,v2:1"
 
-void census_note_lost(struct census *census UNUSED, const struct key *key UNUSED,
-                      uint64_t generation UNUSED, bool lost UNUSED)
+void census_outdate(struct census *census UNUSED)
 {
+}
+
+bool place_copies_is_hopeless(struct worker *worker UNUSED, const struct record *rec UNUSED)
+{
+    return false;
 }
 
 /* --- spreading, as far as the flow sees it --- */

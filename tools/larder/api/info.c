@@ -70,6 +70,16 @@ static enum status parse_places(const struct json *list, struct record *record,
     return st;
 }
 
+static uint64_t parse_bits(const struct json *places, const struct record *record)
+{
+    uint64_t bits = 0;
+    for (size_t i = 0; i < json_count(places); i++) {
+        const char *place = json_text(json_item(places, i));
+        bits |= place ? record_place_bit(record, place) : 0;
+    }
+    return bits;
+}
+
 /* Each with its own generation and naming: garbage is of any version. */
 static enum status parse_garbage(const struct json *list, struct record *record)
 {
@@ -123,6 +133,8 @@ static enum status parse_info(const struct json *json, struct info *info)
         record->tombstone = (uint64_t)json_int(tombstone, 0);
     if (!st)
         st = parse_places(json_member(json, "volumes"), record, record_add_place);
+    record->bad.missing = parse_bits(json_member(json, "missing"), record);
+    record->bad.corrupt = parse_bits(json_member(json, "corrupt"), record);
     if (!st)
         st = parse_places(json_member(json, "holders"), record, record_add_holder);
     if (!st)

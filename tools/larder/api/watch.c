@@ -178,6 +178,7 @@ static enum status look(struct client *client, struct watch_state *state)
         .work = watch_number(json, "work"),
         .settled = watch_number(json, "settled"),
         .queue = watch_number(repair, "queue"),
+        .unrepairable = watch_number(repair, "unrepairable"),
         .rounds = watch_number(repair, "rounds"),
         .replicas = watch_number(json, "replicas"),
         .sweeping = json_bool(json_member(sweep, "running"), false),
@@ -335,6 +336,8 @@ static int64_t left_in_queue(void *arg, const struct watch_state *state, struct 
     if (settled > done)
         done = settled < rounds->peak ? settled : rounds->peak;
     progress_set(progress, done, rounds->peak);
+    if (through && state->queue <= state->unrepairable)
+        return 0;
     return through ? (int64_t)state->queue : INT64_MAX; /* not known yet; whatever comes is less */
 }
 
@@ -348,7 +351,28 @@ enum watch_end watch_repairs(struct client *client, uint64_t patience_ms)
                                   .arg = &rounds,
                                   .what = "keys still need repair",
                                   .patience_ms = patience_ms};
-    return watch_wait(client, &job, &state);
+    enum watch_end end = watch_wait(client, &job, &state);
+    if (end != WATCH_DONE || !state.queue)
+        return end;
+    say_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
+              state.queue);
+    (void)!watch_count(client, FEW_MS); /* so that the master's explanation includes them */
+    return WATCH_STUCK;
+}
+
+static int64_t left_to_count(void *arg, const struct watch_state *state,
+                             struct progress *none UNUSED)
+{
+    const uint64_t *until_ms = arg;
+    return state->counting && !state->moving && loop_now_ms() < *until_ms;
+}
+
+bool watch_count(struct client *client, uint64_t most_ms)
+{
+    uint64_t until_ms = loop_now_ms() + most_ms;
+    struct watch_state state;
+    const struct watch_job job = {.left = left_to_count, .arg = &until_ms};
+    return watch_wait(client, &job, &state) == WATCH_DONE && !state.counting;
 }
 
 static int64_t left_at_all(void *arg, const struct watch_state *state, struct progress *none UNUSED)

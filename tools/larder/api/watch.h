@@ -22,6 +22,7 @@ struct progress;
 struct watch_state {
     uint64_t work, settled; /* keys with work of any kind; those settled so far */
     uint64_t queue;         /* keys that need repair, as of the last round */
+    uint64_t unrepairable;  /* of those, the keys that cannot be repaired without an operator */
     uint64_t rounds;        /* through all of the work */
     uint64_t replicas;
     bool sweeping, auditing;
@@ -80,8 +81,13 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
                           struct watch_state *state) MUST_CHECK;
 
 /* Until no key needs repair any more, with progress. WATCH_STUCK (said): their number has not
- * shrunk for `patience_ms`, or there are fewer volumes than copies. */
+ * shrunk for `patience_ms`, or there are fewer volumes than copies, or only keys without an intact
+ * replica are left. */
 enum watch_end watch_repairs(struct client *client, uint64_t patience_ms) MUST_CHECK;
+
+/* Waits until the master has counted the replicas of all keys, for at most `most_ms`. Returns false
+ * if it is still counting. */
+bool watch_count(struct client *client, uint64_t most_ms) MUST_CHECK;
 
 /* Until the master has nothing to do at all, so old copies are gone; for `most_ms` at most. */
 enum watch_end watch_settle(struct client *client, uint64_t most_ms) MUST_CHECK;

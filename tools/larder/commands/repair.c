@@ -445,7 +445,9 @@ int repair_run(int argc, char **argv)
         "That includes the copies on a disk that was replaced. Copies on a volume or disk that is\n"
         "down are replaced only after --down-after; until then, --wait reports them and exits with "
         "1.\n"
-        "Single files that are missing or corrupt are found by 'larder scrub'.\n"
+        "Single files that are missing or corrupt are repaired if 'larder verify' has reported "
+        "them;\n"
+        "'larder scrub' finds and repairs them in one step.\n"
         "Interrupting it ends the waiting, not the repair.\n"
         "Exit status: 0 the repair has begun (with --wait: all keys have their copies), 1 not, 2 "
         "wrong\nusage.",

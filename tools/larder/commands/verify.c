@@ -7,7 +7,7 @@
  *                      does not agree is suspect; with --deep the copies of all others are read,
  *                      and what is wrong there is suspect too
  *   verify_suspects    a while later every suspect is looked at afresh; what is still wrong then
- *                      is reported
+ *                      is reported, to the user and to the master
  *
  * So a value that is written, moved or deleted in the meantime is not taken for a fault. With
  * --repair, where the index was restored from a backup, what the volumes tell goes into it after
@@ -25,6 +25,7 @@
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/api/watch.h"
 #include "tools/larder/recovery/examine.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/members.h"
@@ -65,7 +66,8 @@ struct verify {
     pthread_mutex_t lock; /* over all below */
     enum status failed;   /* the first failure of a thread */
     uint64_t suspects, unchecked, repaired;
-    uint64_t problems; /* a key may have several */
+    uint64_t told, untold; /* reports that the master has accepted, and that it has not */
+    uint64_t problems;     /* a key may have several */
     uint64_t of_problem[PROBLEM_COUNT];
 };
 
@@ -169,12 +171,20 @@ static void finish_text(const struct verify *verify, bool complete)
         }
     say("%s%s\n", buf_text(&text), complete ? "" : " (the check is not complete)");
     buf_free(&text);
-    const uint64_t *found = verify->of_problem;
-    if (!verify->repair && (found[PROBLEM_MISSING] || found[PROBLEM_SIZE] || found[PROBLEM_MD5]))
-        say_error("verify does not report its findings to the master, so 'larder status' and "
-                  "'larder repair' may still count these replicas as intact. To repair them, run "
-                  "'larder verify%s --repair'",
+}
+
+/* The master counts the replicas again after a report, and `larder status` shows that count. */
+static void finish_reports(struct verify *verify)
+{
+    enum { COUNT_MS = 30 * 1000 };
+    if (verify->untold)
+        say_error("the master did not accept all findings, so 'larder status' and 'larder repair' "
+                  "may not know which replicas are intact. To repair bad replicas, run 'larder "
+                  "verify%s --repair'",
                   verify->deep ? " --deep" : "");
+    if (verify->told && !watch_count(verify->client, COUNT_MS) && !interrupt_seen())
+        say_error("'larder status' will show the findings when the master has finished counting "
+                  "the replicas");
 }
 
 /* --- threads that look at keys --- */
@@ -246,9 +256,47 @@ static bool look(struct checker *checker, const struct key *key)
 static void check_first(void *state, void *item)
 {
     struct checker *checker = state;
-    if (look(checker, item) && checker->findings.count)
+    if (look(checker, item) && (checker->findings.count || checker->findings.news))
         (void)failure(checker->verify, add_suspect(checker->verify, item));
     free(item);
+}
+
+/* Sends the last findings to the master. After a few failures, it does not try any more. */
+static bool tell(struct checker *checker, const struct key *key, bool must_arrive)
+{
+    enum { FAILURES_MAX = 10 };
+    struct verify *verify = checker->verify;
+    (void)pthread_mutex_lock(&verify->lock);
+    uint64_t failures = verify->untold;
+    (void)pthread_mutex_unlock(&verify->lock);
+    bool told =
+        failures < FAILURES_MAX &&
+        examiner_report(checker->examiner, key, &checker->findings, must_arrive && !failures);
+    count(verify, told ? &verify->told : &verify->untold, told || must_arrive);
+    return told;
+}
+
+/* The master may repair or move a replica between a check and its report. The key is therefore
+ * checked again after each report, until the record agrees with the volumes. */
+static void tell_news(struct checker *checker, const struct key *key)
+{
+    enum { TRIES = 3 };
+    for (int i = 0; i < TRIES && checker->findings.news; i++)
+        if (!tell(checker, key, true) || examiner_run(checker->examiner, key, &checker->findings))
+            return;
+}
+
+/* The master cannot see for itself that the content of a replica is corrupt, so it is told first.
+ * The report afterwards makes it count the replicas again. */
+static bool mend(struct checker *checker, const struct key *key)
+{
+    if (checker->findings.bad.corrupt)
+        (void)tell(checker, key, false);
+    bool mended = examiner_mend(checker->examiner, key, &checker->findings) && look(checker, key) &&
+                  !checker->findings.count;
+    if (mended)
+        (void)tell(checker, key, false);
+    return mended;
 }
 
 /* The second: what is wrong now, is. What could not be repaired is a finding, not a failure of the
@@ -257,13 +305,14 @@ static void check_again(void *state, void *item)
 {
     struct checker *checker = state;
     struct verify *verify = checker->verify;
-    bool wrong = look(checker, item) && checker->findings.count;
-    bool mended = wrong && verify->repair &&
-                  examiner_mend(checker->examiner, item, &checker->findings) &&
-                  look(checker, item) && !checker->findings.count;
+    bool looked = look(checker, item);
+    bool wrong = looked && checker->findings.count;
+    bool mended = wrong && verify->repair && mend(checker, item);
     count(verify, &verify->repaired, mended);
     if (wrong && !mended)
         report_key(verify, item, &checker->findings);
+    if (looked)
+        tell_news(checker, item);
     progress_add(verify->progress, 1);
     free(item);
 }
@@ -281,7 +330,7 @@ static enum status compare_all(struct verify *verify, struct merge *merge, struc
     while (!st && !(st = failure(verify, ST_OK)) && !(st = merge_next(merge, &info, &group))) {
         bool visible = info && info_is_visible(&info->record);
         st = examine_compare(verify->inventory, info, group, &findings);
-        if (!st && findings.count)
+        if (!st && (findings.count || findings.news))
             st = add_suspect(verify, &group->key);
         else if (!st && workers && visible)
             st = workers_give_copy(workers, &group->key, sizeof group->key);
@@ -415,6 +464,7 @@ static int verify_all(struct verify *verify)
     bool complete = !st && !verify->unchecked;
     if (verify->reports)
         (verify->json ? finish_json : finish_text)(verify, complete);
+    finish_reports(verify);
     well = well && !verify->problems && (verify->reunion || !verify->found.unreadable);
     scan_discard(verify->scan);
     walk_result_free(&verify->found);
@@ -428,8 +478,10 @@ static int verify_all(struct verify *verify)
 
 static const char summary[] =
     "Compares the index with what is on the volumes, through the running master, while clients go\n"
-    "on. All that is found is looked at a second time before it is reported. Changes nothing,\n"
-    "without --repair.\n"
+    "on. All that is found is looked at a second time before it is reported. Without --repair, it\n"
+    "changes no object and no replica. It tells the master which replicas are missing or corrupt, "
+    "so\n"
+    "that 'larder status' shows them and 'larder repair' replaces them.\n"
     "\n"
     "With --repair, copies that are missing, damaged or too few are made anew, and what that has\n"
     "mended is not reported. And an index that was restored from a backup is brought together "

@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/base/table.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
@@ -129,8 +130,14 @@ static void check_copies(struct comparison *of)
     const struct scan_file *sound = NULL;
     for (size_t i = 0; i < record->place_count; i++) {
         const char *place = record->places[i];
-        if (inventory_left_out(of->inventory, place))
+        uint64_t bit = record_place_bit(record, place);
+        struct bad_replicas *bad = &of->findings->bad;
+        size_t before = of->findings->count;
+        if (inventory_left_out(of->inventory, place)) {
+            bad->missing |= record->bad.missing & bit;
+            bad->corrupt |= record->bad.corrupt & bit;
             continue;
+        }
         const struct scan_file *file = find_copy(of->group, record, place);
         if (!file)
             found(of, PROBLEM_MISSING, place, record->generation, "the copy is not there");
@@ -140,7 +147,11 @@ static void check_copies(struct comparison *of)
             else
                 sound = file;
         }
+        if (of->findings->count > before)
+            *(file ? &bad->corrupt : &bad->missing) |= bit;
     }
+    of->findings->generation = record->generation;
+    of->findings->news = !bad_replicas_equal(of->findings->bad, record->bad);
     if (record->few_copies)
         found(of, PROBLEM_FEW, "", record->generation, "%zu copies, fewer than wanted",
               record->place_count);
@@ -180,7 +191,7 @@ enum status examine_compare(const struct inventory *inventory, const struct info
                             const struct scan_group *group, struct findings *findings)
 {
     struct comparison of = {inventory, info ? &info->record : NULL, group, findings, ST_OK};
-    findings->count = 0;
+    *findings = (struct findings){.list = findings->list, .room = findings->room};
     if (info_is_visible(of.record)) {
         check_copies(&of);
         check_tombstones(&of);
@@ -269,7 +280,8 @@ static enum status look(struct examiner *examiner, struct scan_file *file, bool 
 }
 
 /* Candidates are the files that the walk found, and the copies that readers are sent to. With
- * --deep these are read; what is no copy is only asked for. */
+ * --deep these are read, and so is a copy that is known to be corrupt. What is no copy is only
+ * asked for. */
 static enum status look_at_copies(struct examiner *examiner, const struct record *record)
 {
     struct scan_group *fresh = &examiner->fresh;
@@ -289,7 +301,9 @@ static enum status look_at_copies(struct examiner *examiner, const struct record
         bool is_copy = is_version(&fresh->key, &file, record->generation, record->naming) &&
                        record_has_place(record, file.place);
         bool there = false;
-        st = look(examiner, &file, is_copy && examiner->options.deep, &there);
+        bool reads =
+            examiner->options.deep || (record->bad.corrupt & record_place_bit(record, file.place));
+        st = look(examiner, &file, is_copy && reads, &there);
         if (there)
             fresh->files.items[there_count++] = file;
     }
@@ -383,6 +397,23 @@ enum status examiner_run(struct examiner *examiner, const struct key *key,
         st = examine_once(examiner, key, findings);
     }
     return st;
+}
+
+bool examiner_report(struct examiner *examiner, const struct key *key,
+                     const struct findings *findings, bool explains)
+{
+    struct buf path = BUF_INIT;
+    buf_addf(&path,
+             "/admin/findings?generation=%" PRIu64 "&missing=%" PRIu64 "&corrupt=%" PRIu64 "&key=",
+             findings->generation, findings->bad.missing, findings->bad.corrupt);
+    key_encode(&path, key->bytes, key->len);
+    enum status st =
+        buf_ok(&path) ? client_post(examiner->client, buf_text(&path), NULL) : ST_NO_MEMORY;
+    buf_free(&path);
+    bool accepted = !st && client_status(examiner->client) == 204;
+    if (!accepted && explains)
+        client_explain(examiner->client, st, "report to the master what was found for", key);
+    return accepted;
 }
 
 /* A REBALANCE mends whatever is wrong with copies. */

@@ -14,6 +14,7 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/placement.h"
+#include "common/format/record.h"
 
 struct examiner;
 struct info;
@@ -47,6 +48,10 @@ struct finding {
 struct findings {
     struct finding *list;
     size_t count, room;
+    /* What the record of this generation should say about its replicas: */
+    uint64_t generation;
+    struct bad_replicas bad;
+    bool news; /* It says something else. */
 };
 
 /* Fills `findings` with what is wrong, of places that were not left out. `info` NULL: the index has
@@ -72,6 +77,11 @@ void examiner_free(struct examiner *examiner);
  * said what could not be reached. */
 enum status examiner_run(struct examiner *examiner, const struct key *key,
                          struct findings *findings) MUST_CHECK;
+
+/* Tells the master which replicas are bad, according to `findings`. Returns false if the master did
+ * not accept that; the reason is then printed if `explains` is set. */
+bool examiner_report(struct examiner *examiner, const struct key *key,
+                     const struct findings *findings, bool explains) MUST_CHECK;
 
 /* Has the master look at the copies of the key, and make those that are missing or damaged. False
  * where it did not, or nothing of `findings` can be mended so. */

@@ -1,0 +1,156 @@
+"""The master remembers which replicas `larder verify` or a repair has found missing or corrupt."""
+import glob
+import json
+import os
+import pathlib
+import unittest
+
+import replicas
+from console import Console
+from harness import ClusterTest, fetch, poll
+from masters import MastersTest
+from shards import ShardsTest
+
+
+def file_of(volume, data):
+    paths = map(pathlib.Path, glob.glob(volume.dir + "/**/L2*", recursive=True))
+    return next(path for path in paths if path.is_file() and path.read_bytes() == data)
+
+
+def flip(path):
+    with open(path, "r+b") as f:
+        first = f.read(1)[0]
+        f.seek(0)
+        f.write(bytes([first ^ 1]))
+
+
+class Checks:
+    def run_tool(self, c, code, *args):
+        done = c.larder(*args, *(["--settle", "0s"] if args[0] == "verify" else []))
+        text = (done.stdout + done.stderr).decode()
+        self.assertEqual(done.returncode, code, text)
+        return text
+
+    def below(self, c):
+        return json.loads(c.larder("status", "--json").stdout)["status"]["census"]["below"]
+
+    def wait_unreadable(self, master):
+        poll("%s counts the object as lost" % master.name, 30,
+             lambda: replicas.metric(master, "larder_keys_unreadable") == 1, every=0.1)
+
+
+class VerifyTest(Checks, ClusterTest):
+    def setUp(self):
+        self.c = self.new_cluster(volumes=3, subvolumes=1)
+        self.objects = replicas.fill(self.c, 5)
+
+    def file(self, number, volume=0):
+        return file_of(self.c.volumes[volume], self.objects["/object/%d" % number])
+
+    def test_findings_are_shown_until_they_are_repaired(self):
+        c = self.c
+        self.file(0).unlink()
+        flip(self.file(1))
+        first = self.run_tool(c, 1, "verify", "--deep")
+        status = self.run_tool(c, 1, "status")
+        self.assertIn("2 of 5 keys have fewer than 3 copies", status)
+        self.assertIn("Run 'larder repair --wait'", status)
+        self.assertNotIn("is copying", status)
+        self.assertEqual(replicas.metric(c.master, "larder_keys_below"), 2)
+        with Console(c) as console:
+            console.shows("2 of 5 keys have fewer than 3 copies")
+        c.master.kill()
+        c.start_master()
+        poll("the master still knows them", 30, lambda: self.below(c) == 2)
+        # A replica that is known to be corrupt is read even without --deep.
+        again = self.run_tool(c, 1, "verify")
+        self.assertEqual(sorted(again.splitlines()[:2]), sorted(first.splitlines()[:2]))
+        self.assertEqual(len(replicas.short(c, self.objects)), 2)
+        self.run_tool(c, 0, "repair", "--wait")
+        replicas.confirm(c, self.objects)
+
+    def test_findings_go_away_when_they_are_no_longer_true(self):
+        c = self.c
+        mended = self.file(0)
+        flip(mended)
+        self.file(1).unlink()
+        flip(self.file(2))
+        self.run_tool(c, 1, "verify", "--deep")
+        self.assertEqual(self.below(c), 3)
+        self.run_tool(c, 0, "verify", "--without", c.volumes[0].address)
+        self.assertEqual(self.below(c), 3)
+        flip(mended)
+        self.expect(c.delete("/object/1"), 204)
+        del self.objects["/object/1"]
+        self.run_tool(c, 1, "verify")
+        self.assertEqual(self.below(c), 1)
+        self.run_tool(c, 0, "verify", "--repair")
+        replicas.confirm(c, self.objects)
+
+    def test_deep_repair_replaces_a_flipped_bit(self):
+        flip(self.file(0))
+        self.run_tool(self.c, 0, "verify", "--deep", "--repair")
+        replicas.confirm(self.c, self.objects)
+
+    def test_a_wrong_report_destroys_nothing(self):
+        c = self.c
+        url = c.url + "/admin/findings?key=/object/0&generation="
+        self.expect(fetch("POST", url + "x"), 400)
+        self.expect(fetch("POST", c.url + "/admin/findings"), 400)
+        self.expect(fetch("POST", url + "7&corrupt=1"), 204)
+        self.assertNotIn("corrupt", c.record("/object/0"))
+        self.expect(fetch("POST", url + "0&corrupt=255"), 204)
+        self.assertEqual(c.record("/object/0")["corrupt"], c.record("/object/0")["volumes"])
+        self.run_tool(c, 1, "repair", "--wait")
+        self.run_tool(c, 0, "verify")
+        self.run_tool(c, 0, "repair", "--wait")
+        replicas.confirm(c, self.objects)
+
+    def test_a_lost_object_is_reported_promptly_and_remembered(self):
+        """The replica that is left looks intact until the master tries to copy it."""
+        c = self.c
+        self.file(0, 0).unlink()
+        self.file(0, 1).unlink()
+        last = self.file(0, 2)
+        flip(last)
+        self.run_tool(c, 1, "verify")
+        repair = self.run_tool(c, 1, "repair", "--wait", "--patience", "1h")
+        self.assertIn("no intact replica", repair)
+        self.assertIn("1 of 5 keys have no copy", repair)
+        c.master.kill()
+        c.start_master()
+        self.wait_unreadable(c.master)
+        self.assertNotIn("is copying", self.run_tool(c, 1, "status"))
+        flip(last)
+        poll("the replica is good again, and is copied", 30,
+             lambda: c.larder("repair", "--wait").returncode == 0)
+        replicas.confirm(c, self.objects)
+
+
+class WithShardsTest(Checks, ShardsTest):
+    def test_each_shard_learns_its_findings(self):
+        c = self.new_store(shards=2, volumes=3, subvolumes=1)
+        objects = replicas.fill(c, 20)
+        for shard in c.shards:
+            file_of(c.volumes[0], objects[c.own_keys(shard)[0]]).unlink()
+        self.run_tool(c, 1, "verify")
+        self.assertIn("2 of 20 keys have fewer than 3 copies", self.run_tool(c, 1, "status"))
+        self.run_tool(c, 0, "repair", "--wait")
+        replicas.confirm(c, objects)
+
+
+class WithMastersTest(Checks, MastersTest):
+    def test_a_follower_knows_that_an_object_is_lost(self):
+        c = self.new_masters(masters=2, volumes=2, replicas=2)
+        data = os.urandom(200)
+        self.expect(c.put("/object", data), 201)
+        c.wait_idle()
+        for volume in c.volumes:
+            file_of(volume, data).unlink()
+        poll("the object is suspect", 30, lambda: c.get("/object") and c.record("/object").get("suspect"))
+        self.wait_unreadable(c.followers()[0])
+        self.assertNotIn("is copying", self.run_tool(c, 1, "status", "-m", c.followers()[0].url))
+
+
+if __name__ == "__main__":
+    unittest.main()
