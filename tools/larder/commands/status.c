@@ -258,7 +258,8 @@ static void note_if_down(void *arg, const char *name UNUSED, const struct json *
 static void print_disk(void *arg, const char *name, const struct json *disk)
 {
     const struct json *volume = arg;
-    const char *state = text_of(disk, "state");
+    bool stalled = json_bool(json_member(disk, "stalled"), false);
+    const char *state = stalled ? "stalled" : text_of(disk, "state");
     if (!*name || strcmp(state, "up") == 0 || strcmp(state, text_of(volume, "state")) == 0)
         return;
     say("  /%-30s %-10s %-8s", name, is_given_up(disk) ? "given-up" : state, "");
@@ -457,7 +458,8 @@ int status_run(int argc, char **argv)
         "name, state, kind (larder, or plain for any other WebDAV server), free space, errors.\n"
         "Disks have a line where they differ. States: up; unknown (not asked yet); draining; "
         "full;\n"
-        "slow (it missed a health check, or a disk's syncs are stalled); given-up (of a disk);\n"
+        "slow (it missed a health check, or a disk's syncs are stalled); stalled, given-up (of a "
+        "disk);\n"
         "read-only; down; lost (down for longer than --down-after: what it held is copied "
         "elsewhere);\nforeign (not the volume that it was, or one that has another name already).\n"
         "'repair' is the queue of keys with too few copies, 'sweep' a look through the index for "
