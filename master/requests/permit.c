@@ -20,11 +20,14 @@ static bool is_page(const struct http_head *head, const char *page)
     return head->path_len == strlen(page) && memcmp(head->path, page, head->path_len) == 0;
 }
 
-/* Without a secret volumes cannot sign, and a report of damage only has copies looked at. */
+/* Without a secret, volume servers cannot sign. A report of damage only causes a check. A question
+ * about a replica needs the identity of its volume server, and a client that can get that from the
+ * server can also read the replica there. */
 static bool is_open(const struct http_head *head)
 {
     return is_page(head, "/admin/health") || is_page(head, "/admin/ready") ||
-           (is_page(head, "/admin/damaged") && !secret_is_set());
+           ((is_page(head, "/admin/damaged") || is_page(head, "/admin/replica-info")) &&
+            !secret_is_set());
 }
 
 /* What the account lacks, for people; NULL: nothing. The path is a key, or a list's prefix. */
