@@ -27,11 +27,10 @@
 #include "common/format/owner.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
-#include "common/http/http_signing.h"
-#include "common/http/http_tls.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/say.h"
@@ -560,8 +559,7 @@ static enum status call(struct inventory *inventory, size_t i, struct http_fetch
     enum status st = ask_health(inventory, volume, fetcher, &health, why);
     if (!st)
         st = volume_list(fetcher, volume->address, "", false, &root, why);
-    if (st &&
-        (proxy_is_at_fault(why) || strstr(why, HTTP_TLS_FAULT) || strstr(why, HTTP_REFUSED_FAULT)))
+    if (st && (proxy_is_at_fault(why) || failure_is_rejection(why)))
         say_error("the volume %s cannot be read: %s", volume->name, why);
     else if (st && *why)
         say_error("the volume %s cannot be read: %s. Start it, or leave it out with '--without "
