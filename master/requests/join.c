@@ -150,6 +150,7 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
         return ST_CONFLICT;
     facts->removed = facts->draining = false;
     facts->fresh = true;
+    facts->added_ms = loop_wall_ms();
     memcpy(facts->address, join->address, sizeof facts->address);
     memcpy(facts->id, join->id, sizeof facts->id);
     facts->forgets_id = true;

@@ -87,7 +87,7 @@ void volumes_json(struct volumes *volumes, struct buf *out)
                  volume->kind == VOLUME_LARDER ? "larder" : "plain", volume->facts.id, volume->free,
                  volume->total, volume->errors);
         subvolumes_json(volume, out);
-        buf_adds(out, "},\"why\":");
+        buf_addf(out, "},\"added\":%" PRIu64 ",\"why\":", volume->facts.added_ms);
         json_add_string(out, volume->why, strlen(volume->why));
         buf_adds(out, "}");
     }

@@ -155,9 +155,15 @@ class RestoredIndexTest(BackupTest):
                 fetch("GET", stays.url + "/admin/members").body.decode()))
         self.lose_index(c)
         self.start_restored(c, path)
+        leaves.stop()
+        added = c.new_volume()
+        self.run_tool(c, 0, "add-volume", added.address)
         said = self.run_tool(c, 0, "verify", "--repair").stderr.decode()
-        self.assertIn("this index has the volume " + leaves.address, said)
-        self.assertNotIn("this index has the volume " + stays.address, said)
+        self.assertIn("the volume %s was removed" % leaves.address, said)
+        self.assertEqual({v["name"] for v in c.admin("/admin/volumes")["volumes"]}, {stays.address, added.address})
+        self.expect(c.get("/k"), 200)
+        c.wait_idle()
+        self.assertTrue(self.verify(c)["ok"])
 
     def test_rebuild_with_a_forgotten_volume(self):
         c = self.grown_store()

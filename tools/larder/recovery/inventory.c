@@ -246,6 +246,7 @@ static void take_told(struct inventory_volume *volume, const struct json *told)
     volume->state = text_of(told, "state");
     volume->told_identity = text_of(told, "id");
     volume->why = text_of(told, "why");
+    volume->added_ms = json_int(json_member(told, "added"), 0);
 }
 
 /* A volume without a name is something that we do not know: to go on without it would be to

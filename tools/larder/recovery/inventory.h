@@ -9,6 +9,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/durable.h"
@@ -35,7 +36,8 @@ struct inventory_volume {
     const char *kind;                 /* as the master says: "larder", … */
     const char *state;                /* "up", … */
     const char *told_identity;
-    const char *why; /* it may not be used; for people */
+    int64_t added_ms; /* when it joined the store; 0 if the master does not say */
+    const char *why;  /* it may not be used; for people */
 };
 
 /* Takes the volumes as the operator wrote them (names, which are addresses as long as nothing else

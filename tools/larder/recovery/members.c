@@ -176,18 +176,39 @@ static bool is_listed(const struct json *members, const struct inventory_volume 
     return false;
 }
 
-/* Such a volume is not removed here: it may have been added to the restored index on purpose. */
-static void report_unlisted(const struct lists *lists)
+/* Its files are stale, and could bring deleted keys back. They are left alone. */
+static enum status remove_volume(struct client *client, const char *name)
+{
+    say_error("the volume %s was removed from the store after this index was saved; removing it "
+              "again",
+              name);
+    enum status st = client_post(client, "/admin/remove-volume?lost", name);
+    if (!st && client_status(client) == 200)
+        return ST_OK;
+    client_explain(client, st, "remove the volume", NULL);
+    return st ? st : ST_PEER;
+}
+
+/* A list says nothing about a volume that joined after it was written. A volume that is named in
+ * --without must stay, because the repair refuses names that the store does not have. */
+static enum status remove_unlisted(struct client *client, const struct lists *lists)
 {
     const struct json *members = json_member(lists->newest, "volumes");
-    for (size_t i = 0; members && i < lists->count; i++) {
+    enum status st = ST_OK;
+    for (size_t i = 0; members && i < lists->count && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(lists->inventory, i);
-        if (!inventory_left_out(lists->inventory, volume->name) && !is_listed(members, volume))
+        if (is_listed(members, volume))
+            continue;
+        if (volume->added_ms && volume->added_ms < version_of(lists->newest) &&
+            !inventory_left_out(lists->inventory, volume->name))
+            st = remove_volume(client, volume->name);
+        else
             say_error("this index has the volume %s, but the newest member list on the volumes "
-                      "does not. It stays a member. If it was removed after the backup, drain and "
-                      "remove it again after the repair",
+                      "does not. It stays a member. If it was removed after the backup, remove it "
+                      "again after the repair",
                       volume->name);
     }
+    return st;
 }
 
 static enum status add_once(struct client *client, const struct option_list *without,
@@ -208,7 +229,7 @@ static enum status add_once(struct client *client, const struct option_list *wit
             ++*added;
         }
     if (!st && !*added)
-        report_unlisted(&lists);
+        st = remove_unlisted(client, &lists);
     lists_free(&lists);
     inventory_free(inventory);
     return st;

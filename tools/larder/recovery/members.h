@@ -12,8 +12,8 @@ struct client;
 struct inventory;
 struct option_list;
 
-/* Adds the volumes of the store that the client's master lacks to that master. It prints the cause
- * of a failure, and names the volumes that the master has but the list of members does not. */
+/* Adds the volumes of the store that the client's master lacks to that master. It also removes
+ * those that have left the store since that index was saved. It prints the cause of a failure. */
 enum status members_add_missing(struct client *client,
                                 const struct option_list *without) MUST_CHECK;
 
