@@ -7,11 +7,15 @@ disk may be claimed is asked of the real ownership_judge() (judge.c); what volum
 volume/values/owner.c does it.
 
 No value that was acknowledged, and that nobody has deleted or replaced, may be gone.
+
+With Play.quorum a master claims nothing until most disks have responded (master/volumes/trust.c). Then
+an index that is too old for most disks at its start must never get a disk.
 """
 import ctypes
 from collections import deque
 from collections.abc import Callable, Iterator
 from functools import lru_cache
+from itertools import combinations
 from typing import NamedTuple, TypeVar
 
 OURS, FREE, EMPTY, WAIT, OLDER, OTHER = range(6)  # enum ownership
@@ -48,6 +52,8 @@ class Index(NamedTuple):
     put: tuple[int, int, bool] | None  # under way: path, value, whether the volume has it
     restored: int  # 0: no; 1: it counts as that; 2: owners were noted; 3: files were read
     fresh: bool  # its volumes were never claimed by it
+    held: bool = False  # it has no quorum yet
+    outdated: bool = False  # at its start, most disks knew of a newer copy
 
 
 class Message(NamedTuple):
@@ -87,6 +93,7 @@ class Play(NamedTuple):
     kills: bool = True  # of masters; else they are stopped
     in_put: bool = False  # copies of an index in the middle of a PUT
     calm: bool = False  # who is up is heard, and none is killed before its numbers were told and saved
+    quorum: bool = False  # a starting master waits for a quorum
 
 
 Step = tuple[str, World]
@@ -168,6 +175,9 @@ class Model:
         turn = world.turns + 1
         new = index._replace(turn=turn, ends=tuple(sorted(ends.items())), sequence=sequence, synced=sequence,
                              up=True, closed=False)
+        if self.play.quorum:
+            older = sum(self.owned(new, at, disk) == OLDER for at, disk in enumerate(world.disks))
+            new = new._replace(held=True, outdated=2 * older > len(world.disks))
         return world._replace(indexes=change(world.indexes, i, new), starts=world.starts + 1, turns=turn)
 
     def running(self, world: World, i: int, index: Index) -> Iterator[Step]:
@@ -190,11 +200,16 @@ class Model:
             yield "changes something lazily", become(index._replace(sequence=index.sequence + 1))
         room = len(world.messages) < self.play.messages
         owned = [self.owned(index, at, d) for at, d in enumerate(world.disks)]
+        if index.held:
+            enough = 1 if self.without == "the quorum" else len(owned) // 2 + 1
+            for voters in combinations(range(len(owned)), enough):
+                if all(owned[at] != OLDER for at in voters):
+                    yield f"hears from the disks {voters}", become(index._replace(held=False))
         for at, disk in enumerate(world.disks):
             if at in mine and disk.number < told:
                 yield f"tells V{at} its number", world._replace(
                     disks=change(world.disks, at, disk._replace(number=told)))
-            if owned[at] in (FREE, EMPTY) and room:
+            if owned[at] in (FREE, EMPTY) and room and not index.held:
                 yield f"claims V{at}", send(Message(
                     "claim", at, index.store, index.turn, told, saw=(disk.turn, disk.number),
                     empty=owned[at] == EMPTY))
@@ -356,6 +371,9 @@ class Model:
         gone = world.wanted - there
         if gone:
             return f"v{min(gone)} was acknowledged, and is gone"
+        for index in world.indexes:
+            if index.outdated and any(disk.turn == index.turn for disk in world.disks):
+                return "an outdated index has taken a disk from the newer one"
         # An index that was never copied owns its disks for ever, whatever went with the power.
         for index in world.indexes if self.play.indexes == 1 else ():
             ends = {**dict(index.ends), index.turn: index.synced}

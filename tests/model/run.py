@@ -27,6 +27,8 @@ CASES: list[tuple[str, World, Play, list[str]]] = [
      ["numbers of releases"]),
     ("a copy in the middle of a PUT, and a volume that is killed later", begin(),
      Play(in_put=True, calm=True, events=1), ["numbers after a change"]),
+    ("an older copy, and a disk that missed the newer one", begin(disks=3, slots=1),
+     Play(values=1, quorum=True), ["the quorum"]),
 ]
 
 
