@@ -15,6 +15,7 @@
 #include "common/http/conditions.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
+#include "master/copies/confirm.h"
 #include "master/copies/foreign.h"
 #include "master/index/index.h"
 #include "master/index/keylock.h"
@@ -29,6 +30,7 @@ struct search {
     struct worker *worker;
     struct stored *value; /* NULL: only whether there is one */
     uint64_t tried;
+    bool lacks_meta;
     struct index_change change;
     void (*found)(void *arg, enum status st);
     void *arg;
@@ -256,21 +258,35 @@ static void ask_next(struct search *search)
         finish(search, st == ST_UNKNOWN ? ST_UNAVAILABLE : st);
 }
 
+static void confirmed(void *arg, enum status st, uint64_t replicas UNUSED)
+{
+    struct search *search = arg;
+    if (!st && search->lacks_meta)
+        ask_next(search);
+    else
+        finish(search, st);
+}
+
 static void find(struct worker *worker, const struct key *key, struct stored *value,
                  void (*found)(void *arg, enum status st), void *arg)
 {
     enum status st = value ? stored_read(worker->master, value) : stored_exists(worker, key);
     if (st == ST_NOT_FOUND)
         st = shards_miss(worker->master->shards);
-    bool asks = st == ST_SHARD || (value && st == ST_UNKNOWN);
+    bool lacks_meta = value && st == ST_UNKNOWN;
+    bool doubtful = (!st || lacks_meta) && index_restored(worker->master->index);
+    bool asks = st == ST_SHARD || lacks_meta || doubtful;
     struct search *search = asks ? malloc(sizeof *search) : NULL;
     if (!search) {
         found(arg, asks ? ST_NO_MEMORY : st);
         return;
     }
-    *search = (struct search){.worker = worker, .value = value, .found = found, .arg = arg};
+    *search = (struct search){
+        .worker = worker, .value = value, .lacks_meta = lacks_meta, .found = found, .arg = arg};
     if (st == ST_SHARD)
         ask_shard(search, key);
+    else if (doubtful)
+        confirm_start(worker, key, confirmed, search);
     else
         ask_next(search);
 }

@@ -129,6 +129,8 @@ void index_change_event(struct index_change *change, enum changes_event event,
 /* From now on the index counts as one that was restored, or does not any more. One that does
  * already keeps what it knows of its backup. */
 void index_change_restored(struct index_change *change, bool restored);
+/* Makes the index count as restored at an operator's request, and so not as outdated. */
+void index_change_reconciling(struct index_change *change);
 /* The map of shards, as JSON. */
 void index_change_shards(struct index_change *change, const char *map);
 
@@ -197,6 +199,9 @@ void index_hold_turn(struct index *index, const char *id, uint64_t term);
 /* The number of the last change in an earlier turn. ST_NOT_FOUND: this index never had it. Reads
  * the disk. */
 enum status index_turn_last(struct index *index, const char *id, uint64_t *last) MUST_CHECK;
+/* Returns true if the index has all changes of that turn, earlier or current, up to its number.
+ * Reads the disk. */
+bool index_knows_turn(struct index *index, const struct turn *turn) MUST_CHECK;
 /* All that was written in this turn of another copy of the index, up to its number, is known when
  * the change is committed. Reads the disk. */
 void index_change_known_turn(struct index *index, struct index_change *change,
@@ -244,6 +249,9 @@ enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys
  * it says of copies and of garbage may be out of date, so nothing may be written or removed. Any
  * thread. */
 bool index_restored(const struct index *index);
+/* Returns true if the index counts as restored although no operator asked for that: a master found
+ * it to be an older copy. Any thread. */
+bool index_outdated(const struct index *index);
 /* When that backup was made: unix milliseconds; 0 where it was not, or is not known. Any thread. */
 uint64_t index_restored_made_ms(const struct index *index);
 

@@ -97,7 +97,14 @@ void index_change_event(struct index_change *change, enum changes_event event,
 
 void index_change_restored(struct index_change *change, bool restored)
 {
-    entry_add_op(&change->ops, INDEX_RESTORED, "", 0, restored ? "{}" : NULL, 2);
+    entry_add_op(&change->ops, INDEX_RESTORED, "", 0, restored ? INDEX_OUTDATED : NULL,
+                 strlen(INDEX_OUTDATED));
+}
+
+void index_change_reconciling(struct index_change *change)
+{
+    static const char value[] = "{\"requested\":true}";
+    entry_add_op(&change->ops, INDEX_RESTORED, "", 0, value, sizeof value - 1);
 }
 
 void index_change_shards(struct index_change *change, const char *map)
@@ -153,6 +160,8 @@ static bool note_own(struct index *index, const struct entry_op *op)
     if (is_on(op, INDEX_RESTORED)) {
         /* A value that is there says of when the backup is: it is kept. */
         bool kept = index->restored_next && op->value;
+        if (op->value && !kept)
+            index->requested = op->value_len > strlen(INDEX_OUTDATED);
         index->restored_next = op->value != NULL;
         return kept;
     }

@@ -161,6 +161,7 @@ enum status index_load(struct index *index)
     bool has_turn = load_text(index, INDEX_TURN, &text, &st) && text.len == IDENTITY_SIZE;
     (void)snprintf(index->turn, sizeof index->turn, "%s", has_turn ? buf_text(&text) : "");
     index->restored_next = load_text(index, INDEX_RESTORED, &text, &st);
+    index->requested = text.len > strlen(INDEX_OUTDATED);
     index->restored = index->restored_next;
     index->restored_made_ms = index->restored ? made_ms(&text) : 0;
     /* Of several masters that says nothing any more: what is applied from now on is not synced, so
@@ -240,6 +241,15 @@ enum status index_turn_last(struct index *index, const char *id, uint64_t *last)
     return st;
 }
 
+bool index_knows_turn(struct index *index, const struct turn *turn)
+{
+    (void)pthread_mutex_lock(&index->lock);
+    bool current = strcmp(index->turn, turn->id) == 0;
+    uint64_t last = index->sequence;
+    (void)pthread_mutex_unlock(&index->lock);
+    return (current || index_turn_last(index, turn->id, &last) == ST_OK) && last >= turn->number;
+}
+
 void index_change_known_turn(struct index *index, struct index_change *change,
                              const struct turn *turn)
 {
@@ -301,6 +311,11 @@ uint64_t index_restored_made_ms(const struct index *index)
 bool index_restored(const struct index *index)
 {
     return index->restored;
+}
+
+bool index_outdated(const struct index *index)
+{
+    return index->restored && !index->requested;
 }
 
 const char *index_path(const struct index *index)

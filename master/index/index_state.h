@@ -19,6 +19,7 @@
 #define INDEX_SYNCED   "!msynced"   /* of several masters: up to here all is on the disk */
 #define INDEX_CLUSTER  "!mcluster"  /* … it has followed the log without a break */
 #define INDEX_RESTORED "!mrestored" /* there: it was made of a backup, see index_restored() */
+#define INDEX_OUTDATED "{}"         /* its value if a master found the index to be an older copy */
 #define INDEX_TURN     "!mturn"     /* the turn that runs, or ran last */
 #define INDEX_TURNS    "!t"         /* … TURN: the number of the last change in an earlier one */
 #define INDEX_STORE    "!mstore"    /* identity of the store, where it is not that of this index */
@@ -38,6 +39,7 @@ struct index {
     _Atomic uint64_t owning_ms;
     _Atomic uint64_t restored_made_ms; /* when its backup was made; 0: not known */
     _Atomic bool restored;
+    _Atomic bool requested; /* an operator made it count as restored; see index_outdated() */
 
     pthread_rwlock_t db_lock; /* written only to open the database anew */
     struct ldb *db;

@@ -288,7 +288,7 @@ void catalog_start(struct catalog *page, struct worker *worker,
         !buf_ok(&page->delimiter))
         done(arg, ST_NO_MEMORY);
     else if (!merge_pages(page))
-        shards_submit(worker, &page->job, finish);
+        shards_submit_list(worker, &page->job, finish);
 }
 
 void catalog_free(struct catalog *page)

@@ -320,6 +320,8 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     char text[VERDICT_TEXT];
     if (edit->locked)
         keylock_release(master->locks, &edit->key);
+    if (!st)
+        shards_note_write(master->shards);
     /* The verdict would begin with the volumes that are down, though the rest might be enough. */
     if (st == ST_UNAVAILABLE && !why && shards_doubt(master->shards) == DOUBT_NO_QUORUM)
         why = shards_why_untrusted(master->shards, text);

@@ -1,7 +1,9 @@
 /*
  * GET and HEAD /key: one read of the index, one answer. No request to a volume is made: which are
- * up is known from the health checks. (List, record and admin requests do not come here.)
+ * up is known from the health checks. Only a restored index asks them first. (List, record and
+ * admin requests do not come here.)
  */
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/access/secret.h"
@@ -13,6 +15,8 @@
 #include "common/http/http_server.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/confirm.h"
+#include "master/copies/stored.h"
 #include "master/index/index.h"
 #include "master/index/record_cache.h"
 #include "master/repair/flag.h"
@@ -29,6 +33,7 @@ struct found {
     struct record_view view;
     struct volume_copy copies[RECORD_COPIES_MAX];
     struct record_cache_ticket ticket;
+    uint64_t allowed;         /* a bit for each copy that the reader may be sent to */
     const struct buf *places; /* as they are reached, with commas: clients go there */
     bool balanced;            /* they stand where placement puts them now, in that order */
     char avoid[AVOID_MAX];    /* places that the reader has found wanting, as he reached them */
@@ -52,7 +57,8 @@ static const struct volume_copy *choose_copy(struct worker *worker, const struct
         for (size_t i = 0; i < found->view.place_count; i++) {
             const struct volume_copy *copy = &found->copies[i];
             if ((copy->state == VOLUME_SLOW || copy->hesitates) == late &&
-                volume_readable(copy->state) && !is_avoided(found, copy))
+                (found->allowed >> i & 1) && volume_readable(copy->state) &&
+                !is_avoided(found, copy))
                 good[count++] = copy;
         }
         if (count)
@@ -164,9 +170,11 @@ static void look_up(struct worker *worker, struct http_request *req, const struc
         index_keep(worker->master->index, key, &found->view, &found->ticket);
 }
 
-void get_start(struct worker *worker, struct http_request *req, const struct key *key)
+static void serve(struct worker *worker, struct http_request *req, const struct key *key,
+                  uint64_t allowed)
 {
     struct found found;
+    found.allowed = allowed;
     struct index *index = worker->master->index;
     enum status st = index_look(index, key, &worker->texts[0], &found.view, &found.ticket);
     if (st == ST_NOT_FOUND || (!st && found.view.state != KEY_LIVE)) {
@@ -184,4 +192,39 @@ void get_start(struct worker *worker, struct http_request *req, const struct key
     if (avoids_copy(&found)) /* a volume has sent this reader back: it lacks its copy */
         (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
     reply_found(worker, req, key, &found);
+}
+
+/* A request that waits for the volumes to confirm its object. */
+struct pending {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+};
+
+static void confirmed(void *arg, enum status st, uint64_t replicas)
+{
+    struct pending *get = arg;
+    char why[SHARDS_WHY];
+    if (st == ST_LAGGING)
+        http_reply_status(get->req, st, shards_why_untrusted(get->worker->master->shards, why));
+    else if (st)
+        http_reply_status(get->req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+    else
+        serve(get->worker, get->req, &get->key, replicas);
+    free(get);
+}
+
+void get_start(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    if (!index_restored(worker->master->index)) {
+        serve(worker, req, key, UINT64_MAX);
+        return;
+    }
+    struct pending *get = malloc(sizeof *get);
+    if (!get) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *get = (struct pending){worker, req, *key};
+    confirm_start(worker, key, confirmed, get);
 }

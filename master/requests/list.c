@@ -91,7 +91,7 @@ void list_start(struct worker *worker, struct http_request *req)
     else if (is_merged(list))
         list_merge(list);
     else
-        shards_submit(worker, &list->job, list_send);
+        shards_submit_list(worker, &list->job, list_send);
 }
 
 /* --- on the pool --- */

@@ -125,7 +125,10 @@ static struct reconcile *reconcile_new(struct worker *worker, struct http_reques
 static void change_state(struct reconcile *reconcile, bool restored)
 {
     log_event(LOG_WARN, "reconcile", "event=%s", restored ? "begun" : "ended");
-    index_change_restored(&reconcile->change, restored);
+    if (restored)
+        index_change_reconciling(&reconcile->change);
+    else
+        index_change_restored(&reconcile->change, false);
     index_commit(reconcile->worker->master->index, &reconcile->change);
 }
 

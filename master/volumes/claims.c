@@ -423,7 +423,20 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
     return !report->waits && !report->foreign;
 }
 
-/* A master that is not the leader judges no disks, so it goes by the name of the store alone. */
+/* Returns true if the index has every change that any disk of the volume knows of. */
+static bool knows_owners(struct index *index, const char *store, const struct volume_report *report)
+{
+    for (size_t i = 0; i < report->subvolume_count; i++) {
+        const struct disk_owner *has = &report->owners[i];
+        if (strcmp(has->owner.store, store) == 0 && !has->other_shard &&
+            strcmp(has->owner.turn.id, OWNER_NO_TURN) != 0 &&
+            !index_knows_turn(index, &has->owner.turn))
+            return false;
+    }
+    return true;
+}
+
+/* A master without a turn of its own cannot tell an older index from one that lags the log. */
 static enum vote find_vote(const struct claims *claims, const char *name,
                            const struct volume_report *report)
 {
@@ -442,7 +455,11 @@ static enum vote find_vote(const struct claims *claims, const char *name,
         return report->foreign || (follows && owner[0]) ? VOTE_OTHER_STORE : VOTE_UNCLAIMED;
     if (sharing_is_gone(master, report))
         return VOTE_SHARD_GONE;
-    return claims->older ? VOTE_NEWER_INDEX : VOTE_ACCEPTS;
+    if (claims->older)
+        return VOTE_NEWER_INDEX;
+    struct turn turn;
+    bool judged = index_turn(master->index, &turn) || knows_owners(master->index, store, report);
+    return judged ? VOTE_ACCEPTS : VOTE_UNJUDGED;
 }
 
 bool claims_look(struct claims *claims, const char *name, struct volume_report *report,

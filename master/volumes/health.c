@@ -247,12 +247,12 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
     bool removed = volumes_is_removed(volumes, name); /* meanwhile */
     claims_hold(check->claims, trust_hold(check->health->trust));
     bool ours = !removed && claims_look(check->claims, name, &report, !master->vouched);
-    if (ours && report.owners)
-        master->vouched = true;
     if (claims_found_newer(check->claims))
         count_as_restored(check->health, report.unknown_shards ? report.why : NULL);
     if (!removed && trust_note(check->health->trust, check->volume, claims_vote(check->claims)))
         loop_timer_set(check->health->timer, 0); /* the disks may be claimed now */
+    if (ours && report.owners && !trust_hold(check->health->trust))
+        master->vouched = true;
     sharing_free(&sharing);
     note_if_open(check, name, &report);
     if (volumes_checked(volumes, check->volume, &report))

@@ -6,7 +6,13 @@
  *
  * Exactly half is accepted after a short wait, so that a store of two volumes starts when one is
  * dead. Volumes that are lost (--down-after) or removed are not counted, so that any store starts
- * in the end. The quorum is needed only once after each start.
+ * in the end. The quorum is needed only once after each start. A follower in a cluster reaches it
+ * only when it has all the changes that the volumes know of, so it need not ask again as the
+ * leader.
+ *
+ * An empty index looks the same for a new store as for one whose index was lost. It accepts writes
+ * as soon as one volume accepts it, but it cannot say that a key is missing until all have. The
+ * first write declares the store to be new, unless a volume proves otherwise later.
  */
 #include "master/volumes/trust.h"
 
@@ -22,7 +28,8 @@
 
 enum {
     TIE_MS = 3000,
-    REGISTER_MS = 1500 /* running volumes register within this time (volume/masters/register.c) */
+    REGISTER_MS = 1500, /* running volumes register within this time (volume/masters/register.c) */
+    FOUNDING_MS = 10 * 60 * 1000 /* volumes added this soon after an index was made came with it */
 };
 
 struct trust {
@@ -39,8 +46,13 @@ struct tally {
     size_t votes[VOTES]; /* of all volumes of the store */
     size_t members;
     size_t claimed; /* volumes that this index has claimed before */
+    /* Of the volumes that it has never claimed: */
+    size_t joining;  /* were added a moment ago, and are being checked or claimed */
+    size_t unheard;  /* have not responded */
+    size_t foreign;  /* belong to another store */
+    size_t founders; /* are foreign, and came with the index */
     /* Of the volumes that count for the quorum: */
-    size_t voters, unasked, responded;
+    size_t voters, unasked, unjudged, responded;
 };
 
 static bool has_keys(struct trust *trust)
@@ -69,11 +81,19 @@ static struct tally count_votes(struct trust *trust)
         tally.votes[vote]++;
         tally.members++;
         tally.claimed += !facts.fresh;
+        tally.unheard += facts.fresh && vote <= VOTE_SILENT;
+        tally.joining += facts.fresh && (vote == VOTE_UNASKED || vote == VOTE_UNCLAIMED) &&
+                         loop_wall_ms() - facts.added_ms < REGISTER_MS;
+        if (facts.fresh && vote == VOTE_OTHER_STORE) {
+            tally.foreign++;
+            tally.founders += facts.added_ms < index_born_ms(trust->master->index) + FOUNDING_MS;
+        }
         bool lost = vote == VOTE_SILENT && !volumes_keeps(volumes, name);
         if (lost || (facts.fresh && !all_count))
             continue;
         tally.voters++;
         tally.unasked += vote == VOTE_UNASKED;
+        tally.unjudged += vote == VOTE_UNJUDGED;
         tally.responded += vote > VOTE_SILENT;
     }
     return tally;
@@ -91,40 +111,71 @@ static bool reaches_quorum(const struct trust *trust, const struct tally *tally)
 {
     if (index_restored(trust->master->index))
         return true;
-    if (tally->unasked || is_exposed(trust->master, tally))
+    if (tally->unasked || tally->unjudged || is_exposed(trust->master, tally))
         return false;
     if (2 * tally->responded == tally->voters)
         return !tally->voters || loop_now_ms() - trust->started_ms >= TIE_MS;
     return 2 * tally->responded > tally->voters;
 }
 
-/* Reads need not wait for the last volume, or for the end of a tie. */
-static enum index_doubt find_doubt(struct trust *trust, const struct tally *tally)
+/* Any index can claim a blank volume, so that does not outweigh a volume of another store. */
+static enum index_doubt doubt_empty_index(const struct trust *trust, const struct tally *tally,
+                                          size_t accepts)
 {
     const size_t *votes = tally->votes;
-    size_t accepts = votes[VOTE_ACCEPTS] + votes[VOTE_NEWER_INDEX];
-    bool undecided = votes[VOTE_UNASKED] || votes[VOTE_UNCLAIMED];
-    if (votes[VOTE_SHARD_GONE] > accepts)
-        return DOUBT_SHARD_GONE;
-    /* Any index can claim a blank volume, so that does not outweigh a volume of another store. */
-    if ((votes[VOTE_OTHER_STORE] || !accepts) && !shards_active(trust->master->shards) &&
-        !has_keys(trust)) {
-        if (!tally->members)
-            return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_ASKING : DOUBT_NONE;
-        if (undecided && !tally->claimed)
+    if (!tally->members)
+        return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_ASKING : DOUBT_UNHEARD;
+    if (votes[VOTE_OTHER_STORE] || !accepts) {
+        if ((votes[VOTE_UNASKED] || votes[VOTE_UNCLAIMED]) && !tally->claimed)
             return DOUBT_ASKING;
         if (votes[VOTE_OTHER_STORE])
             return DOUBT_OTHER_STORE;
         if (!tally->claimed)
             return DOUBT_NO_VOLUME;
     }
+    return DOUBT_NONE;
+}
+
+/* Reads need not wait for the last volume, or for the end of a tie. */
+static enum index_doubt doubt_quorum(const struct trust *trust, const struct tally *tally)
+{
     if (is_exposed(trust->master, tally))
         return DOUBT_ASKING;
-    if (trust->has_quorum || 2 * tally->responded > tally->voters)
+    if (trust->has_quorum)
+        return DOUBT_NONE;
+    if (tally->unjudged && master_term(trust->master))
+        return DOUBT_ASKING;
+    if (2 * tally->responded > tally->voters)
         return DOUBT_NONE;
     if (tally->unasked)
         return DOUBT_ASKING;
     return 2 * tally->responded == tally->voters ? DOUBT_NONE : DOUBT_NO_QUORUM;
+}
+
+static enum index_doubt find_doubt(struct trust *trust, const struct tally *tally)
+{
+    struct master *master = trust->master;
+    const size_t *votes = tally->votes;
+    size_t accepts = votes[VOTE_ACCEPTS] + votes[VOTE_UNJUDGED] + votes[VOTE_NEWER_INDEX];
+    if (votes[VOTE_SHARD_GONE] > accepts)
+        return DOUBT_SHARD_GONE;
+    /* A former leader of a cluster finds the volumes taken over too, but its log catches up. */
+    if (master->vouched && !master->cluster && votes[VOTE_NEWER_INDEX] > votes[VOTE_ACCEPTS] &&
+        !index_restored(master->index))
+        return DOUBT_SUPERSEDED;
+    bool alone = !shards_active(master->shards);
+    bool empty = alone && !has_keys(trust);
+    enum index_doubt doubt = empty ? doubt_empty_index(trust, tally, accepts) : DOUBT_NONE;
+    if (!doubt)
+        doubt = doubt_quorum(trust, tally);
+    if (doubt)
+        return doubt;
+    /* One stray volume does not discredit the index of a store that has been running for long. */
+    if (alone && (tally->founders || (tally->foreign && 2 * tally->foreign >= tally->members)))
+        return DOUBT_MIXED;
+    if (empty && tally->joining)
+        return DOUBT_ASKING;
+    return empty && tally->unheard ? DOUBT_UNHEARD : DOUBT_NONE;
 }
 
 void trust_update(struct trust *trust)
@@ -152,7 +203,9 @@ bool trust_note(struct trust *trust, size_t volume, enum vote vote)
         while (trust->count <= volume)
             more[trust->count++] = VOTE_UNASKED;
     }
-    if (trust->votes[volume] == vote)
+    /* A volume of another store remains one while it is offline. */
+    if (trust->votes[volume] == vote ||
+        (trust->votes[volume] == VOTE_OTHER_STORE && vote == VOTE_SILENT))
         return false;
     bool had_quorum = trust->has_quorum;
     trust->votes[volume] = vote;

@@ -18,6 +18,7 @@ struct trust;
 enum vote {
     VOTE_UNASKED,
     VOTE_SILENT,      /* it did not respond, or another server did */
+    VOTE_UNJUDGED,    /* it knows of changes that this follower may still get from the log */
     VOTE_UNCLAIMED,   /* it may still become this store's */
     VOTE_ACCEPTS,     /* it is this store's, or it keeps no owner */
     VOTE_NEWER_INDEX, /* a newer copy of this index has written to it */

@@ -39,7 +39,7 @@ class WrongIndexTest(ToolTest):
         c = self.with_older_copy()
         self.assertIn("newer index", self.advice(c))
         poll("the volume is not said to be away", 20 * SLOW,
-             lambda: b"missing or damaged" in c.get("/before").body)
+             lambda: b"outdated copy" in c.get("/before").body)
 
     def test_writes_are_taken_when_that_is_said(self):
         c = self.with_older_copy()

@@ -70,7 +70,7 @@ class UpkeepTest(S3Test, BackupTest):
         self.settle(c)
         self.lose_index(c)
         self.start_restored(c, path)
-        self.assertEqual(self.s3.head(self.b + "/large").headers["x-amz-meta-a"], "older")
+        self.assertEqual(self.s3.head(self.b + "/large").status, 503)  # It was replaced after the backup.
         self.refused(self.s3.put(self.b + "/k", b""), 503, "ServiceUnavailable")
         self.repair(c)
         self.check_bucket(c)

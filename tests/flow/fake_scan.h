@@ -121,4 +121,9 @@ static inline void scan_is(unsigned count)
     fake_scan.gone = count;
 }
 
+bool index_outdated(const struct index *index UNUSED)
+{
+    return false;
+}
+
 #endif

@@ -1,4 +1,5 @@
 /* GET, over fakes: where a reader is sent, and what he is told where he cannot be sent anywhere. */
+#include "master/copies/confirm.h"
 #include "master/repair/flag.h"
 #include "master/requests/flows.h"
 #include "tests/flow/fake_http.h"
@@ -26,6 +27,13 @@ bool flag_start(struct worker *worker UNUSED, const struct key *key UNUSED, enum
     ck_assert_ptr_null(flagged);
     flags++;
     return true;
+}
+
+/* Only a restored index needs it. */
+void confirm_start(struct worker *worker UNUSED, const struct key *key UNUSED,
+                   confirm_done *done UNUSED, void *arg UNUSED)
+{
+    ck_abort();
 }
 
 static void setup(void)

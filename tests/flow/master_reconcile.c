@@ -16,6 +16,11 @@ void index_change_restored(struct index_change *change UNUSED, bool restored)
     fake_index.restored = restored;
 }
 
+void index_change_reconciling(struct index_change *change UNUSED)
+{
+    fake_index.restored = true;
+}
+
 void index_change_known_turn(struct index *index UNUSED, struct index_change *change UNUSED,
                              const struct turn *turn UNUSED)
 {

@@ -78,7 +78,14 @@ void shards_set_doubt(struct shards *shards, enum index_doubt doubt)
 
 enum index_doubt shards_doubt(struct shards *shards)
 {
-    return shards ? shards->doubt : DOUBT_NONE;
+    enum index_doubt doubt = shards ? shards->doubt : DOUBT_NONE;
+    return doubt == DOUBT_UNHEARD && shards->written ? DOUBT_NONE : doubt;
+}
+
+void shards_note_write(struct shards *shards)
+{
+    if (shards && !shards->written)
+        shards->written = true;
 }
 
 const char *shards_explain_doubt(enum index_doubt doubt, const char **advice)
@@ -89,16 +96,27 @@ const char *shards_explain_doubt(enum index_doubt doubt, const char **advice)
                   "--lost HOST:PORT'";
         return "fewer than half of the volumes have responded since the master started, so it "
                "cannot tell whether its index is the latest";
+    case DOUBT_UNHEARD:
+        *advice = "Start or add the volumes. If this is a new store, writing any object also ends "
+                  "this state";
+        return "the index is empty and has not heard from all of its volumes, so it cannot tell "
+               "which keys exist";
+    case DOUBT_SUPERSEDED:
+        *advice = "Stop this master, and use the one that has the newer index";
+        return "a master with a newer copy of this index has taken over the volumes";
     case DOUBT_NO_VOLUME:
         *advice = "Start a volume, and add it with 'larder add-volume HOST:PORT' unless it "
                   "registers itself. If the store had volumes before, this is not its index: is "
                   "--db right? See larder-recovery(7)";
         return "the index is new, and no volume has accepted it yet";
+    case DOUBT_MIXED:
     case DOUBT_OTHER_STORE:
         *advice = "Use that store's index: is --db right? If it is lost, see larder-recovery(7). "
                   "If the volume was named by mistake, run 'larder remove-volume --lost "
                   "HOST:PORT', which leaves its files alone";
-        return "the index is empty, but a volume belongs to another store";
+        return doubt == DOUBT_MIXED
+                   ? "a volume belongs to another store, so this index may lack keys that exist"
+                   : "the index is empty, but a volume belongs to another store";
     case DOUBT_SHARD_GONE:
         *advice = "Stop this master. To use it again, start it with an empty --db and --join URL";
         return "the volumes say that this shard was removed, or that the store was rebuilt without "
@@ -112,7 +130,7 @@ enum status shards_miss(struct shards *shards)
 {
     if (!shards)
         return ST_NOT_FOUND;
-    return shards->doubt || shards->restored ? ST_LAGGING : ST_NOT_FOUND;
+    return shards_doubt(shards) || shards->restored ? ST_LAGGING : ST_NOT_FOUND;
 }
 
 /* --- the index tells --- */
@@ -288,9 +306,9 @@ const char *shards_why_untrusted(struct shards *shards, char text[SHARDS_WHY])
     const char *cause = shards_explain_doubt(doubt, &advice);
     if (doubt == DOUBT_ASKING) {
         cause = "the volumes have not confirmed this master's index yet";
-    } else if (!doubt && shards && shards->restored) {
-        cause = "the index was restored from a backup or is an outdated copy, so it may lack keys "
-                "that exist";
+    } else if (doubt < DOUBT_ASKING && shards && shards->restored) {
+        cause = "the index was restored from a backup or is an outdated copy, so it does not know "
+                "what was written, replaced or deleted since";
         advice = "If you have a newer index, restart this master with it. Otherwise, run 'larder "
                  "verify --repair'";
     }

@@ -52,15 +52,21 @@ bool shards_keep_volumes(struct shards *shards) MUST_CHECK;
 /* Why the volumes do not confirm that this index is theirs; master/volumes/trust.c decides it. */
 enum index_doubt {
     DOUBT_NONE,
-    DOUBT_NO_QUORUM, /* keys that the index has are served, but it may lack others */
-    DOUBT_ASKING,    /* reads wait for the first health checks */
+    /* With these three, keys that the index has are served, but it may lack others. */
+    DOUBT_NO_QUORUM,
+    DOUBT_UNHEARD, /* lists are refused too, until the first write */
+    DOUBT_MIXED,   /* lists are refused too */
+    DOUBT_ASKING,  /* reads wait for the first health checks */
     /* From here on, all reads and writes are refused. */
     DOUBT_NO_VOLUME,
     DOUBT_OTHER_STORE,
+    DOUBT_SUPERSEDED,
     DOUBT_SHARD_GONE
 };
 void shards_set_doubt(struct shards *shards, enum index_doubt doubt);
 enum index_doubt shards_doubt(struct shards *shards);
+/* Ends DOUBT_UNHEARD at once, so that a client can list what it has just written. */
+void shards_note_write(struct shards *shards);
 /* Returns the cause for operators and sets *advice, or returns NULL if there is nothing to report.
  */
 const char *shards_explain_doubt(enum index_doubt doubt, const char **advice);
@@ -103,6 +109,9 @@ void shards_await_trust(struct worker *worker, void (*done)(void *arg, enum stat
  * be NULL. */
 typedef void shards_refused(void *arg, enum status st, const char *why);
 void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused);
+/* The same for a list that a client may act on, which is refused if the index is known to be
+ * incomplete. The recovery tools must still be able to read such an index. */
+void shards_submit_list(struct worker *worker, struct pool_job *job, shards_refused *refused);
 
 /* --- requests to a shard, also to this one (call.c) --- */
 

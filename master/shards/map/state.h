@@ -32,6 +32,7 @@ struct shards {
     _Atomic bool active;
     _Atomic bool unknown; /* see shards_note_unknown() */
     _Atomic enum index_doubt doubt;
+    _Atomic bool written;    /* see shards_note_write() */
     _Atomic bool lacks_room; /* the disk of its index is nearly full */
     _Atomic uint64_t roll;   /* see struct shard_report */
     /* Set at the start: */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/pool.h"
+#include "master/index/index.h"
 #include "master/shards/map/state.h"
 
 enum { LOOK_MS = 2 };
@@ -26,6 +27,7 @@ struct wait {
         struct {
             struct pool_job *job;
             shards_refused *refused;
+            bool complete;             /* see shards_submit_list() */
             uint64_t number;           /* it came at this list, */
             char sent[SHARD_POSITION]; /* … and this batch */
         };
@@ -128,6 +130,12 @@ static bool is_alone(struct shards *shards)
     return !shards_active(shards) && !shards_are_unknown(shards);
 }
 
+static bool is_incomplete(const struct master *master)
+{
+    enum index_doubt doubt = shards_doubt(master->shards);
+    return doubt == DOUBT_UNHEARD || doubt == DOUBT_MIXED || index_outdated(master->index);
+}
+
 /* Later batches are not waited for: their records were right when the list was asked for. */
 static bool look_for_batch(const struct wait *wait, enum status failure)
 {
@@ -138,17 +146,20 @@ static bool look_for_batch(const struct wait *wait, enum status failure)
                   (map->number != wait->number || strcmp(map->given, wait->sent) >= 0);
     shards_release(shards);
     landed = (landed || is_alone(shards)) && shards_doubt(shards) < DOUBT_ASKING;
-    if (landed)
+    if (landed && wait->complete && is_incomplete(wait->worker->master))
+        wait->refused(wait->job->arg, ST_LAGGING, shards_why_untrusted(shards, why));
+    else if (landed)
         submit(wait->worker, wait->job, wait->refused);
     else if (failure)
         wait->refused(wait->job->arg, failure, shards_why(shards, 0, why));
     return landed || failure;
 }
 
-void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused)
+static void submit_when_ready(struct worker *worker, struct pool_job *job, shards_refused *refused,
+                              bool complete)
 {
     struct shards *shards = worker->master->shards;
-    if (is_alone(shards) && shards_doubt(shards) < DOUBT_ASKING) {
+    if (is_alone(shards) && !shards_doubt(shards) && !index_outdated(worker->master->index)) {
         submit(worker, job, refused);
         return;
     }
@@ -157,8 +168,19 @@ void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *
                         .look = look_for_batch,
                         .job = job,
                         .refused = refused,
+                        .complete = complete,
                         .number = map->number};
     memcpy(wait.sent, map->sent, SHARD_POSITION);
     shards_release(shards);
     wait_start(&wait);
+}
+
+void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused)
+{
+    submit_when_ready(worker, job, refused, false);
+}
+
+void shards_submit_list(struct worker *worker, struct pool_job *job, shards_refused *refused)
+{
+    submit_when_ready(worker, job, refused, true);
 }

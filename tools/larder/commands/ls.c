@@ -145,6 +145,16 @@ static enum status print_values(struct ls *ls)
     return st;
 }
 
+/* The master gives out the records of an incomplete index, because the recovery tools need them.
+ * Only an ordinary list is refused then. */
+static bool is_refused(struct client *client)
+{
+    bool refused = !client_request(client, "GET", "/?list&limit=1") && client_status(client) == 503;
+    if (refused)
+        client_explain(client, ST_OK, "list the keys", NULL);
+    return refused;
+}
+
 /* Records take the right `admin`; names alone come without a question to any volume that way. */
 static bool wants_records(const struct ls *ls, struct client *client)
 {
@@ -169,8 +179,11 @@ static int list_keys(void *arg, char *const *texts, int count)
         ls->values = (struct values){.client = client, .prefix = &prefix, .quiet = !ls->sizes};
         if (ls->json)
             say("{\"keys\": [");
-        enum status st =
-            wants_records(ls, client) ? print_records(ls, client, &prefix) : print_values(ls);
+        enum status st = ST_UNAVAILABLE;
+        if (!wants_records(ls, client))
+            st = print_values(ls);
+        else if (!is_refused(client))
+            st = print_records(ls, client, &prefix);
         if (ls->json)
             say("\n]}\n");
         result = say_flush() && (!st || st == ST_NOT_FOUND) ? EXIT_WELL : EXIT_FAILED;

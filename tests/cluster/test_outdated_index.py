@@ -1,0 +1,202 @@
+"""A master does not present as current what it knows to be outdated or incomplete."""
+import json
+import os
+import shutil
+import unittest
+
+from harness import SLOW, fetch, free_port, poll
+from masters import MastersTest
+from test_13_backup import BackupTest
+
+LISTS = "/?list", "/b/?list&sizes", "/?unlinked"
+CHANGED = "deleted", "replaced", "unlinked", "again"
+
+
+class IndexTest(BackupTest):
+    def store(self, **options):
+        port = free_port()
+        self.s3 = "http://127.0.0.1:%d" % port
+        return self.new_cluster(master_options=["--s3", str(port), "--overwrite", "--grace", "1h"], **options)
+
+    def refusal(self, url, cause):
+        """Waits until a GET is refused for this cause."""
+        poll("%s is refused" % url, 30 * SLOW, lambda: (
+            lambda answer: answer.status == 503 and cause in answer.body)(fetch("GET", url)))
+
+    def assert_lists_refused(self, c, cause):
+        for url in *(c.url + path for path in LISTS), self.s3 + "/", self.s3 + "/b", self.s3 + "/b?list-type=2":
+            self.refusal(url, cause)
+        for options in [], ["--long"], ["--sizes"]:
+            done = self.run_tool(c, 1, "ls", *options)
+            self.assertEqual(done.stdout, b"")
+            self.assertIn(cause, done.stderr)
+
+
+class ChangedObjectsTest(IndexTest):
+    def fill(self, c):
+        for name in "same", *CHANGED:
+            self.expect(c.put("/b/" + name, "old"), 201)
+        self.etag = self.expect(fetch("HEAD", self.s3 + "/b/same"), 200).headers["etag"]
+
+    def change(self, c):
+        self.soon(lambda: c.delete("/b/deleted"), 204)
+        self.soon(lambda: c.put("/b/replaced", "new"), 201)
+        self.soon(lambda: c.request("UNLINK", "/b/unlinked"), 204)
+        self.soon(lambda: c.delete("/b/again"), 204)
+        self.soon(lambda: c.put("/b/again", "new"), 201)
+        self.expect(c.put("/b/new", "new"), 201)
+
+    def assert_only_current_objects(self, c):
+        poll("all volumes are up", 30 * SLOW,
+             lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
+        for url in c.url + "/b/%s", c.url + "/b/%s?relay", self.s3 + "/b/%s":
+            self.assertEqual(self.patiently(lambda u=url: fetch("GET", u % "same", follow=True), 200).body, b"old")
+            for name in "new", *CHANGED:
+                with self.subTest(url=url % name):
+                    self.assertIn(b"outdated copy", self.expect(fetch("GET", url % name), 503).body)
+                    self.expect(fetch("HEAD", url % name), 503)
+                    self.expect(fetch("GET", url % name, headers={"If-None-Match": self.etag}), 503)
+
+    def assert_repaired(self, c):
+        self.repair(c)
+        self.assertEqual(c.list()["keys"], ["/b/again", "/b/new", "/b/replaced", "/b/same"])
+
+    def test_outdated_copy(self):
+        c = self.store(volumes=2)
+        self.fill(c)
+        c.master.stop()
+        shutil.copytree(c.path("index"), c.path("older"))
+        c.client.close()
+        c.start_master()
+        self.change(c)
+        self.lose_index(c)
+        os.rename(c.path("older"), c.path("index"))
+        c.start_master(ready=False)
+        self.assert_lists_refused(c, b"outdated copy")
+        self.assert_only_current_objects(c)
+        self.assertIn(b"/b/deleted", self.run_tool(c, 1, "verify").stdout)
+        self.backup(c)
+        self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 204)
+        c.master.stop()
+        c.client.close()
+        c.start_master(ready=False)
+        self.refusal(c.url + "/?list", b"outdated copy")
+        self.assert_repaired(c)
+
+    def test_restored_backup(self):
+        c = self.store(volumes=2)
+        self.fill(c)
+        path, _ = self.backup(c)
+        self.change(c)
+        self.lose_index(c)
+        self.start_restored(c, path)
+        self.assert_only_current_objects(c)
+        self.assertEqual(len(c.list()["keys"]), 5)
+        self.assert_repaired(c)
+
+    def test_a_repair_of_a_current_index_still_lists(self):
+        c = self.store(volumes=1)
+        self.expect(c.put("/b/k", "x"), 201)
+        self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 204)
+        self.assertEqual(c.list()["keys"], ["/b/k"])
+        self.expect(c.get("/b/k"), 200)
+
+    def test_a_running_master_is_superseded(self):
+        c = self.store(volumes=1)
+        self.expect(c.put("/b/k", "x"), 201)
+        first, first_url, first_port = c.master, c.url, c.port
+        first.pause()
+        shutil.copytree(c.path("index"), c.path("copy"))
+        c.port = free_port()
+        second = c.new_master(options=[])
+        second.argv[second.argv.index("--db") + 1], second.log = c.path("copy"), c.path("second.log")
+        c.port = first_port
+        self.addCleanup(second.stop)
+        try:
+            second.start()
+            poll("the copy writes", 60 * SLOW, lambda: fetch("PUT", second.url + "/b/new", b"x").status == 201)
+        finally:
+            first.resume()
+        for url in first_url + "/b/new", first_url + "/?list", self.s3 + "/b/k":
+            self.refusal(url, b"newer copy")
+
+
+class EmptyIndexTest(IndexTest):
+    def lost_index(self):
+        """Returns a store whose index is lost and whose only volume is stopped."""
+        c = self.store(volumes=1, replicas=1)
+        self.expect(c.put("/b/k", "x"), 201)
+        self.lose_index(c)
+        c.volumes[0].stop()
+        return c
+
+    def assert_doubts_until_removed(self, c, old):
+        self.refusal(c.url + "/b/k", b"another store")
+        self.assert_lists_refused(c, b"another store")
+        self.expect(c.get("/b/new"), 200)
+        old.stop()
+        poll("it is down", 30 * SLOW, lambda: any(v["state"] == "down" for v in c.admin("/admin/volumes")["volumes"]))
+        self.expect(c.get("/b/k"), 503)
+        self.run_tool(c, 0, "remove-volume", "--lost", old.address)
+        self.patiently(lambda: c.get("/b/k"), 404)
+
+    def test_a_listed_volume_is_down(self):
+        c = self.lost_index()
+        old, _ = c.volumes[0], c.new_volume()
+        c.master = c.new_master()
+        c.start_master()
+        self.refusal(c.url + "/b/k", b"not heard from")
+        self.assert_lists_refused(c, b"not heard from")
+        self.expect(fetch("PUT", self.s3 + "/bucket"), 200)  # It may be a new store.
+        self.expect(fetch("GET", self.s3 + "/bucket"), 200)
+        self.expect(c.put("/b/new", "x"), 201)
+        old.start()
+        self.assert_doubts_until_removed(c, old)
+
+    def test_volumes_register_late(self):
+        c = self.lost_index()
+        old = c.volumes[0]
+        c.master = c.new_master(volumes=[])
+        c.start_master(ready=False)
+        self.refusal(c.url + "/b/k", b"not heard from")
+        c.new_volume(options=["--master", c.master.address])
+        self.patiently(lambda: c.put("/b/new", "x"), 201)
+        old.argv += ["--master", c.master.address]
+        old.start()
+        self.assert_doubts_until_removed(c, old)
+
+
+class SeededClusterTest(MastersTest):
+    def test_an_older_index_claims_no_minority(self):
+        c = self.new_masters(masters=1, etcds=1, volumes=3, replicas=2)
+        master = c.masters[0]
+        c.put_soon(master, "/before", "x")
+        master.stop()
+        shutil.copytree(master.dir, c.path("older"))
+        behind = c.volumes[0]
+        behind.stop()
+        c.start_master()
+        c.put_soon(master, "/after", "x", seconds=30)
+        master.stop()
+        behind.start()
+        owner = fetch("GET", behind.url + "/admin/owner").body
+        shutil.rmtree(master.dir)
+        os.rename(c.path("older"), master.dir)
+        master.argv += ["--cluster-prefix", "/second"]
+        c.etcds[0].pause()  # The master checks the volumes before it can become the leader.
+        try:
+            master.start()
+            poll("all volumes were checked", 60 * SLOW,
+                 lambda: all(v["state"] != "unknown" for v in c.admin("/admin/volumes")["volumes"]))
+        finally:
+            c.etcds[0].resume()
+        poll("it counts as outdated", 30 * SLOW,
+             lambda: json.loads(fetch("GET", master.url + "/admin/status").body)["restored"])
+        for path in "/after", "/?list":
+            self.expect(fetch("GET", c.url + path), 503)
+        master.stop()
+        self.assertEqual(fetch("GET", behind.url + "/admin/owner").body, owner)
+
+
+if __name__ == "__main__":
+    unittest.main()
