@@ -223,6 +223,8 @@ static void edit_check(struct edit *edit)
     bool exists = edit->rec.state == KEY_LIVE;
     bool fails = exists ? index_has_tag(edit, none_match, true) : match != NULL;
     enum status st = fails ? ST_CONDITION : ST_OK;
+    if (fails && !exists && shards_miss(edit->worker->master->shards) == ST_LAGGING)
+        st = ST_LAGGING;
     if (!st && exists) {
         if (!match)
             add_condition(edit, "If-Unmodified-Since", edit->order.unmodified);
@@ -323,7 +325,8 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     if (!st)
         shards_note_write(master->shards);
     /* The verdict would begin with the volumes that are down, though the rest might be enough. */
-    if (st == ST_UNAVAILABLE && !why && shards_doubt(master->shards) == DOUBT_NO_QUORUM)
+    bool held = st == ST_UNAVAILABLE && shards_doubt(master->shards) == DOUBT_NO_QUORUM;
+    if (!why && (held || st == ST_LAGGING))
         why = shards_why_untrusted(master->shards, text);
     if (st && !why)
         why = verdict_why(master, st, text);

@@ -133,6 +133,8 @@ class EmptyIndexTest(IndexTest):
     def assert_doubts_until_removed(self, c, old):
         self.refusal(c.url + "/b/k", b"another store")
         self.assert_lists_refused(c, b"another store")
+        for answer in c.delete("/b/k"), fetch("PUT", self.s3 + "/b/k", b"y", {"If-Match": '"tag"'}):
+            self.assertIn(b"another store", self.expect(answer, 503).body)
         self.expect(c.get("/b/new"), 200)
         old.stop()
         poll("it is down", 30 * SLOW, lambda: any(v["state"] == "down" for v in c.admin("/admin/volumes")["volumes"]))
