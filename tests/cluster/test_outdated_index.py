@@ -9,6 +9,7 @@ from masters import MastersTest
 from test_13_backup import BackupTest
 
 LISTS = "/?list", "/b/?list&sizes", "/?unlinked"
+S3_LISTS = "/", "/b", "/b?list-type=2"
 CHANGED = "deleted", "replaced", "unlinked", "again"
 
 
@@ -16,7 +17,8 @@ class IndexTest(BackupTest):
     def store(self, **options):
         port = free_port()
         self.s3 = "http://127.0.0.1:%d" % port
-        return self.new_cluster(master_options=["--s3", str(port), "--overwrite", "--grace", "1h"], **options)
+        master_options = ["--s3", str(port), "--overwrite", "--grace", "1h"]
+        return self.new_cluster(master_options=master_options, **options)
 
     def refusal(self, url, cause):
         """Waits until a GET is refused for this cause."""
@@ -24,7 +26,7 @@ class IndexTest(BackupTest):
             lambda answer: answer.status == 503 and cause in answer.body)(fetch("GET", url)))
 
     def assert_lists_refused(self, c, cause):
-        for url in *(c.url + path for path in LISTS), self.s3 + "/", self.s3 + "/b", self.s3 + "/b?list-type=2":
+        for url in [c.url + path for path in LISTS] + [self.s3 + path for path in S3_LISTS]:
             self.refusal(url, cause)
         for options in [], ["--long"], ["--sizes"]:
             done = self.run_tool(c, 1, "ls", *options)
@@ -50,7 +52,7 @@ class ChangedObjectsTest(IndexTest):
         poll("all volumes are up", 30 * SLOW,
              lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
         for url in c.url + "/b/%s", c.url + "/b/%s?relay", self.s3 + "/b/%s":
-            self.assertEqual(self.patiently(lambda u=url: fetch("GET", u % "same", follow=True), 200).body, b"old")
+            self.assertEqual(self.patiently(lambda u=url: fetch("GET", u % "same"), 200).body, b"old")
             for name in "new", *CHANGED:
                 with self.subTest(url=url % name):
                     self.assertIn(b"outdated copy", self.expect(fetch("GET", url % name), 503).body)
@@ -114,7 +116,8 @@ class ChangedObjectsTest(IndexTest):
         self.addCleanup(second.stop)
         try:
             second.start()
-            poll("the copy writes", 60 * SLOW, lambda: fetch("PUT", second.url + "/b/new", b"x").status == 201)
+            poll("the copy writes", 60 * SLOW,
+                 lambda: fetch("PUT", second.url + "/b/new", b"x").status == 201)
         finally:
             first.resume()
         for url in first_url + "/b/new", first_url + "/?list", self.s3 + "/b/k":
@@ -137,7 +140,8 @@ class EmptyIndexTest(IndexTest):
             self.assertIn(b"another store", self.expect(answer, 503).body)
         self.expect(c.get("/b/new"), 200)
         old.stop()
-        poll("it is down", 30 * SLOW, lambda: any(v["state"] == "down" for v in c.admin("/admin/volumes")["volumes"]))
+        poll("it is down", 30 * SLOW,
+             lambda: any(v["state"] == "down" for v in c.admin("/admin/volumes")["volumes"]))
         self.expect(c.get("/b/k"), 503)
         self.run_tool(c, 0, "remove-volume", "--lost", old.address)
         self.patiently(lambda: c.get("/b/k"), 404)

@@ -160,7 +160,8 @@ class RestoredIndexTest(BackupTest):
         self.run_tool(c, 0, "add-volume", added.address)
         said = self.run_tool(c, 0, "verify", "--repair").stderr.decode()
         self.assertIn("the volume %s was removed" % leaves.address, said)
-        self.assertEqual({v["name"] for v in c.admin("/admin/volumes")["volumes"]}, {stays.address, added.address})
+        self.assertEqual({v["name"] for v in c.admin("/admin/volumes")["volumes"]},
+                         {stays.address, added.address})
         self.expect(c.get("/k"), 200)
         c.wait_idle()
         self.assertTrue(self.verify(c)["ok"])
