@@ -96,6 +96,23 @@ class ChangedObjectsTest(IndexTest):
         self.assertEqual(len(c.list()["keys"]), 5)
         self.assert_repaired(c)
 
+    def test_unusual_names_on_both_kinds_of_volume(self):
+        keys = "/b/???>>>", "/b/" + "long" * 100, "/b/k"
+        for nginx in {False, bool(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"))}:
+            c = self.store(volumes=1, nginx=nginx)
+            for key in *keys, "/b/deleted", "/b/replaced":
+                self.expect(c.put(key, "old"), 201)
+            self.soon(lambda c=c: c.put("/b/k", "old"), 201)
+            path, _ = self.backup(c)
+            self.soon(lambda c=c: c.delete("/b/deleted"), 204)
+            self.soon(lambda c=c: c.put("/b/replaced", "new"), 201)
+            self.lose_index(c)
+            self.start_restored(c, path)
+            for key in keys:
+                self.assertEqual(self.expect(c.get(key), 200).body, b"old")
+            for key in "/b/deleted", "/b/replaced":
+                self.assertIn(b"outdated copy", self.expect(c.get(key), 503).body)
+
     def test_a_repair_of_a_current_index_still_lists(self):
         c = self.store(volumes=1)
         self.expect(c.put("/b/k", "x"), 201)
