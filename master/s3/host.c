@@ -82,8 +82,7 @@ static bool has_object_header(const struct http_head *head)
 bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket)
 {
     const char *host = s3_field(s3, "Host");
-    if (!s3_host_may_name_bucket(s3) || http_head_has_body(s3->head) ||
-        (!strchr(s3->key.bytes, '.') && s3->head->path[s3->head->path_len - 1] != '/'))
+    if (!s3_host_may_name_bucket(s3) || http_head_has_body(s3->head) || !strchr(s3->key.bytes, '.'))
         return false;
     int len = (int)strcspn(host, ".");
     if (!len || len > KEY_BUCKET_MAX)

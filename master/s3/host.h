@@ -25,7 +25,7 @@ bool s3_host_may_name_bucket(const struct s3 *s3) MUST_CHECK;
  * bucket. This happens if the real bucket is in a host name that --s3-domain does not cover. */
 bool s3_is_misaddressed(const struct s3 *s3) MUST_CHECK;
 
-/* Returns whether a CreateBucket could also be the upload of an empty file or folder to the bucket
+/* Returns whether a CreateBucket could also be the upload of an empty file to the bucket
  * that the first label of its host names. If so, sets `bucket` to "/LABEL/". */
 bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket) MUST_CHECK;
 

@@ -28,7 +28,7 @@ class HostTest(S3Test):
                        unknown.put("/folder/", b"", {"Content-Type": "application/x-directory"}),
                        unknown.put("/empty", b"", {"x-amz-checksum-crc32": "AAAAAA=="}),
                        unknown.put("/empty", b"", {"Content-Disposition": "inline"}),
-                       known.put("/empty.txt", b""), known.put("/folder/", b"")):
+                       known.put("/empty.txt", b"")):
             self.refused(answer, 400, "InvalidRequest")
             self.assertRegex(text(answer, "Message"), "path style.*--s3-domain")
         self.assertEqual(texts(self.s3.get("/"), "Buckets/Bucket/Name"), [self.b[1:]])
@@ -43,6 +43,7 @@ class HostTest(S3Test):
         like_a_bucket = door_of(c.master, host="backup.other.test")
         self.ok(like_a_bucket.put("/plain"))
         self.ok(like_a_bucket.put("/backup/"))
+        self.ok(like_a_bucket.put("/with-slash/", b""))  # as mc and s3cmd send it
         self.ok(like_a_bucket.put("/with.body/", b"<CreateBucketConfiguration/>"))
         self.ok(door_of(c.master, host="backup.test").put("/in.domain/"))
 
