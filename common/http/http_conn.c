@@ -25,6 +25,7 @@
 
 #include "common/base/log.h"
 #include "common/format/scheme.h"
+#include "common/http/http_malformed.h"
 
 enum {
     STEPS_A_TURN = 64,          /* so that one client's pipeline does not keep the others waiting */
@@ -323,7 +324,8 @@ static void begin(struct http_conn *conn, size_t len, enum status refusal)
         bool plain = !conn->tls && url_scheme_is_tls() && !http_conn_is_embedded(conn);
         if (plain)
             http_reply_field(req, HTTP_TLS_FIELD, "required");
-        http_reply_status(req, st, plain ? "this port speaks TLS only: use https://" : NULL);
+        const char *why = st == ST_BAD_REQUEST ? http_malformed_why(&req->head) : NULL;
+        http_reply_status(req, st, plain ? "this port speaks TLS only: use https://" : why);
         return;
     }
     server->stats.requests++;
