@@ -8,6 +8,7 @@
 
 #include "common/access/aws_chunk.h"
 #include "common/access/checksum.h"
+#include "common/access/digests.h"
 #include "common/access/signature.h"
 
 /* What the running SHA-256 will be held against. */
@@ -29,6 +30,8 @@ struct payload {
     struct signer signer;
     struct checksum_request named; /* after the end, its value is the computed one */
     struct checksum checksum;
+    struct digests *digests;
+    const char *why; /* explains the status that the sink got at the end, or is NULL */
 };
 
 static enum status check_signature(struct payload *p, bool trailer)
@@ -68,7 +71,10 @@ static enum status take_trailer(struct payload *p)
     }
     if (!strncasecmp(name, CHECKSUM_HEADERS, strlen(CHECKSUM_HEADERS)))
         return take_checksum(p, name, value);
-    return ST_OK;
+    if (!strcasestr(name, "digest"))
+        return ST_OK;
+    p->why = DIGESTS_IN_TRAILER;
+    return ST_CHECKSUM;
 }
 
 static enum status take_framing(struct payload *p, char byte)
@@ -102,8 +108,13 @@ static enum status check_whole(struct payload *p)
         if (!crypto_equal(digest, p->body_hash, sizeof digest))
             return ST_PAYLOAD_HASH;
     }
+    enum status st = digests_check(p->digests);
+    if (st) {
+        p->why = st == ST_CHECKSUM ? DIGESTS_MISMATCH : NULL;
+        return st;
+    }
     const struct checksum_value named = p->named.value;
-    enum status st = checksum_end(&p->checksum, &p->named.value);
+    st = checksum_end(&p->checksum, &p->named.value);
     return st || !named.base64[0] || checksum_matches(&named, &p->named.value) ? st : ST_CHECKSUM;
 }
 
@@ -114,6 +125,14 @@ static void on_end(void *arg, enum status st)
     p->sink = NULL;
     if (sink)
         sink->end(p->arg, st ? st : check_whole(p));
+}
+
+static void on_request_end(void *arg, enum status st)
+{
+    struct payload *p = arg;
+    if (st == ST_CHECKSUM)
+        p->why = DIGESTS_IN_TRAILER;
+    on_end(p, st);
 }
 
 static size_t on_data(void *arg, const char *data, size_t len)
@@ -138,6 +157,7 @@ static size_t on_data(void *arg, const char *data, size_t len)
         if (p->hash)
             crypto_hash_add(p->hash, data + at, took);
         checksum_add(&p->checksum, data + at, took);
+        digests_add(p->digests, data + at, took);
         if (p->framed)
             p->chunk.left -= took;
         p->given += took;
@@ -150,7 +170,7 @@ static size_t on_data(void *arg, const char *data, size_t len)
 
 static void source_read(struct http_source *source, const struct http_body_sink *sink, void *arg)
 {
-    static const struct http_body_sink own = {on_data, on_end};
+    static const struct http_body_sink own = {on_data, on_request_end};
     struct payload *p = (struct payload *)source;
     p->begun = true;
     p->sink = sink;
@@ -249,6 +269,8 @@ enum status payload_new(struct payload **made, struct http_request *req,
                "aws-chunked and x-amz-decoded-content-length";
         st = ST_BAD_REQUEST;
     }
+    if (!st)
+        st = digests_new(&p->digests, head, why);
     if (!st && checksums)
         st = read_checksum(p, head, why);
     if (st)
@@ -273,6 +295,11 @@ const struct checksum_value *payload_checksum(const struct payload *p)
     return &p->named.value;
 }
 
+const char *payload_why(const struct payload *p)
+{
+    return p->why;
+}
+
 void payload_free(struct payload *p)
 {
     if (!p)
@@ -281,5 +308,6 @@ void payload_free(struct payload *p)
         *p->freed = true;
     crypto_hash_free(p->hash);
     checksum_free(&p->checksum);
+    digests_free(p->digests);
     free(p);
 }

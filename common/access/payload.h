@@ -27,6 +27,8 @@ bool payload_is_begun(const struct payload *p) MUST_CHECK;
 /* The checksum of the body. If it is in a header it is known at once, although not yet verified;
  * otherwise its base64 is empty until the end. It lives as long as the payload. */
 const struct checksum_value *payload_checksum(const struct payload *p);
+/* Returns a static message that explains an ST_CHECKSUM at the end, or NULL. */
+const char *payload_why(const struct payload *p);
 /* Once reading has begun, only together with the answer or after it. A sink that answers from
  * within `data` frees it there. NULL is fine. */
 void payload_free(struct payload *p);

@@ -18,6 +18,7 @@ static struct algorithm {
 } algorithms[] = {
     [CRYPTO_SHA1] = {.name = "SHA1", .size = SHA1_SIZE},
     [CRYPTO_SHA256] = {.name = "SHA256", .size = SHA256_SIZE},
+    [CRYPTO_SHA512] = {.name = "SHA512", .size = SHA512_SIZE},
 };
 
 static void fetch(void)

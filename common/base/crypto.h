@@ -1,4 +1,4 @@
-/* SHA-1, SHA-256 and their HMACs, by OpenSSL. Any thread. False or NULL: no memory. */
+/* SHA-1, SHA-256, SHA-512 and their HMACs, by OpenSSL. Any thread. False or NULL: no memory. */
 #ifndef LARDER_COMMON_CRYPTO_H
 #define LARDER_COMMON_CRYPTO_H
 
@@ -7,8 +7,8 @@
 
 #include "common/base/attr.h"
 
-enum crypto_kind { CRYPTO_SHA1, CRYPTO_SHA256 };
-enum { SHA1_SIZE = 20, SHA256_SIZE = 32, SHA256_HEX = 64 };
+enum crypto_kind { CRYPTO_SHA1, CRYPTO_SHA256, CRYPTO_SHA512 };
+enum { SHA1_SIZE = 20, SHA256_SIZE = 32, SHA256_HEX = 64, SHA512_SIZE = 64 };
 
 /* `out` has room for the size of that kind; it may be the key. */
 bool crypto_digest(enum crypto_kind kind, const void *data, size_t len,

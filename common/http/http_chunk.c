@@ -35,7 +35,7 @@ enum {
 
 void http_chunk_init(struct http_chunk *chunk)
 {
-    *chunk = (struct http_chunk){IN_SIZE, 0, 0, 0};
+    *chunk = (struct http_chunk){.state = IN_SIZE};
 }
 
 /* RFC 9110's tchar, as http_head.c has it for the names of fields. */
@@ -88,8 +88,13 @@ static int after_trailer(struct http_chunk *chunk, char c)
         return BROKEN;
     if (chunk->state == TRAILER_VALUE)
         return c == '\r' ? TRAILER_LF : is_text(c) ? TRAILER_VALUE : BROKEN;
-    if (is_name(c))
+    if (is_name(c)) {
+        memmove(chunk->name, chunk->name + 1, sizeof chunk->name - 1);
+        chunk->name[sizeof chunk->name - 1] = (char)(c | 0x20);
         return TRAILER_NAME;
+    }
+    chunk->has_digest |= !memcmp(chunk->name, "digest", sizeof chunk->name);
+    memset(chunk->name, 0, sizeof chunk->name);
     if (chunk->state == TRAILER_START)
         return c == '\r' ? LAST_LF : BROKEN;
     return c == ':' ? TRAILER_VALUE : BROKEN;

@@ -12,12 +12,14 @@
 
 #include "common/base/attr.h"
 
-/* Belongs to the caller, who only keeps it from call to call and looks at none of it. */
+/* Belongs to the caller, who only keeps it from call to call and reads only `has_digest`. */
 struct http_chunk {
     int state;       /* http_chunk.c has the names */
     uint64_t left;   /* bytes of the chunk that are still to come */
     unsigned digits; /* of the size, so far */
     unsigned extra;  /* bytes of extension and trailers, so far */
+    char name[6];    /* the last bytes of a trailer's name, in lower case */
+    bool has_digest; /* a trailer such as Content-Digest was dropped */
 };
 
 enum http_chunk_result {

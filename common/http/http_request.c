@@ -194,6 +194,8 @@ bool http_body_step(struct http_request *req)
         moved = true;
         if (result == HTTP_CHUNK_DATA)
             pass_on(req, data, len);
+        else if (result == HTTP_CHUNK_END && req->head.chunked && req->chunk.has_digest)
+            http_body_end(req, ST_CHECKSUM); /* It came too late to be verified. */
         else
             http_body_end(req, result == HTTP_CHUNK_END   ? ST_OK
                                : result == HTTP_CHUNK_BAD ? ST_BAD_REQUEST

@@ -49,7 +49,7 @@ struct duplicate {
     struct key key;
     struct stored original;
     struct put_order put;
-    struct buf fields;
+    struct buf fields, merged; /* the original's lines, and those that the copy gets */
 };
 
 static void duplicate_stored(void *arg, enum status st, const char *why, const char *md5)
@@ -68,7 +68,33 @@ static void duplicate_stored(void *arg, enum status st, const char *why, const c
     reader_free(copy->put.source);
     stored_free(&copy->original);
     buf_free(&copy->fields);
+    buf_free(&copy->merged);
     free(copy);
+}
+
+/* curl, aiohttp and fetch() add these to a request with an empty body without being asked. */
+static bool is_default_type(const char *type)
+{
+    return !*type || !strcmp(type, "application/x-www-form-urlencoded") ||
+           !strcmp(type, "application/octet-stream") || !strcmp(type, "text/plain;charset=UTF-8");
+}
+
+/* Each stored header that the request names replaces the original's. */
+static enum status apply_headers(struct duplicate *copy)
+{
+    const struct http_head *head = http_request_head(copy->req);
+    const char *type = http_head_field(head, "Content-Type");
+    char *at = copy->fields.data;
+    enum status st = put_read_fields(&copy->merged, head);
+    for (const char *name, *value; !st && kept_fields_next(&at, &name, &value);) {
+        const char *named = http_head_field(head, name);
+        if (!named || !*named || kept_fields_is_internal(name))
+            st = kept_fields_add(&copy->merged, name, value);
+    }
+    copy->put.fields = buf_text(&copy->merged);
+    if (type && !is_default_type(type))
+        copy->put.type = type;
+    return st || buf_ok(&copy->merged) ? st : ST_NO_MEMORY;
 }
 
 static void duplicate_found(void *arg, enum status st)
@@ -92,6 +118,8 @@ static void duplicate_found(void *arg, enum status st)
         st = duplicate_fields(&copy->put, &copy->original, checksum.parts ? NULL : &checksum,
                               &copy->fields);
     }
+    if (!st)
+        st = apply_headers(copy);
     if (!st && !(copy->put.source = reader_new(&spec)))
         st = ST_NO_MEMORY;
     if (!st)

@@ -26,7 +26,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
+#include "common/access/digests.h"
 #include "common/access/signature.h"
 #include "common/base/crypto.h"
 #include "common/base/log.h"
@@ -66,6 +68,7 @@ struct put {
     uint64_t received;
     struct crypto_hash *sha256; /* only if a native request names the SHA-256 of its body */
     unsigned char named_sha256[SHA256_SIZE];
+    struct digests *digests; /* only if a native request has a header such as Content-Digest */
     /* Of an order, which gives way while its source pauses: */
     enum { HOLDING, LEAVING, AWAY, RETURNING } lock;
     struct loop_timer *pause;
@@ -125,6 +128,29 @@ static enum status check_sha256(const struct put *put)
     return crypto_equal(digest, put->named_sha256, sizeof digest) ? ST_OK : ST_PAYLOAD_HASH;
 }
 
+/* These may be split into several lines (RFC 9110, 5.3). */
+static bool is_list(const char *name)
+{
+    return !strcmp(name, "Cache-Control") || !strcmp(name, "Content-Encoding") ||
+           !strcmp(name, "Content-Language");
+}
+
+enum status put_read_fields(struct buf *lines, const struct http_head *head)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < KEPT_HTTP && !st; i++) {
+        struct buf value = BUF_INIT;
+        for (const struct http_field *at = head->fields; at < head->fields + head->field_count;
+             at++)
+            if (!strcasecmp(at->name, kept_fields[i]) && *at->value &&
+                (!value.len || (is_list(kept_fields[i]) && strcmp(value.data, at->value) != 0)))
+                buf_addf(&value, "%s%s", value.len ? ", " : "", at->value);
+        st = buf_ok(&value) ? kept_fields_add(lines, kept_fields[i], value.data) : ST_NO_MEMORY;
+        buf_free(&value);
+    }
+    return st;
+}
+
 /* What a request of the plain API orders. */
 static enum status read_head(struct put *put)
 {
@@ -135,8 +161,11 @@ static enum status read_head(struct put *put)
     if (md5 && md5_parse(md5, put->value.md5))
         return ST_BAD_REQUEST;
     enum status st = read_sha256(put);
-    for (size_t i = 0; i < KEPT_HTTP && !st; i++)
-        st = kept_fields_add(&put->fields, kept_fields[i], http_request_field(req, kept_fields[i]));
+    const char *why; /* supported.c has already refused a malformed digest. */
+    if (!st && !put->digests)
+        st = digests_new(&put->digests, http_request_head(req), &why);
+    if (!st)
+        st = put_read_fields(&put->fields, http_request_head(req));
     put->length = http_request_has_body(req) ? http_request_body_length(req) : 0;
     put->value.type = http_request_field(req, "Content-Type");
     put->value.fields = put->fields.data;
@@ -276,7 +305,7 @@ static enum status start_replicas(struct put *put)
         .last_fields = put->value.last_fields ? &put->value.fields : NULL,
         .digest = put->digest,
         .expected_md5 = put->value.md5[0] ? put->value.md5 : NULL,
-        .checked_late = put->value.source || put->sha256,
+        .checked_late = put->value.source || put->sha256 || put->digests,
         .parts = put->value.parts,
         .room = put_room,
         .done = put_replicated,
@@ -317,6 +346,7 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
     put->received += taken;
     if (put->sha256)
         crypto_hash_add(put->sha256, data, taken);
+    digests_add(put->digests, data, taken);
     put->starved = taken < len;
     if (limit && put->received > limit) { /* a chunked body did not say so before */
         put_end(put, ST_TOO_LARGE);
@@ -328,10 +358,14 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
 static void put_body_ended(void *arg, enum status st)
 {
     struct put *put = arg;
+    if (st == ST_CHECKSUM && put->edit.req)
+        buf_adds(&put->why, DIGESTS_IN_TRAILER);
     if (!st && put->received == 0 && put->edit.req && !may_be_empty(put->edit.req))
         st = ST_LENGTH_REQUIRED; /* chunked, and empty */
     if (!st && put->sha256)
         st = check_sha256(put);
+    if (!st && (st = digests_check(put->digests)) == ST_CHECKSUM)
+        buf_adds(&put->why, DIGESTS_MISMATCH);
     if (!st && put->value.last_fields)
         put->value.fields = put->value.last_fields(put->edit.order.arg);
     put->ended = true;
@@ -566,6 +600,7 @@ static void put_free(void *arg)
     struct put *put = arg;
     replicate_free(put->rep);
     crypto_hash_free(put->sha256);
+    digests_free(put->digests);
     buf_free(&put->fields);
     buf_free(&put->why);
     buf_free(&put->part);

@@ -7,6 +7,7 @@
 #include "common/base/md5.h"
 
 struct buf;
+struct http_head;
 struct http_source;
 struct key;
 struct record;
@@ -32,5 +33,9 @@ struct put_order {
     const char *parts;
     const struct record *parts_at;
 };
+
+/* Appends the headers of a native PUT that are stored with the object, except for its type.
+ * Returns ST_FIELDS_TOO_LARGE or ST_NO_MEMORY on failure. */
+enum status put_read_fields(struct buf *lines, const struct http_head *head) MUST_CHECK;
 
 #endif

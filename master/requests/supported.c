@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/access/digests.h"
+#include "common/format/meta.h"
 #include "common/http/allow_list.h"
 #include "common/http/http_request.h"
 
@@ -124,6 +126,22 @@ static bool check_headers(struct http_request *req)
     return true;
 }
 
+static bool check_put(struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    const char *type = http_head_field(head, "Content-Type");
+    const char *why = NULL;
+    struct digests *digests = NULL;
+    if (type && strlen(type) > META_TYPE_MAX)
+        return refuse(req, ST_FIELDS_TOO_LARGE,
+                      "the Content-Type is longer than 255 bytes, so it cannot be stored. Send a "
+                      "shorter one");
+    enum status st = http_head_has_body(head) ? digests_new(&digests, head, &why)
+                                              : digests_check_empty(head, &why);
+    digests_free(digests); /* put.c verifies the body. */
+    return !st || refuse(req, st, why);
+}
+
 bool supported_on_key(struct http_request *req)
 {
     if (!check_s3_features(req))
@@ -134,7 +152,7 @@ bool supported_on_key(struct http_request *req)
             return refuse(req, ST_BAD_REQUEST,
                           "a PUT with ?from= copies another key, so it cannot have a body. Send "
                           "only one of the two");
-        return check_headers(req) && check_parameters(req, ON_KEY "from ");
+        return check_headers(req) && check_parameters(req, ON_KEY "from ") && check_put(req);
     case HTTP_DELETE:
     case HTTP_UNLINK:
         return check_headers(req) && check_parameters(req, ON_KEY "unlink? ");

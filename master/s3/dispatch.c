@@ -10,6 +10,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/digests.h"
 #include "common/access/query_headers.h"
 #include "common/http/allow_list.h"
 #include "master/s3/host.h"
@@ -174,6 +175,20 @@ static bool is_copy_with_body(const struct s3 *s3)
            (decoded ? strcmp(decoded, "0") != 0 : http_request_body_length(s3->req) > 0);
 }
 
+/* The digests of a body are verified while it is read (payload.h). These requests read none. */
+static bool check_digests_without_body(struct s3 *s3)
+{
+    const char *why;
+    if ((s3->head->method != HTTP_PUT && s3->head->method != HTTP_POST) ||
+        (http_request_has_body(s3->req) && s3->operation != &copy_object &&
+         s3->operation != &copy_part && s3->operation->start != s3_create_upload))
+        return true;
+    enum status st = digests_check_empty(s3->head, &why);
+    if (st)
+        s3_fail(s3, st, why);
+    return !st;
+}
+
 /* Every operation on a bucket looks like an unknown one on the store if the bucket is in a host
  * name that --s3-domain does not cover. */
 static bool refuse(struct s3 *s3, const char *why)
@@ -226,5 +241,5 @@ bool s3_dispatch(struct s3 *s3)
                   "A request with x-amz-copy-source cannot have a body. Send only one of the two");
         return false;
     }
-    return true;
+    return check_digests_without_body(s3);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/access/payload.h"
 #include "common/base/log.h"
 #include "master/context.h"
 #include "master/s3/host.h"
@@ -104,5 +105,7 @@ void s3_fail(struct s3 *s3, enum status st, const char *why)
     char text[SHARDS_WHY];
     if (st == ST_LAGGING && !why)
         why = shards_why_untrusted(s3->worker->master->shards, text);
+    if (st == ST_CHECKSUM && !why && s3->payload)
+        why = payload_why(s3->payload);
     s3_refuse(s3, s3_error_of(st), why ? why : s3_why(st));
 }

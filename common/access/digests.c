@@ -1,0 +1,205 @@
+#include "common/access/digests.h"
+
+#include <endian.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/access/checksum.h"
+#include "common/base/md5.h"
+#include "common/http/http_head.h"
+
+#define BASE64_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+
+/* S3 has no header for these two, so they are numbered after its algorithms. */
+enum { DIGEST_SHA512 = CHECKSUM_ALGORITHMS, DIGEST_MD5, DIGEST_ALGORITHMS };
+enum { DIGEST_TEXT = BASE64_LENGTH(SHA512_SIZE) + 1 };
+
+static const struct {
+    const char *name;
+    size_t size;
+} algorithms[DIGEST_ALGORITHMS] = {
+    [CHECKSUM_CRC32] = {"crc32", 4},
+    [CHECKSUM_CRC32C] = {"crc32c", 4},
+    [CHECKSUM_CRC64NVME] = {"crc64nvme", 8},
+    [CHECKSUM_SHA1] = {"sha", SHA1_SIZE},
+    [CHECKSUM_SHA256] = {"sha-256", SHA256_SIZE},
+    [DIGEST_SHA512] = {"sha-512", SHA512_SIZE},
+    [DIGEST_MD5] = {"md5", MD5_SIZE},
+};
+
+struct digests {
+    char named[DIGEST_ALGORITHMS][DIGEST_TEXT]; /* base64 without padding; empty if not named */
+    struct checksum sums[CHECKSUM_ALGORITHMS];
+    struct crypto_hash *sha512;
+    struct md5 *md5;
+};
+
+/* --- Parsing --- */
+
+/* Reads one value into `base64`. The two RFCs differ in the colons around it, and RFC 3230 writes
+ * a CRC in hexadecimal. */
+static bool read_value(char base64[DIGEST_TEXT], size_t size, const char *text)
+{
+    size_t digits = (size * 8 + 5) / 6, len = strspn(text, "0123456789abcdefABCDEF");
+    if (size == sizeof(uint32_t) && len && len <= 2 * size && strchr(", \t", text[len])) {
+        uint32_t crc = htobe32((uint32_t)strtoul(text, NULL, 16));
+        (void)base64_encode(base64, &crc, size);
+        base64[digits] = 0;
+        return true;
+    }
+    bool colons = *text == ':';
+    text += colons;
+    if (strspn(text, BASE64_DIGITS) != digits)
+        return false;
+    memcpy(base64, text, digits);
+    base64[digits] = 0;
+    text += digits + strspn(text + digits, "=");
+    if (colons && *text++ != ':')
+        return false;
+    text += strspn(text, " \t");
+    return !*text || *text == ',' || *text == ';'; /* Parameters have no meaning yet. */
+}
+
+/* Reads a list of "ALGORITHM=VALUE". Sets `known` if it has one that can be verified. */
+static enum status read_list(struct digests *digests, const char *at, bool *known)
+{
+    for (; *(at += strspn(at, ", \t")); at += strcspn(at, ",")) {
+        size_t len = strcspn(at, "=, \t");
+        if (!len || at[len] != '=')
+            return ST_BAD_REQUEST;
+        for (size_t i = CHECKSUM_CRC32; i < DIGEST_ALGORITHMS; i++) {
+            char value[DIGEST_TEXT];
+            if (len != strlen(algorithms[i].name) || strncasecmp(at, algorithms[i].name, len) != 0)
+                continue;
+            if (!read_value(value, algorithms[i].size, at + len + 1))
+                return ST_BAD_REQUEST;
+            if (digests->named[i][0] && strcmp(digests->named[i], value) != 0)
+                return ST_CHECKSUM; /* No body matches both. */
+            memcpy(digests->named[i], value, strlen(value) + 1);
+            *known = true;
+        }
+    }
+    return ST_OK;
+}
+
+/* Reads all lines of one header. `*made` is allocated at the first digest of the request. */
+static enum status read_header(struct digests **made, const struct http_head *head,
+                               const char *name, const char **why)
+{
+    bool present = false, known = false;
+    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++) {
+        if (!*at->value || strcasecmp(at->name, name) != 0)
+            continue;
+        if (!*made && !(*made = calloc(1, sizeof **made)))
+            return ST_NO_MEMORY;
+        present = true;
+        enum status st = read_list(*made, at->value, &known);
+        if (st) {
+            *why = st == ST_CHECKSUM ? DIGESTS_MISMATCH
+                                     : "a Content-Digest, Repr-Digest or Digest header is "
+                                       "malformed. Write it as sha-256=:BASE64:, or as "
+                                       "sha-256=BASE64 in Digest";
+            return st;
+        }
+    }
+    if (!present || known)
+        return ST_OK;
+    *why = "a Content-Digest, Repr-Digest or Digest header names only algorithms that larder "
+           "cannot verify. Use sha-256, sha-512, sha, md5 or crc32c";
+    return ST_BAD_REQUEST;
+}
+
+/* --- Verifying --- */
+
+static enum status begin(struct digests *digests)
+{
+    for (enum checksum_algorithm i = CHECKSUM_CRC32; i < CHECKSUM_ALGORITHMS; i++)
+        if (digests->named[i][0] && checksum_begin(&digests->sums[i], i))
+            return ST_NO_MEMORY;
+    if ((digests->named[DIGEST_SHA512][0] && !(digests->sha512 = crypto_hash_new(CRYPTO_SHA512))) ||
+        (digests->named[DIGEST_MD5][0] && !(digests->md5 = md5_new())))
+        return ST_NO_MEMORY;
+    return ST_OK;
+}
+
+enum status digests_new(struct digests **made, const struct http_head *head, const char **why)
+{
+    static const char *const headers[] = {"Content-Digest", "Repr-Digest", "Digest"};
+    enum status st = ST_OK;
+    *made = NULL;
+    *why = NULL;
+    for (size_t i = 0; i < sizeof headers / sizeof headers[0] && !st; i++)
+        st = read_header(made, head, headers[i], why);
+    if (!st && *made)
+        st = begin(*made);
+    if (st) {
+        digests_free(*made);
+        *made = NULL;
+    }
+    return st;
+}
+
+void digests_add(struct digests *digests, const void *data, size_t len)
+{
+    if (!digests)
+        return;
+    for (size_t i = 0; i < CHECKSUM_ALGORITHMS; i++)
+        checksum_add(&digests->sums[i], data, len);
+    if (digests->sha512)
+        crypto_hash_add(digests->sha512, data, len);
+    if (digests->md5)
+        md5_update(digests->md5, data, len);
+}
+
+static enum status check_one(struct digests *digests, size_t algorithm)
+{
+    struct checksum_value sum = {0};
+    unsigned char bytes[SHA512_SIZE];
+    char text[DIGEST_TEXT];
+    const char *named = digests->named[algorithm], *actual = sum.base64;
+    enum status st;
+    if (algorithm == DIGEST_SHA512)
+        st = crypto_hash_end(digests->sha512, bytes) ? ST_OK : ST_NO_MEMORY;
+    else if (algorithm == DIGEST_MD5)
+        st = md5_finish(digests->md5, bytes);
+    else
+        st = checksum_end(&digests->sums[algorithm], &sum);
+    if (!st && algorithm >= CHECKSUM_ALGORITHMS) {
+        text[base64_encode(text, bytes, algorithms[algorithm].size)] = 0;
+        actual = text;
+    }
+    return st || !strncmp(named, actual, strlen(named)) ? st : ST_CHECKSUM;
+}
+
+enum status digests_check(struct digests *digests)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; digests && i < DIGEST_ALGORITHMS && !st; i++)
+        if (digests->named[i][0])
+            st = check_one(digests, i);
+    return st;
+}
+
+void digests_free(struct digests *digests)
+{
+    if (!digests)
+        return;
+    for (size_t i = 0; i < CHECKSUM_ALGORITHMS; i++)
+        checksum_free(&digests->sums[i]);
+    crypto_hash_free(digests->sha512);
+    md5_free(digests->md5);
+    free(digests);
+}
+
+enum status digests_check_empty(const struct http_head *head, const char **why)
+{
+    struct digests *digests;
+    enum status st = digests_new(&digests, head, why);
+    if (!st && (st = digests_check(digests)) == ST_CHECKSUM)
+        *why = "the request carries no data, which does not match its Content-Digest, Repr-Digest "
+               "or Digest header. These describe a request's own body, so leave them out of a copy "
+               "or CreateMultipartUpload";
+    digests_free(digests);
+    return st;
+}

@@ -1,0 +1,36 @@
+/*
+ * HTTP's own checksum headers: Content-Digest and Repr-Digest (RFC 9530), and Digest (RFC 3230).
+ * All three describe the body of a request. Every algorithm that larder knows is verified. Others
+ * are skipped, as the RFCs allow, if the same header also names a known one.
+ */
+#ifndef LARDER_COMMON_DIGESTS_H
+#define LARDER_COMMON_DIGESTS_H
+
+#include <stddef.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct digests;
+struct http_head;
+
+#define DIGESTS_MISMATCH                                                                           \
+    "the request's body does not match its Content-Digest, Repr-Digest or Digest header, so "      \
+    "nothing was stored. Compute the digest of exactly the bytes that this request sends"
+#define DIGESTS_IN_TRAILER                                                                         \
+    "larder cannot verify a digest in a trailer, so nothing was stored. Send Content-Digest, "     \
+    "Repr-Digest or Digest as a header"
+
+/* Sets `*made` to NULL if the request names no digest. Returns ST_BAD_REQUEST or ST_CHECKSUM and
+ * sets `*why` to a static message for the client, or returns ST_NO_MEMORY. */
+enum status digests_new(struct digests **made, const struct http_head *head,
+                        const char **why) MUST_CHECK;
+/* These three accept NULL. digests_check() returns ST_CHECKSUM if the bytes do not match. */
+void digests_add(struct digests *digests, const void *data, size_t len);
+enum status digests_check(struct digests *digests) MUST_CHECK;
+void digests_free(struct digests *digests);
+
+/* Does all of the above for a request that has no body. */
+enum status digests_check_empty(const struct http_head *head, const char **why) MUST_CHECK;
+
+#endif

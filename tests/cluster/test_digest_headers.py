@@ -1,0 +1,102 @@
+"""Content-Digest, Repr-Digest (RFC 9530) and Digest (RFC 3230) are verified or refused."""
+import hashlib
+import itertools
+
+from s3 import S3, S3Test, b64, parts_document, text
+
+BODY = b"123456789"
+CHUNKED = {"Transfer-Encoding": "chunked"}
+AWS_CHUNKED = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER"}
+
+
+def digest(body, name="sha-256"):
+    algorithm = "sha1" if name == "sha" else name.replace("-", "")
+    return "%s=:%s:" % (name, b64(hashlib.new(algorithm, body).digest()))
+
+
+def headers_for(body):
+    for name in ("sha-256", "sha-512", "sha", "md5"):
+        yield {"Content-Digest": digest(body, name)}
+    yield {"Repr-Digest": "adler=:AAAAAA==:, " + digest(body, "sha-512") + ";a=b"}
+    yield {"Digest": "UNIXsum=30637," + digest(body).replace(":", "").replace("sha", "SHA", 1)}
+
+
+def chunks(body, trailer=""):
+    return b"%x\r\n%s\r\n0\r\n%s\r\n" % (len(body), body, trailer.encode())
+
+
+class DigestTest(S3Test):
+    SHARED = True
+
+    def setUp(self):
+        super().setUp()
+        self.native = S3(self.cluster.port)
+        self.numbers = itertools.count()
+
+    def upload_to_both(self, body, headers, stored=None, says="Digest"):
+        """Expects the object `stored`, or a 400 that contains `says` if there is none."""
+        for client, success in ((self.s3, 200), (self.native, 201)):
+            key = "%s/%d" % (self.b, next(self.numbers))
+            with self.subTest(headers=headers, port=client.port):
+                answer = client.put(key, body, {"Larder-Empty": "1", **headers})
+                if stored is None:
+                    self.assertIn(says.encode(), self.expect(answer, 400).body)
+                    self.expect(self.s3.head(key), 404)
+                else:
+                    self.expect(answer, success)
+                    self.has(key, stored)
+
+    def test_right_and_wrong(self):
+        for body in (BODY, b""):
+            for right, wrong in zip(headers_for(body), headers_for(b"other")):
+                self.upload_to_both(body, right, body)
+                self.upload_to_both(body, wrong, says="does not match")
+        large = bytes(1 << 20)
+        self.upload_to_both(large, {"Content-Digest": digest(large, "sha-512")}, large)
+        self.upload_to_both(large, {"Content-Digest": digest(BODY, "sha-512")})
+
+    def test_crc32c(self):
+        self.upload_to_both(BODY, {"Content-Digest": "crc32c=:4waSgw==:"}, BODY)
+        self.upload_to_both(BODY, {"Digest": "crc32c=E3069283"}, BODY)
+        self.upload_to_both(BODY, {"Digest": "crc32c=e3069284"})
+
+    def test_every_digest_counts(self):
+        self.upload_to_both(BODY, {"Content-Digest": digest(BODY) + "," + digest(b"x", "sha-512")})
+        self.upload_to_both(BODY, {"Content-Digest": digest(b"x"), "Repr-Digest": digest(BODY)})
+        self.upload_to_both(BODY, {"Content-Digest": digest(BODY), "Digest": "adler32=1"}, says="cannot verify")
+
+    def test_malformed(self):
+        for value in ("sha-256", "sha-256=", "sha-256=:AAAA:", digest(BODY)[:-1], digest(BODY) + "x"):
+            self.upload_to_both(BODY, {"Content-Digest": value}, says="malformed")
+
+    def test_trailers(self):
+        self.upload_to_both(chunks(BODY, "Other: 1\r\n"), {**CHUNKED, "Content-Digest": digest(BODY)}, BODY)
+        for name in ("Content-Digest", "repr-digest", "Digest"):
+            self.upload_to_both(chunks(BODY, "%s: %s\r\n" % (name, digest(b"x"))), CHUNKED, says="trailer")
+        key = self.b + "/framed"
+        self.refused(self.s3.put(key, chunks(BODY, "content-digest:%s\r\n" % digest(b"x")), AWS_CHUNKED),
+                     400, "BadDigest")
+        self.expect(self.s3.head(key), 404)
+        self.ok(self.s3.put(key, chunks(BODY), {**AWS_CHUNKED, "Repr-Digest": digest(BODY)}))
+
+    def test_multipart(self):
+        key, wrong = self.b + "/joined", {"Repr-Digest": digest(b"x")}
+        self.refused(self.s3.post(key, None, wrong, uploads=""), 400, "BadDigest")
+        upload = self.upload(key)
+        self.refused(self.s3.put(key, BODY, wrong, uploadId=upload, partNumber=1), 400, "BadDigest")
+        self.assertIsNone(text(self.s3.get(key, uploadId=upload), "Part"))
+        self.ok(self.s3.put(key, BODY, {"Repr-Digest": digest(BODY)}, uploadId=upload, partNumber=1))
+        self.refused(self.s3.complete(key, upload, [BODY], wrong), 400, "BadDigest")
+        self.expect(self.s3.head(key), 404)
+        self.ok(self.s3.complete(key, upload, [BODY], {"Content-Digest": digest(parts_document([(1, BODY)]))}))
+        self.has(key, BODY)
+
+    def test_copies(self):
+        source, key, wrong = self.b + "/source", self.b + "/copy", {"Repr-Digest": digest(b"x")}
+        self.ok(self.s3.put(source, BODY))
+        self.refused(self.s3.copy(source, key, wrong), 400, "BadDigest")
+        self.refused(self.s3.copy(source, key, wrong, uploadId=self.upload(key), partNumber=1), 400, "BadDigest")
+        self.expect(self.native.put(key, b"", wrong, **{"from": source}), 400)
+        self.expect(self.s3.head(key), 404)
+        self.expect(self.native.put(key, b"", {"Content-Digest": digest(b"")}, **{"from": source}), 201)
+        self.ok(self.s3.copy(source, key, {"Content-Digest": digest(b"")}))
