@@ -25,6 +25,7 @@
 #include "master/repair/janitor.h"
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
+#include "master/requests/replica_info.h"
 #include "master/requests/verdict.h"
 #include "master/shards/ask.h"
 #include "master/shards/members.h"
@@ -227,6 +228,7 @@ static const struct {
     {"/admin/remove-volume", true, membership_remove},
     {"/admin/volume-keys", false, membership_count},
     {"/admin/damaged", true, damage_start},
+    {"/admin/replica-info", true, replica_info_start},
     {"/admin/findings", true, findings_start},
     {"/admin/repair", true, repair},
     {"/admin/scrub", true, scrub},
