@@ -43,6 +43,7 @@ struct reader {
     struct http_call *call;
     const char *place;
     uint64_t tried;    /* its places */
+    size_t absent;     /* those that responded with 404 */
     uint64_t received; /* of spec.length */
     struct md5 *md5;   /* of those, with spec.next */
     uint64_t left;     /* of all values */
@@ -172,9 +173,19 @@ static void answered(void *arg, struct http_call *call, enum status st)
         reader_free(&reader->source);
         return;
     }
+    reader->absent += http_call_status(call) == 404;
     if (reader->received < reader->spec.length && !reader->md5_error && !reader->declined)
         report_failure(reader, http_call_status(call), st);
     turned(reader);
+}
+
+static enum status give_up(const struct reader *reader)
+{
+    const struct reader_spec *spec = &reader->spec;
+    if (spec->failure)
+        *spec->failure =
+            reader->absent == spec->value->rec.place_count ? READER_LOST : READER_UNAVAILABLE;
+    return ST_UNAVAILABLE;
 }
 
 static enum status ask_next(struct reader *reader)
@@ -197,7 +208,7 @@ static enum status ask_next(struct reader *reader)
     reader->responded = reader->declined = false;
     reader->place = stored_next_place(of->worker, of->value, spec.small, &reader->tried);
     if (!reader->place)
-        return ST_UNAVAILABLE;
+        return give_up(reader);
     reader->call = stored_call(of->worker, of->value, reader->place, &spec);
     return reader->call ? ST_OK : ST_NO_MEMORY;
 }
@@ -210,9 +221,10 @@ static enum status go_on(struct reader *reader)
         if (!(spec->value = spec->next(spec->arg)))
             return ST_UNAVAILABLE;
         spec->offset = reader->received = reader->tried = 0;
+        reader->absent = 0;
         spec->length = spec->value->meta.size;
     }
-    return reader->received && !reader->resumable ? ST_UNAVAILABLE : ask_next(reader);
+    return reader->received && !reader->resumable ? give_up(reader) : ask_next(reader);
 }
 
 /* False where the sink is full, or has freed the reader. */

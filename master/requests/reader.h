@@ -11,6 +11,13 @@
 struct stored;
 struct worker;
 
+/* Why an object could not be read. */
+enum reader_failure {
+    READER_FINE,
+    READER_UNAVAILABLE, /* no replica could be read, but one may be intact */
+    READER_LOST         /* every replica's volume has responded that it does not have the object */
+};
+
 /* What it points to stays until reader_free(). */
 struct reader_spec {
     struct worker *worker;
@@ -21,6 +28,7 @@ struct reader_spec {
      */
     const struct stored *(*next)(void *arg);
     void *arg;
+    enum reader_failure *failure; /* optional; set before the sink's `end` is called */
 };
 
 /* Its sink's end is ST_UNAVAILABLE where no volume gave all of it. NULL: no memory. */

@@ -71,11 +71,12 @@ struct complete {
     struct buf records; /* that were fetched, each with a NUL */
     size_t checked;     /* parts whose checksums are settled */
     struct pool_job job;
-    enum status st;     /* of fetching, and of the job */
-    struct buf list;    /* of the parts, for volumes */
-    struct record at;   /* the places that have them all */
-    struct stored part; /* that is being looked at, or read */
-    size_t next;        /* of the parts, to be read */
+    enum status st;              /* of fetching, and of the job */
+    struct buf list;             /* of the parts, for volumes */
+    struct record at;            /* the places that have them all */
+    struct stored part;          /* that is being looked at, or read */
+    size_t next;                 /* of the parts, to be read */
+    enum reader_failure failure; /* of the part that was read last */
     struct buf kept, fields;
     struct put_order put;
 };
@@ -185,6 +186,24 @@ static bool was_completed(struct complete *complete)
     return same || st == ST_SHARD;
 }
 
+static void refuse(struct complete *complete, enum s3_error error, const char *why)
+{
+    if (!was_completed(complete))
+        s3_refuse(complete->s3, error, why);
+}
+
+static void refuse_unreadable(struct complete *complete, size_t i)
+{
+    char why[256];
+    bool lost = complete->failure == READER_LOST;
+    (void)snprintf(why, sizeof why,
+                   lost ? "Part %u has no intact replica: all are missing or corrupt. Upload it "
+                          "again, and then complete the upload"
+                        : "Part %u cannot be read: " STORED_OUT_OF_REACH ". Or upload it again",
+                   part_at(complete, i)->number);
+    refuse(complete, lost ? S3_InvalidPart : S3_ServiceUnavailable, why);
+}
+
 static void stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct complete *complete = arg;
@@ -192,14 +211,10 @@ static void stored(void *arg, enum status st, const char *why, const char *md5 U
         s3_edit(complete->s3, &complete->upload.key, NULL, closed, complete);
     else if (st == ST_SHARD)
         s3_follow(complete->s3, &complete->s3->key);
+    else if (complete->failure)
+        refuse_unreadable(complete, complete->next - 1);
     else if (!was_completed(complete))
         s3_fail_writing(complete->s3, st, why);
-}
-
-static void refuse(struct complete *complete, enum s3_error error, const char *why)
-{
-    if (!was_completed(complete))
-        s3_refuse(complete->s3, error, why);
 }
 
 /* --- joining --- */
@@ -315,7 +330,8 @@ static void located(void *arg)
     struct reader_spec spec = {.worker = s3->worker,
                                .request = http_request_id(s3->req),
                                .next = next_part,
-                               .arg = complete};
+                               .arg = complete,
+                               .failure = &complete->failure};
     if (!complete->st && !has_named_checksum(complete)) {
         refuse(complete, S3_BadDigest, WRONG_CHECKSUM);
         return;
@@ -349,7 +365,8 @@ static void compute_checksum(struct complete *complete, enum checksum_algorithm 
     const struct reader_spec spec = {.worker = s3->worker,
                                      .request = http_request_id(s3->req),
                                      .value = &complete->part,
-                                     .length = part->size};
+                                     .length = part->size,
+                                     .failure = &complete->failure};
     enum status st = read_part(complete, complete->checked);
     s3_may_take_long(s3);
     if (st)
@@ -366,7 +383,10 @@ static void check_parts(void *arg, enum status st)
     const struct worker *worker = complete->s3->worker;
     enum checksum_algorithm algorithm = complete->request.value.algorithm;
     if (st) {
-        refuse(complete, s3_error_of(st), NULL);
+        if (complete->failure)
+            refuse_unreadable(complete, complete->checked);
+        else
+            refuse(complete, s3_error_of(st), NULL);
         return;
     }
     for (; complete->checked < part_count(complete); complete->checked++) {

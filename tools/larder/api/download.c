@@ -419,6 +419,11 @@ static enum get_outcome get_fetch(struct get *get)
     if (st)
         (void)snprintf(get->why, sizeof get->why, "%.200s: %.160s%s", buf_text(&get->location),
                        http_fetch_why(get->fetcher), proxy_advice(http_fetch_why(get->fetcher)));
+    else if (http == 404 && !from_proxy)
+        (void)snprintf(get->why, sizeof get->why,
+                       "no intact replica is available. The last one tried, %.200s, is missing "
+                       "or corrupt",
+                       buf_text(&get->location));
     else
         (void)snprintf(get->why, sizeof get->why, "%.200s%s answered %d (%s)",
                        buf_text(&get->location), from_proxy ? " or the proxy" : "", http,
