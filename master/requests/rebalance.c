@@ -7,9 +7,13 @@
 #include <inttypes.h>
 
 #include "common/http/http_server.h"
+#include "master/config.h"
+#include "master/context.h"
 #include "master/copies/place_copies.h"
+#include "master/copies/stored.h"
 #include "master/requests/edit.h"
 #include "master/requests/flows.h"
+#include "master/volumes/volumes.h"
 
 struct rebalance {
     struct edit edit;
@@ -46,11 +50,22 @@ static void rebalance_placed(void *arg, enum status st, uint64_t moved)
     struct rebalance *reb = arg;
     reb->moved = moved;
     if (st == ST_NOT_FOUND) /* every copy is away or lost: the key itself is known, so no 404 */
-        st = ST_UNAVAILABLE;
-    if (st)
+        edit_end(&reb->edit, ST_UNAVAILABLE, STORED_OUT_OF_REACH);
+    else if (st)
         edit_end(&reb->edit, st, NULL);
     else
         edit_commit(&reb->edit, false, rebalance_committed);
+}
+
+/* A replica on a volume that is down stays in the record until --down-after has passed. */
+static bool is_under_replicated(const struct edit *edit)
+{
+    const struct master *master = edit->worker->master;
+    size_t available = 0;
+    for (size_t i = 0; i < edit->rec.place_count; i++)
+        available += volume_readable(volumes_state(master->volumes, edit->rec.places[i])) &&
+                     !(record_bad_bits(&edit->rec) >> i & 1);
+    return available < master->config->replicas;
 }
 
 static void rebalance_committed(void *arg, enum status st)
@@ -58,5 +73,7 @@ static void rebalance_committed(void *arg, enum status st)
     struct rebalance *reb = arg;
     if (!st)
         http_reply_fieldf(reb->edit.req, "Larder-Moved", "%" PRIu64, reb->moved);
+    if (!st && is_under_replicated(&reb->edit))
+        http_reply_field(reb->edit.req, "Larder-Under-Replicated", "1");
     edit_end(&reb->edit, st, NULL);
 }

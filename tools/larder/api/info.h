@@ -17,6 +17,8 @@ struct info {
     struct record record;
     char **wanted; /* where placement would put it now, best first */
     size_t wanted_count;
+    bool under_replicated; /* as `larder status` counts it */
+    size_t available;      /* replicas that can be read; only set if it is under-replicated */
 };
 
 void info_init(struct info *info);

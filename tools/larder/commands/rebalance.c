@@ -42,7 +42,7 @@ enum {
 enum outcome {
     OUTCOME_MOVED,
     OUTCOME_RIGHT, /* nothing had to be moved */
-    OUTCOME_LEFT,  /* it should be moved, but where it belongs is down or full now */
+    OUTCOME_LEFT,  /* a volume on which it belongs is down or full, or there are too few */
     OUTCOME_GONE,  /* deleted meanwhile */
     OUTCOME_FAILED,
     OUTCOMES,
@@ -144,6 +144,8 @@ static enum outcome ask(struct mover *mover, const struct key *key, bool is_last
         return fail(mover, key, st);
     const char *moved = client_field(mover->client, "Larder-Moved");
     *bytes = moved ? strtoull(moved, NULL, 10) : 0;
+    if (client_field(mover->client, "Larder-Under-Replicated"))
+        return OUTCOME_LEFT;
     return *bytes ? OUTCOME_MOVED : why_not_moved(mover, key);
 }
 
@@ -211,7 +213,8 @@ static enum status go_through(struct rebalance *rebalance, struct client *client
     info_init(&info);
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = must_stop(rebalance) ? ST_CLOSED : keylist_next(list, &info))) {
-        bool wrong = info_is_misplaced(&info) || (rebalance->all && info_is_visible(&info.record));
+        bool wrong = info_is_misplaced(&info) || info.under_replicated ||
+                     (rebalance->all && info_is_visible(&info.record));
         if (workers) {
             st = wrong ? workers_give_copy(workers, &info.key, sizeof info.key) : ST_OK;
             continue;
@@ -314,8 +317,7 @@ static void print_summary(const struct rebalance *rebalance)
  */
 static void wait_for_removals(const struct rebalance *rebalance, struct client *client)
 {
-    if (!rebalance->counts[OUTCOME_MOVED] || !rebalance->waits || rebalance->unreachable ||
-        interrupt_seen())
+    if (!rebalance->bytes || !rebalance->waits || rebalance->unreachable || interrupt_seen())
         return;
     (void)!watch_settle(client, SETTLE_MS);
 }
@@ -372,8 +374,8 @@ static const char summary[] =
     "With\n"
     "--dry-run a line for each key that would be moved: KEY (percent-encoded), the volumes it is\n"
     "on, and those it should be on, both with commas between.\n"
-    "Exit status: 0 all stands right, 1 some could not be moved, 2 wrong usage, or the master\n"
-    "cannot be reached.";
+    "Exit status: 0 all stands right, 1 some could not be moved or remain under-replicated,\n"
+    "2 wrong usage, or the master cannot be reached.";
 
 int rebalance_run(int argc, char **argv)
 {

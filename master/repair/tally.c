@@ -1,0 +1,21 @@
+#include "master/repair/tally.h"
+
+#include "common/format/record.h"
+#include "master/volumes/volumes.h"
+
+struct replica_tally tally_replicas(struct volumes *volumes, const char *const *places,
+                                    size_t count, const struct record *work)
+{
+    struct replica_tally tally = {0};
+    uint64_t suspect_ms = !work->suspect ? 0 : work->since ? work->since : 1;
+    uint64_t bad = record_bad_bits(work);
+    for (size_t i = 0; i < count; i++) {
+        if (!volume_readable(volumes_state(volumes, places[i])))
+            continue;
+        tally.reachable++;
+        tally.intact += !(bad >> i & 1) && !volumes_in_doubt(volumes, places[i], suspect_ms);
+    }
+    if (work->suspect && count && tally.intact == count) /* A suspect key lacks at least one. */
+        tally.intact--;
+    return tally;
+}
