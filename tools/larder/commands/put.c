@@ -139,6 +139,20 @@ static enum batch_result compare(struct batch_job *job, struct upload *upload)
     return strcmp(upload->md5, there.md5) == 0 ? BATCH_SAME : BATCH_DONE;
 }
 
+/* An object with the same bytes does not count as stored if it lacks the type given with --type. */
+static enum batch_result compare_type(struct batch_job *job, const char *wanted)
+{
+    enum status st = client_key_request(job->client, "HEAD", &job->value->key, "?relay");
+    if (st || client_status(job->client) != 200)
+        return batch_explain(job, st, "read the headers of", &job->value->key);
+    const char *type = client_field(job->client, "Content-Type");
+    if (type && strcmp(type, wanted) == 0)
+        return BATCH_SAME;
+    return batch_fail(job, "store",
+                      "it exists with the same content but a different type, and this master runs "
+                      "without --overwrite. Delete it with 'larder rm', and run the command again");
+}
+
 static enum batch_result store(const struct put *put, struct batch_job *job, struct upload *upload)
 {
     const struct key *key = &job->value->key;
@@ -155,7 +169,8 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
         return BATCH_DONE;
     if (upload->failed || !upload_digest(upload, NULL))
         return BATCH_FAILED;
-    return batch_not_stored(job, st, key, upload->md5);
+    enum batch_result result = batch_not_stored(job, st, key, upload->md5);
+    return result == BATCH_SAME && put->type && *put->type ? compare_type(job, put->type) : result;
 }
 
 /* The flags are for what has taken the place of a file since it was listed. */
