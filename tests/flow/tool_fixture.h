@@ -291,6 +291,13 @@ const char *http_fetch_field(const struct http_fetcher *fetcher, const char *nam
     return NULL;
 }
 
+void http_fetch_each_field(const struct http_fetcher *fetcher UNUSED,
+                           void (*fn)(void *arg, const char *name, const char *value) UNUSED,
+                           void *arg UNUSED)
+{
+    ck_abort_msg("no flow test lists the headers of a response");
+}
+
 const char *http_fetch_body(const struct http_fetcher *fetcher, size_t *len)
 {
     *len = fetcher->body.len;

@@ -65,6 +65,8 @@ const char *client_answerer(const struct client *client); /* "http://host:port" 
 uint64_t client_list(const struct client *client); /* of shards, its number; 0: there is none */
 int client_status(const struct client *client);
 const char *client_field(const struct client *client, const char *name);
+void client_each_field(const struct client *client,
+                       void (*fn)(void *arg, const char *name, const char *value), void *arg);
 const char *client_body(const struct client *client, size_t *len);
 
 /* The answer's body as JSON, NULL where it is none. json_free() it. */

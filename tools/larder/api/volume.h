@@ -94,6 +94,10 @@ struct volume_copy {
 enum status volume_head(struct http_fetcher *fetcher, const char *place, const struct key *key,
                         uint64_t generation, enum naming naming, struct volume_copy *copy,
                         char *why) MUST_CHECK;
+/* The same, but gives up on a volume that does not respond within a few seconds. */
+enum status volume_head_promptly(struct http_fetcher *fetcher, const char *place,
+                                 const struct key *key, uint64_t generation, enum naming naming,
+                                 struct volume_copy *copy, char *why) MUST_CHECK;
 
 /* Reads the whole copy. copy->md5 is then of what was read. `took` (may be NULL) is told of every
  * piece as it arrives, and may sleep to keep a rate. ST_CLOSED where a signal has come before. */

@@ -97,7 +97,8 @@ void progress_number(struct buf *out, uint64_t number);
 /* Appends "512B", "1.5G": three digits at most, as `ls -h` does it. */
 void progress_bytes(struct buf *out, uint64_t bytes);
 
-/* Appends the text, with the next of the numbers for each '#' in it. */
+/* Appends the text, with the next of the numbers for each '#' in it. A '~' is the "s" of a plural,
+ * and is left out if the preceding number is 1. */
 void progress_counts(struct buf *out, const char *text, const uint64_t *numbers);
 
 /* Appends "0:07", "12:30", "3:05:00", "2d 04:00". */
