@@ -18,6 +18,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/repair/tally.h"
 #include "master/requests/flows.h"
 #include "master/requests/input.h"
 #include "master/shards/merge.h"
@@ -105,6 +106,16 @@ static void add_bad(struct buf *out, const char *name, const struct record *rec,
         add_strings(out, name, places, count);
 }
 
+/* Says how many replicas can be read, if `larder status` counts the key as under-replicated. */
+static void add_available(const struct master *master, struct buf *out, const struct record *rec)
+{
+    size_t available =
+        tally_replicas(master->volumes, (const char *const *)rec->places, rec->place_count, rec)
+            .intact;
+    if (rec->state == KEY_LIVE && available < master->config->replicas)
+        buf_addf(out, ",\"available\":%zu", available);
+}
+
 /* Members that say nothing are left out, but for those that every record has (larder-protocol(7)).
  */
 static void add_record(struct worker *worker, struct buf *out, const struct key *key,
@@ -117,6 +128,7 @@ static void add_record(struct worker *worker, struct buf *out, const struct key 
              rec->naming == NAMING_MKV ? "mkv" : "larder", rec->md5);
     add_strings(out, "volumes", rec->places, rec->place_count);
     add_wanted(worker, out, key);
+    add_available(worker->master, out, rec);
     if (rec->few_copies)
         buf_adds(out, ",\"few\":true");
     if (rec->suspect)

@@ -48,7 +48,7 @@ static void add_json(const struct ls *ls, const struct info *info, struct buf *o
         buf_adds(out, i ? "," : "");
         json_add_string(out, record->places[i], strlen(record->places[i]));
     }
-    buf_addf(out, "],\"few\":%s", record->few_copies ? "true" : "false");
+    buf_addf(out, "],\"few\":%s", record->few_copies || info->under_replicated ? "true" : "false");
     if (ls->sized)
         buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64, ls->value.size, ls->value.time_ms);
     buf_addc(out, '}');
@@ -71,8 +71,9 @@ static void add_line(const struct ls *ls, const struct info *info, struct buf *o
     const struct record *record = &info->record;
     if (ls->longer)
         buf_addf(out, "%-8s %13" PRIu64 " %-32s %2zu%s ", key_state_text(record->state),
-                 record->generation, record->md5[0] ? record->md5 : "-", record->place_count,
-                 record->few_copies ? "!" : " ");
+                 record->generation, record->md5[0] ? record->md5 : "-",
+                 info->under_replicated ? info->available : record->place_count,
+                 record->few_copies || info->under_replicated ? "!" : " ");
     if (ls->sizes)
         add_size(ls, out);
     if (ls->raw || ls->null)
@@ -199,7 +200,8 @@ static const char summary[] =
     "Keys are printed percent-encoded, just as the other commands and URLs take them, so they\n"
     "have no spaces, quotes or line ends. --raw prints their bytes; give them back with --raw.\n"
     "With --long a line is: STATE GENERATION MD5 COPIES KEY; MD5 is '-' where it is not known,\n"
-    "and COPIES is followed by '!' where they are too few. With --sizes: BYTES DATE TIME KEY.\n"
+    "and if too few replicas can be read, COPIES is their number followed by '!'.\n"
+    "With --sizes: BYTES DATE TIME KEY.\n"
     "With --json: {\"keys\": [{\"key\":encoded, \"state\":\"live\"|\"unlinked\", "
     "\"generation\":N,\n"
     "\"md5\":hex or \"\", \"volumes\":[...], \"few\":true|false, \"size\":N, \"time\":ms}, ...]}\n"
