@@ -141,7 +141,11 @@ static void look(struct election *election)
     struct oplog_view view;
     /* What is applied was in the log before, so a head that is read now cannot be lower. */
     uint64_t applied = index_sequence(index);
-    if (oplog_look(&cluster->keys, election->etcd, election->ttl_ms / 2, &view))
+    bool following = cluster->state == REPLICA_GOING;
+    enum status st = oplog_look(&cluster->keys, election->etcd, election->ttl_ms / 2, &view);
+    /* ST_CORRUPT means that the log has no head, which is normal until the log is created. */
+    etcd_note_emptied(following && st == ST_CORRUPT);
+    if (st)
         return;
     if (view.head < applied) {
         replica_set_back(cluster, view.head);

@@ -75,11 +75,22 @@ const struct etcd_answer *etcd_last(const struct etcd *etcd)
 static pthread_mutex_t trouble_lock = PTHREAD_MUTEX_INITIALIZER;
 static char away[ETCD_TROUBLE_MAX]; /* it does not answer, or not as etcd does */
 static char full[ETCD_TROUBLE_MAX]; /* it takes no changes for want of space */
+static bool emptied;                /* it responds, but it has lost the log */
+
+void etcd_note_emptied(bool is_emptied)
+{
+    (void)pthread_mutex_lock(&trouble_lock);
+    if (is_emptied && !emptied)
+        log_event(LOG_ERROR, "etcd", "event=log-gone error=\"" ETCD_EMPTIED "\" advice=\"%s\"",
+                  ETCD_EMPTIED_ADVICE);
+    emptied = is_emptied;
+    (void)pthread_mutex_unlock(&trouble_lock);
+}
 
 bool etcd_trouble(char text[ETCD_TROUBLE_MAX])
 {
     (void)pthread_mutex_lock(&trouble_lock);
-    memcpy(text, *away ? away : full, ETCD_TROUBLE_MAX);
+    (void)snprintf(text, ETCD_TROUBLE_MAX, "%s", *away ? away : emptied ? ETCD_EMPTIED : full);
     (void)pthread_mutex_unlock(&trouble_lock);
     return *text != 0;
 }
@@ -111,10 +122,8 @@ static void note(const char *endpoint, enum request kind, enum status st, int ht
     else
         (void)snprintf(away, sizeof away, "%s", answer->message);
     if (st == ST_NO_SPACE)
-        (void)snprintf(full, sizeof full,
-                       "etcd at %.100s takes no changes: %s; make room there: compact, defrag, "
-                       "alarm disarm",
-                       endpoint, answer->message);
+        (void)snprintf(full, sizeof full, "etcd at %.100s takes no changes: %s", endpoint,
+                       answer->message);
     else if (!st && kind == GROWTH)
         *full = 0;
     if (trouble > said)
@@ -126,7 +135,9 @@ static void note(const char *endpoint, enum request kind, enum status st, int ht
         log_event(LOG_INFO, "etcd", "event=etcd-answers");
     said = trouble && trouble < said ? said : trouble;
     if (*full && !was_full)
-        log_event(LOG_WARN, "etcd", "event=refused-by-etcd error=\"%s\" doing=\"reads only\"",
+        log_event(LOG_WARN, "etcd",
+                  "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"make room with "
+                  "etcdctl compact, defrag and alarm disarm\"",
                   full);
     (void)pthread_mutex_unlock(&trouble_lock);
 }

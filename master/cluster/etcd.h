@@ -30,6 +30,13 @@ void etcd_resume(struct etcd *etcd);
 enum { ETCD_TROUBLE_MAX = 480 };
 bool etcd_trouble(char text[ETCD_TROUBLE_MAX]);
 
+/* Records whether etcd has lost the log that this master was following. While it has,
+ * etcd_trouble() returns ETCD_EMPTIED. */
+#define ETCD_EMPTIED "etcd no longer has the log of this store, so it was emptied or replaced"
+#define ETCD_EMPTIED_ADVICE                                                                        \
+    "Start a new log from the most recent index, as larder-cluster(7) describes"
+void etcd_note_emptied(bool emptied);
+
 /*
  * All requests take `ms` milliseconds at most, and return
  *   ST_OK           it was done

@@ -1,5 +1,5 @@
 /*
- * POST /admin/shards, and the lists that the first shard decides.
+ * PUT or POST /admin/shards, and the lists that the first shard decides.
  *   a greeting   shards_posted → greeted
  *   ?join        shards_posted → call_back: the new master is where it says → decide_join → decided
  *   ?remove      shards_posted → decide_removal → decided

@@ -12,7 +12,7 @@ enum { SHARDS_BODY_MAX = 2 * 1024 * 1024 };
 /* GET /admin/shards. */
 void shards_show(struct worker *worker, struct http_request *req);
 
-/* POST /admin/shards, also with ?join or ?remove, and POST /admin/take: for input_body(). */
+/* PUT or POST /admin/shards (also with ?join or ?remove) and /admin/take, for input_body(). */
 void shards_posted(struct worker *worker, struct http_request *req, enum status st,
                    const struct buf *body, int what);
 void shards_take(struct worker *worker, struct http_request *req, enum status st,

@@ -60,6 +60,19 @@ class EtcdTest(MastersTest):
             self.assertLess(time.monotonic() - began, 3 * SLOW)
         c.etcds[0].resume()
 
+    def test_an_emptied_etcd_is_named_as_the_cause(self):
+        c = self.new_masters(masters=1, etcds=1)
+        (master,) = c.masters
+        self.expect(c.put_soon(master, "/before", "value"), 201)
+        status, _ = c.etcd("kv/deleterange", key=base64_of(b"/larder/"), range_end=base64_of(b"/larder0"))
+        self.assertEqual(status, 200)
+        poll("status names the cause", 20 * SLOW, lambda: "no longer has the log" in c.larder("status").stdout)
+        said = c.larder("status").stdout
+        self.assertIn("Start a new log", said)
+        self.assertNotIn("majority", said)
+        self.assertIn(b"no longer has the log", self.expect(c.get_at(master, "/before"), 503).body)
+        self.expect(c.get_at(master, "/before", "stale"), 200)
+
 
 def base64_of(text):
     return base64.b64encode(text).decode()

@@ -503,7 +503,7 @@ int bench_run(int argc, char **argv)
         {"clients", 'c', OPTION_UNSIGNED, &plan.clients, 1, CLIENTS_MAX, NULL, "N",
          "at a time (16)"},
         {"duration", 'd', OPTION_DURATION, &plan.duration_ms, 1, UINT32_MAX, NULL, "TIME",
-         "for so long (10s, where there is no --count)"},
+         "length of the run (10s, unless --count or the last key ends it)"},
         {"count", 'n', OPTION_TEXT, &asked.count, 0, 0, NULL, "N", "so many operations"},
         {"size", 's', OPTION_TEXT, &asked.size, 0, 0, NULL, "SIZE",
          "of values (writing: 1K; reading: any)"},
