@@ -11,8 +11,9 @@
  * leader.
  *
  * An empty index looks the same for a new store as for one whose index was lost. It accepts writes
- * as soon as one volume accepts it, but it cannot say that a key is missing until all have. The
- * first write declares the store to be new, unless a volume proves otherwise later.
+ * as soon as one volume accepts it, but it cannot say that a key is missing until most have. The
+ * first write declares the store to be new, unless a volume proves otherwise later. A master that
+ * has no volume at all once running volumes have had time to register is a new, empty store.
  */
 #include "master/volumes/trust.h"
 
@@ -124,7 +125,7 @@ static enum index_doubt doubt_empty_index(const struct trust *trust, const struc
 {
     const size_t *votes = tally->votes;
     if (!tally->members)
-        return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_ASKING : DOUBT_UNHEARD;
+        return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_ASKING : DOUBT_NONE;
     if (votes[VOTE_OTHER_STORE] || !accepts) {
         if ((votes[VOTE_UNASKED] || votes[VOTE_UNCLAIMED]) && !tally->claimed)
             return DOUBT_ASKING;
@@ -175,7 +176,8 @@ static enum index_doubt find_doubt(struct trust *trust, const struct tally *tall
         return DOUBT_MIXED;
     if (empty && tally->joining)
         return DOUBT_ASKING;
-    return empty && tally->unheard ? DOUBT_UNHEARD : DOUBT_NONE;
+    return empty && tally->unheard && 2 * tally->unheard >= tally->members ? DOUBT_UNHEARD
+                                                                           : DOUBT_NONE;
 }
 
 void trust_update(struct trust *trust)

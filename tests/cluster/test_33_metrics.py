@@ -82,7 +82,7 @@ class BrowserTest(ClusterTest):
             self.expect(c.get("/", Accept="*/*"), refusal)
             self.expect(c.request("GET", "/", None, browser, query="x"), refusal)
             self.expect(c.request("DELETE", "/", None, browser), refusal)
-            self.expect(c.get("/key", **browser), 401 if options else 503)  # No volume has responded.
+            self.expect(c.get("/key", **browser), 401 if options else 404)
             c.master.stop()
 
 

@@ -176,12 +176,23 @@ class EmptyIndexTest(IndexTest):
         old.start()
         self.assert_doubts_until_removed(c, old)
 
+    def test_a_new_store_works_while_a_minority_of_its_volumes_is_down(self):
+        c = self.store(volumes=3, replicas=2)
+        self.lose_index(c)
+        for volume in c.volumes:
+            volume.stop()
+            shutil.rmtree(volume.dir)
+        for volume in c.volumes[1:]:
+            volume.start()
+        c.start_master()
+        self.patiently(lambda: c.get("/b/k"), 404)
+        self.assertEqual(self.run_tool(c, 0, "ls").stdout, b"")
+
     def test_volumes_register_late(self):
         c = self.lost_index()
         old = c.volumes[0]
         c.master = c.new_master(volumes=[])
         c.start_master(ready=False)
-        self.refusal(c.url + "/b/k", b"not heard from")
         c.new_volume(options=["--master", c.master.address])
         self.patiently(lambda: c.put("/b/new", "x"), 201)
         old.argv += ["--master", c.master.address]

@@ -99,7 +99,7 @@ const char *shards_explain_doubt(enum index_doubt doubt, const char **advice)
     case DOUBT_UNHEARD:
         *advice = "Start or add the volumes. If this is a new store, writing any object also ends "
                   "this state";
-        return "the index is empty and has not heard from all of its volumes, so it cannot tell "
+        return "the index is empty and has not heard from most of its volumes, so it cannot tell "
                "which keys exist";
     case DOUBT_SUPERSEDED:
         *advice = "Stop this master, and use the one that has the newer index";
