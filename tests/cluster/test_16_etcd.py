@@ -66,10 +66,10 @@ class EtcdTest(MastersTest):
         self.expect(c.put_soon(master, "/before", "value"), 201)
         status, _ = c.etcd("kv/deleterange", key=base64_of(b"/larder/"), range_end=base64_of(b"/larder0"))
         self.assertEqual(status, 200)
-        poll("status names the cause", 20 * SLOW, lambda: "no longer has the log" in c.larder("status").stdout)
+        poll("status names the cause", 20 * SLOW, lambda: b"no longer has the log" in c.larder("status").stdout)
         said = c.larder("status").stdout
-        self.assertIn("Start a new log", said)
-        self.assertNotIn("majority", said)
+        self.assertIn(b"Start a new log", said)
+        self.assertNotIn(b"majority", said)
         self.assertIn(b"no longer has the log", self.expect(c.get_at(master, "/before"), 503).body)
         self.expect(c.get_at(master, "/before", "stale"), 200)
 
