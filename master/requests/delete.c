@@ -1,7 +1,6 @@
 /*
  * DELETE /key. The happy path, behind edit.c:
- *   delete_begin
- *   delete_value      the index says DELETED (a tombstone): nobody finds the key any more
+ *   delete_begin      the index says DELETED (a tombstone): nobody finds the key any more
  *   value_recorded    … and its files are removed; where a volume is away, the others keep the
  *                     tombstone
  *   value_purged
@@ -21,7 +20,7 @@
 
 static void value_recorded(void *arg, enum status st);
 static void value_purged(void *arg);
-static void delete_purged(void *arg, enum status st);
+static void delete_purged(struct edit *del);
 static void delete_settled(void *arg, enum status st);
 
 static enum status delete_check(void *arg)
@@ -37,25 +36,16 @@ static enum status delete_check(void *arg)
 
 static void delete_begin(void *arg)
 {
-    delete_value(arg, true, delete_purged);
+    struct edit *del = arg;
+    enum status st = record_entomb(&del->rec);
+    if (st)
+        edit_end(del, st, NULL);
+    else
+        edit_publish(del, CHANGES_DELETE, NULL, value_recorded);
 }
 
 const struct edit_flow delete_flow = {
     .size = sizeof(struct edit), .status = 204, .check = delete_check, .begin = delete_begin};
-
-/* --- also for a PUT that replaces a hidden value --- */
-
-void delete_value(struct edit *edit, bool visible, void (*deleted)(void *edit, enum status st))
-{
-    edit->deleted = deleted;
-    enum status st = record_entomb(&edit->rec);
-    if (st)
-        deleted(edit, st);
-    else if (visible)
-        edit_publish(edit, CHANGES_DELETE, NULL, value_recorded);
-    else
-        edit_commit(edit, false, value_recorded);
-}
 
 static void value_recorded(void *arg, enum status st)
 {
@@ -64,7 +54,7 @@ static void value_recorded(void *arg, enum status st)
         st = purge_start(edit->worker, edit->order.request, &edit->key, &edit->rec, false,
                          value_purged, edit);
     if (st)
-        edit->deleted(edit, st);
+        edit_end(edit, st, NULL);
 }
 
 static void value_purged(void *arg)
@@ -72,20 +62,16 @@ static void value_purged(void *arg)
     struct edit *edit = arg;
     if (!edit->rec.has_tombstone)
         record_move(&edit->rec, KEY_ABSENT);
-    edit->deleted(edit, ST_OK);
+    delete_purged(edit);
 }
 
 /* --- the end of a DELETE --- */
 
 /* Where no volume keeps the tombstone, a record that gets lost does no harm: the older one is back
  * then, and the janitor finds the copies gone. */
-static void delete_purged(void *arg, enum status st)
+static void delete_purged(struct edit *del)
 {
-    struct edit *del = arg;
-    if (st)
-        edit_end(del, st, NULL);
-    else
-        edit_commit(del, del->rec.holder_count == 0, delete_settled);
+    edit_commit(del, del->rec.holder_count == 0, delete_settled);
 }
 
 /* True where the deletion would be forgotten with the index: copies remain, and no volume that

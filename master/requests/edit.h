@@ -48,8 +48,6 @@ struct edit {
     uint64_t began_ms;     /* of loop_now_ms(): to wait */
     struct buf conditions; /* that the volumes are asked about: fields, each with a NUL behind it */
     struct index_change change;
-    /* delete_value()'s: */
-    void (*deleted)(void *edit, enum status st);
 };
 
 /* What one kind of edit does. All of them get its own struct, which begins with the struct edit. */
@@ -89,11 +87,5 @@ void edit_again(struct edit *edit);
 /* Unlocks, answers, frees. `why`: of a refusal, for people; NULL: what is wrong with the store as a
  * whole, or the text of the status. */
 void edit_end(struct edit *edit, enum status st, const char *why);
-
-/* Deletes the value that the record has: the index first, then the copies (delete.c). Afterwards
- * the record is KEY_ABSENT where all copies are known to be gone, which is not committed yet; else
- * KEY_DELETED. `visible`: readers saw the value, and watchers are told. `deleted` gets an error
- * where the index has not changed, or has the key as deleted. */
-void delete_value(struct edit *edit, bool visible, void (*deleted)(void *edit, enum status st));
 
 #endif

@@ -2,7 +2,7 @@
  * PUT /key. The happy path, from where edit.c has locked and read the key:
  *   put_check          the request's head is good
  *   put_begin          its conditions hold; refusals leave here, before the body
- *   put_cleared        of an unlinked key the hidden value is gone
+ *   put_cleared        nothing stands in the way, and a generation is chosen
  *   put_intent_saved   the places that may get a copy are in the index; now the body is read
  *   put_body_data      … and streams to the volumes (copies/replicate.h)
  *   put_body_ended     the body is complete
@@ -37,10 +37,12 @@
 #include "common/http/http_source.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/purge.h"
 #include "master/copies/replicate.h"
 #include "master/copies/stored.h"
 #include "master/requests/edit.h"
 #include "master/requests/flows.h"
+#include "master/requests/reader.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
@@ -81,9 +83,13 @@ struct put {
     bool overtaken;         /* the key has got a later generation */
     struct buf part;        /* then: its files, as a list of one part, */
     struct record part_at;  /* and their places */
+    /* If the key was unlinked: */
+    struct stored *staged; /* what the upload stored under a later generation */
+    enum replica_end staged_ends[RECORD_COPIES_MAX]; /* by candidate; they count if `rep` is NULL */
+    struct http_source *reader; /* set while `rep` copies `staged` to generation 0 */
 };
 
-static void put_cleared(void *arg, enum status st);
+static void put_cleared(struct put *put, enum status st);
 static void put_intent_saved(void *arg, enum status st);
 static size_t put_body_data(void *arg, const char *data, size_t len);
 static void put_body_ended(void *arg, enum status st);
@@ -91,6 +97,7 @@ static void watch_pauses(struct put *put);
 static void call_back(struct put *put);
 static void put_returned(struct put *put);
 static void put_replicated(void *arg, enum status st);
+static void put_publish(struct put *put);
 static void put_committed(void *arg, enum status st);
 static void put_end(struct put *put, enum status st);
 
@@ -250,25 +257,27 @@ static void put_begin(void *arg)
     } else {
         st = choose_candidates(put);
     }
-    if (!st && rec->state == KEY_UNLINKED)
-        delete_value(&put->edit, false, put_cleared);
-    else
-        put_cleared(put, st);
+    put_cleared(put, st);
 }
 
 /* Everything that may come to hold a file of the new version is in the index before it does. */
-static void put_cleared(void *arg, enum status st)
+static enum status add_intent(struct put *put, uint64_t generation)
 {
-    struct put *put = arg;
-    struct record *rec = &put->edit.rec;
-    if (!st) {
-        put->generation = record_next_generation(rec, loop_wall_ms());
-        put->naming = name_naming(&put->edit.key, put->generation);
-        if (rec->state == KEY_ABSENT)
-            record_move(rec, KEY_PENDING);
-    }
+    enum status st = ST_OK;
+    put->generation = generation;
+    put->naming = name_naming(&put->edit.key, generation);
     for (size_t i = 0; i < put->candidate_count && !st; i++)
-        st = record_add_garbage(rec, put->generation, put->naming, put->candidates[i]);
+        st = record_add_garbage(&put->edit.rec, generation, put->naming, put->candidates[i]);
+    return st;
+}
+
+static void put_cleared(struct put *put, enum status st)
+{
+    struct record *rec = &put->edit.rec;
+    if (!st)
+        st = add_intent(put, record_next_generation(rec, loop_wall_ms()));
+    if (rec->state == KEY_ABSENT)
+        record_move(rec, KEY_PENDING);
     if (st)
         put_end(put, st);
     else
@@ -280,7 +289,9 @@ static void put_cleared(void *arg, enum status st)
 static void put_room(void *arg)
 {
     const struct put *put = arg;
-    if (put->edit.req)
+    if (put->reader)
+        put->reader->resume(put->reader);
+    else if (put->edit.req)
         http_request_resume_body(put->edit.req);
     else
         put->value.source->resume(put->value.source);
@@ -305,7 +316,7 @@ static enum status start_replicas(struct put *put)
         .last_fields = put->value.last_fields ? &put->value.fields : NULL,
         .digest = put->digest,
         .expected_md5 = put->value.md5[0] ? put->value.md5 : NULL,
-        .checked_late = put->value.source || put->sha256 || put->digests,
+        .checked_late = put->value.source || put->sha256 || put->digests || put->reader,
         .parts = put->value.parts,
         .room = put_room,
         .done = put_replicated,
@@ -451,7 +462,6 @@ static void put_returned(struct put *put)
 {
     const struct record *rec = &put->edit.rec;
     bool intact = loop_wall_ms() < put->due && set_due(put, 0) == put->candidate_count &&
-                  rec->state != KEY_UNLINKED &&
                   !(rec->has_tombstone && rec->tombstone >= put->generation);
     put->lock = HOLDING;
     put->overtaken = record_next_generation(rec, 0) > put->generation + 1;
@@ -487,6 +497,136 @@ static void put_anew(struct put *put)
     put_cleared(put, st ? st : choose_candidates(put));
 }
 
+/* --- replacing a hidden object ---
+ *
+ * minikeyvalue reads only generation 0, so an object that replaces an unlinked one must get that
+ * generation, and with it the file names that the hidden object occupies. The body is therefore
+ * staged under a later generation, and the hidden object stays until that is verified and durable:
+ *   put_staged          the index drops the hidden object
+ *   put_hidden_dropped  its files are removed
+ *   put_hidden_purged   generation 0 is entered as an intent
+ *   put_copy_staged     the staged object is copied there; after the commit, it is removed
+ * If a later step fails, put_keep_staged() commits the staged generation instead. It must not be
+ * committed before that: a restore would take generation 0 for an older version, and remove it. */
+
+static void put_keep_staged(struct put *put)
+{
+    reader_free(put->reader);
+    put->reader = NULL;
+    replicate_free(put->rep);
+    put->rep = NULL;
+    put->generation = put->staged->rec.generation;
+    put->naming = put->staged->rec.naming;
+    put_publish(put);
+}
+
+static size_t staged_data(void *arg, const char *data, size_t len)
+{
+    return replicate_data(((struct put *)arg)->rep, data, len);
+}
+
+static void staged_ended(void *arg, enum status st)
+{
+    struct put *put = arg;
+    if (st)
+        put_keep_staged(put);
+    else
+        replicate_end(put->rep);
+}
+
+static void put_copy_staged(void *arg, enum status st)
+{
+    static const struct http_body_sink sink = {staged_data, staged_ended};
+    struct put *put = arg;
+    const struct reader_spec spec = {.worker = put->edit.worker,
+                                     .request = put->edit.order.request,
+                                     .value = put->staged,
+                                     .length = put->received};
+    if (st || !(put->reader = reader_new(&spec)) || start_replicas(put))
+        put_keep_staged(put);
+    else
+        put->reader->read(put->reader, &sink, put);
+}
+
+/* A rebuild would prefer any other generation that is left to generation 0. */
+static void put_hidden_purged(void *arg)
+{
+    struct put *put = arg;
+    size_t staged = set_due(put, 0);
+    if (put->edit.rec.garbage.count > staged || add_intent(put, 0))
+        put_keep_staged(put);
+    else
+        edit_commit(&put->edit, false, put_copy_staged);
+}
+
+static void put_hidden_dropped(void *arg, enum status st)
+{
+    struct put *put = arg;
+    struct edit *edit = &put->edit;
+    (void)set_due(put, UINT64_MAX); /* The purge must spare the staged files. */
+    if (!st)
+        st = purge_start(edit->worker, edit->order.request, &edit->key, &edit->rec, false,
+                         put_hidden_purged, put);
+    if (st) {
+        (void)set_due(put, 0);
+        put_keep_staged(put);
+    }
+}
+
+static enum status describe_staged(struct put *put)
+{
+    enum status st = ST_OK;
+    if (put->value.parts)
+        put->received = (uint64_t)put->length;
+    put->length = (int64_t)put->received;
+    put->value.parts = NULL;
+    (void)snprintf(put->value.md5, sizeof put->value.md5, "%s",
+                   put->digest ? replicate_md5(put->rep) : "");
+    if (!(put->staged = calloc(1, sizeof *put->staged)))
+        return ST_NO_MEMORY;
+    struct record *rec = &put->staged->rec;
+    put->staged->key = put->edit.key;
+    put->staged->meta.size = put->received;
+    rec->generation = put->generation;
+    rec->naming = put->naming;
+    memcpy(rec->md5, put->value.md5, sizeof rec->md5);
+    for (size_t i = 0; i < put->candidate_count && !st; i++) {
+        put->staged_ends[i] = replicate_result(put->rep, i);
+        if (put->staged_ends[i] == REPLICA_STORED)
+            st = record_add_place(rec, put->candidates[i]);
+        else if (put->staged_ends[i] == REPLICA_UNUSED)
+            record_drop_garbage(&put->edit.rec, put->generation, put->candidates[i]);
+    }
+    return st;
+}
+
+static void put_staged(struct put *put)
+{
+    struct record *rec = &put->edit.rec;
+    enum status st = describe_staged(put);
+    if (!st)
+        st = record_entomb(rec);
+    if (st) {
+        put_end(put, st);
+        return;
+    }
+    rec->has_tombstone = false; /* It would cover the new object too. */
+    replicate_free(put->rep);
+    put->rep = NULL;
+    edit_commit(&put->edit, false, put_hidden_dropped);
+}
+
+/* The object is stored even if this fails. The janitor then removes the staged files. */
+static void put_staged_forgotten(void *arg, enum status st UNUSED)
+{
+    put_end(arg, ST_OK);
+}
+
+static void put_staged_purged(void *arg)
+{
+    edit_commit(&((struct put *)arg)->edit, true, put_staged_forgotten);
+}
+
 /* --- after the body --- */
 
 /* What was live becomes garbage, which stays for a while: readers may have been sent there already.
@@ -495,7 +635,7 @@ static enum status retire_old_version(struct put *put)
 {
     struct record *rec = &put->edit.rec;
     enum status st = ST_OK;
-    if (rec->state != KEY_LIVE)
+    if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
         return ST_OK;
     uint64_t due = loop_wall_ms() + put->edit.worker->master->config->grace_ms;
     for (size_t i = 0; i < rec->place_count && !st; i++)
@@ -516,7 +656,7 @@ static enum status note_result(struct put *put)
     enum status st = retire_old_version(put);
     for (size_t i = 0; i < put->candidate_count; i++) {
         const char *place = put->candidates[i];
-        enum replica_end end = replicate_result(put->rep, i);
+        enum replica_end end = put->rep ? replicate_result(put->rep, i) : put->staged_ends[i];
         if (end == REPLICA_STORED) {
             stored[count++] = place;
             kept += volumes_keeps(master->volumes, place);
@@ -532,7 +672,8 @@ static enum status note_result(struct put *put)
     rec->few_copies = kept < master->config->replicas;
     rec->suspect = false;
     rec->since = rec->few_copies ? loop_wall_ms() : 0;
-    (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->digest ? replicate_md5(put->rep) : "");
+    const char *md5 = put->rep ? replicate_md5(put->rep) : put->staged->rec.md5;
+    (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->digest ? md5 : "");
     return st;
 }
 
@@ -554,11 +695,24 @@ static enum status publish(struct put *put, enum changes_event event)
     return st;
 }
 
+static void put_publish(struct put *put)
+{
+    bool overwrites = put->edit.rec.state == KEY_LIVE; /* a value that readers saw */
+    enum status st = note_result(put);
+    if (!st)
+        st = publish(put, overwrites ? CHANGES_OVERWRITE : CHANGES_PUT);
+    if (st)
+        put_end(put, st);
+}
+
 static void put_replicated(void *arg, enum status st)
 {
     struct put *put = arg;
     const char *failures = replicate_failures(put->rep);
-    bool overwrites = put->edit.rec.state == KEY_LIVE; /* a value that readers saw */
+    if (st && put->reader) {
+        put_keep_staged(put);
+        return;
+    }
     if (!st && put->overtaken) {
         put_anew(put);
         return;
@@ -566,12 +720,12 @@ static void put_replicated(void *arg, enum status st)
     if (st && st != ST_DIGEST && st != ST_NOT_WRITER && failures[0])
         buf_addf(&put->why, "too few volumes took the value; %s%s", failures,
                  st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or make room" : "");
-    if (!st)
-        st = note_result(put);
-    if (!st)
-        st = publish(put, overwrites ? CHANGES_OVERWRITE : CHANGES_PUT);
     if (st)
         put_end(put, st);
+    else if (put->edit.rec.state == KEY_UNLINKED && !put->edit.rec.has_tombstone)
+        put_staged(put); /* An older tombstone would cover generation 0. */
+    else
+        put_publish(put);
 }
 
 static void put_committed(void *arg, enum status st)
@@ -584,7 +738,10 @@ static void put_committed(void *arg, enum status st)
                   put->edit.worker->master->config->replicas);
     if (!st && rec->md5[0] && put->edit.req)
         http_reply_field(put->edit.req, "Content-Md5", rec->md5);
-    put_end(put, st);
+    if (st || !put->reader ||
+        purge_start(put->edit.worker, put->edit.order.request, &put->edit.key, &put->edit.rec,
+                    false, put_staged_purged, put))
+        put_end(put, st);
 }
 
 static void put_end(struct put *put, enum status st)
@@ -599,6 +756,10 @@ static void put_free(void *arg)
 {
     struct put *put = arg;
     replicate_free(put->rep);
+    reader_free(put->reader);
+    if (put->staged)
+        record_free(&put->staged->rec);
+    free(put->staged);
     crypto_hash_free(put->sha256);
     digests_free(put->digests);
     buf_free(&put->fields);

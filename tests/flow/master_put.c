@@ -4,6 +4,7 @@
 #include "common/base/md5.h"
 #include "master/requests/edit.h"
 #include "master/requests/flows.h"
+#include "master/requests/reader.h"
 #include "tests/flow/fake_ask.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"
@@ -31,6 +32,28 @@ const struct http_head *http_request_head(const struct http_request *req UNUSED)
 {
     static const struct http_head without_headers;
     return &without_headers;
+}
+
+static struct {
+    const struct http_body_sink *sink;
+    void *arg;
+} reading;
+
+static void reader_read(struct http_source *source UNUSED, const struct http_body_sink *sink,
+                        void *arg)
+{
+    reading.sink = sink;
+    reading.arg = arg;
+}
+
+struct http_source *reader_new(const struct reader_spec *spec UNUSED)
+{
+    static struct http_source source = {.read = reader_read};
+    return &source;
+}
+
+void reader_free(struct http_source *source UNUSED)
+{
 }
 
 static void setup(void)
@@ -417,28 +440,38 @@ START_TEST(overwriting_that_fails_keeps_the_old_value)
 }
 END_TEST
 
-/* Its hidden value is deleted first. Where no copy is left the new version is the key's first,
- * which minikeyvalue can read; where one is, it has a later generation than the tombstone. */
+/* The new object is staged, and then copied to generation 0, which minikeyvalue can read. It keeps
+ * its staged generation if a hidden replica is left (1), if it cannot be read back (2), or if the
+ * copy fails (3). */
 START_TEST(an_unlinked_key_is_written_anew)
 {
     index_holds("DELETED" OLD_VALUE, ""); /* and needs no --overwrite */
-    start();
-    index_commits();
-    volumes_answer(_i == 0 ? "204 204 404" : "204 204 -");
-    if (_i == 1) {
-        index_commits(); /* who is asked to keep the tombstone */
-        volumes_all_answer("204");
-    }
-    index_commits();
-    trace[0] = 0;
+    start_body();
     send_value();
+    ck_index("DELETED" OLD_VALUE, NEW_INTENT);
     upload_ends(ST_OK, "SSSUU");
     index_commits();
-    if (_i == 0)
+    volumes_answer(_i == 1 ? "204 204 -" : "204 204 404");
+    if (_i != 1) {
+        index_commits();
+        ck_assert_str_eq(uploads.rep->path, "/54/a9/L2s=");
+        ck_assert_str_eq(uploads.rep->expected, FAKE_MD5);
+        ck_assert_uint_eq(reading.sink->data(reading.arg, "value", 5), 5);
+        reading.sink->end(reading.arg, _i == 2 ? ST_UNAVAILABLE : ST_OK);
+    }
+    if (_i == 0 || _i == 3)
+        upload_ends(_i ? ST_NO_SPACE : ST_OK, _i ? "FFFFF" : "SSSUU");
+    index_commits();
+    ck_assert_str_eq(fake_index.event, "put:5");
+    if (_i == 0) {
+        volumes_all_answer("204");
+        index_commits();
         ck_index("HASH" FAKE_MD5 "v1:1,v2:1,v3:1", "");
-    else
+    } else {
         ck_index("L1 live 1700000000 larder " FAKE_MD5 " v1:1,v2:1,v3:1",
-                 "W1;tombstone 0;garbage 0 mkv v3:1;holder v1:1;holder v2:1;holder v3:1;");
+                 _i == 1 ? "W1;garbage 0 mkv v3:1;" : INTENT);
+    }
+    ck_assert_uint_eq(client.answers, 1);
 }
 END_TEST
 
@@ -509,7 +542,7 @@ int main(void)
                                    {too_few_copies_are_noted, 1},
                                    {overwriting_leaves_the_old_value_to_its_readers, 1},
                                    {overwriting_that_fails_keeps_the_old_value, 3},
-                                   {an_unlinked_key_is_written_anew, 2},
+                                   {an_unlinked_key_is_written_anew, 4},
                                    {a_deleted_key_keeps_its_tombstone, 1},
                                    {what_an_earlier_put_left_stays_known, 1},
                                    {the_intent_cannot_be_saved, 2},
