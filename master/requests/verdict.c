@@ -205,10 +205,13 @@ static void look_at_cluster(struct master *master, struct verdict *verdict)
     char trouble[ETCD_TROUBLE_MAX];
     const char *empty = st ? cluster_why_void(cluster) : NULL;
     bool silent = st && !cluster_hears_etcd(cluster);
+    enum verdict_effect unusable = master->config->stale_reads ? VERDICT_WRITES : VERDICT_ALL;
     if (empty)
         verdict_add(verdict, VERDICT_ALL, "Ask another master", "%s", empty);
+    else if (st && etcd_trouble(trouble) && !strcmp(trouble, ETCD_EMPTIED))
+        verdict_add(verdict, unusable, ETCD_EMPTIED_ADVICE, ETCD_EMPTIED);
     else if (silent)
-        verdict_add(verdict, master->config->stale_reads ? VERDICT_WRITES : VERDICT_ALL,
+        verdict_add(verdict, unusable,
                     "Look whether a majority of etcd's nodes is up. GETs with ?stale are answered "
                     "meanwhile",
                     "%s", etcd_trouble(trouble) ? trouble : "etcd has not answered lately");
