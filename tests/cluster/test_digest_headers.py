@@ -63,7 +63,8 @@ class DigestTest(S3Test):
     def test_every_digest_counts(self):
         self.upload_to_both(BODY, {"Content-Digest": digest(BODY) + "," + digest(b"x", "sha-512")})
         self.upload_to_both(BODY, {"Content-Digest": digest(b"x"), "Repr-Digest": digest(BODY)})
-        self.upload_to_both(BODY, {"Content-Digest": digest(BODY), "Digest": "adler32=1"}, says="cannot verify")
+        self.upload_to_both(BODY, {"Content-Digest": digest(BODY), "Digest": "adler32=1"},
+                            says="cannot verify")
 
     def test_malformed(self):
         for value in ("sha-256", "sha-256=", "sha-256=:AAAA:", digest(BODY)[:-1], digest(BODY) + "x"):
@@ -88,14 +89,16 @@ class DigestTest(S3Test):
         self.ok(self.s3.put(key, BODY, {"Repr-Digest": digest(BODY)}, uploadId=upload, partNumber=1))
         self.refused(self.s3.complete(key, upload, [BODY], wrong), 400, "BadDigest")
         self.expect(self.s3.head(key), 404)
-        self.ok(self.s3.complete(key, upload, [BODY], {"Content-Digest": digest(parts_document([(1, BODY)]))}))
+        self.ok(self.s3.complete(key, upload, [BODY],
+                                 {"Content-Digest": digest(parts_document([(1, BODY)]))}))
         self.has(key, BODY)
 
     def test_copies(self):
         source, key, wrong = self.b + "/source", self.b + "/copy", {"Repr-Digest": digest(b"x")}
         self.ok(self.s3.put(source, BODY))
         self.refused(self.s3.copy(source, key, wrong), 400, "BadDigest")
-        self.refused(self.s3.copy(source, key, wrong, uploadId=self.upload(key), partNumber=1), 400, "BadDigest")
+        self.refused(self.s3.copy(source, key, wrong, uploadId=self.upload(key), partNumber=1),
+                     400, "BadDigest")
         self.expect(self.native.put(key, b"", wrong, **{"from": source}), 400)
         self.expect(self.s3.head(key), 404)
         self.expect(self.native.put(key, b"", {"Content-Digest": digest(b"")}, **{"from": source}), 201)

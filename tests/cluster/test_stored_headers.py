@@ -16,7 +16,8 @@ class StoredHeadersTest(ClusterTest):
 
     def test_a_copy_takes_the_headers_of_the_request(self):
         c, source = self.cluster, self.key()
-        self.expect(c.put(source, "v", Content_Type="text/css", Cache_Control="public", Content_Language="de"), 201)
+        self.expect(c.put(source, "v", Content_Type="text/css", Cache_Control="public",
+                          Content_Language="de"), 201)
         query = "from=" + source
         self.expect(c.request("PUT", "/new", b"", {"Content-Type": "image/png", "cache-control": "private"},
                               query), 201)
@@ -39,9 +40,11 @@ class StoredHeadersTest(ClusterTest):
         self.assertEqual(self.headers_of("/lines")[1], "max-age=60, private")
 
     def test_a_malformed_request_is_told_why(self):
-        for lines, cause in ((["Host: a", "Content-Length: 1", "Content-Length: 1"], "more than one Content-Length"),
+        for lines, cause in ((["Host: a", "Content-Length: 1", "Content-Length: 1"],
+                              "more than one Content-Length"),
                              (["Host: a", "Content-Length: +1"], "Content-Length is not a number"),
-                             (["Host: a", "Content-Length: 1", "Transfer-Encoding: chunked"], "Transfer-Encoding"),
+                             (["Host: a", "Content-Length: 1", "Transfer-Encoding: chunked"],
+                              "Transfer-Encoding"),
                              (["Host: a", "Host: b"], "one Host"), (["Content-Length: 1"], "one Host"),
                              (["Host: a", "Bad name: 1"], "header line")):
             self.assertIn(cause, self.expect(self.raw("/malformed", lines), 400).body.decode())

@@ -30,7 +30,8 @@ class UnlinkedTest(S3Test):
         key = self.hide(c, "/k")
         self.soon(lambda: c.put(key, "new", Content_MD5=md5(b"other")), 422)
         self.refused(self.s3.put(key, b"new", {"x-amz-checksum-crc32": "AAAAAQ=="}), 400, "BadDigest")
-        self.refused(self.s3.put(key, b"186a1\r\n%s\r\n0\r\n\r\n" % bytes(100001), {"Transfer-Encoding": "chunked"}),
+        self.refused(self.s3.put(key, b"186a1\r\n%s\r\n0\r\n\r\n" % bytes(100001),
+                                 {"Transfer-Encoding": "chunked"}),
                      400, "EntityTooLarge")
         self.held(key, bytes(90000)).close()
         self.wait_for_files(c, key, b"hidden")
