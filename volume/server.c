@@ -27,6 +27,7 @@
 #include "volume/disk/path.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/access_list.h"
+#include "volume/masters/lookup.h"
 #include "volume/masters/register.h"
 #include "volume/masters/shard_list.h"
 #include "volume/masters/store_name.h"
@@ -217,6 +218,7 @@ static enum status start_scrub(struct server *server)
         .all = server->service.all,
         .counters = &server->service.counters,
         .masters = server->service.masters,
+        .lookups = server->service.lookups,
         .base = config_base(server->service.config, server_port(server)),
         .period_ms = server->service.config->scrub_days * day_ms,
     };
@@ -279,8 +281,11 @@ static enum status make_masters(struct service *service)
     service->pulls = pulls_new();
     service->masters = access_list_new(&service->config->masters, own_fd);
     service->shards = shard_list_new(service->all, service->masters);
-    return service->called && service->pulls && service->masters && service->shards ? ST_OK
-                                                                                    : ST_NO_MEMORY;
+    service->lookups = lookups_new(service->masters);
+    return service->called && service->pulls && service->masters && service->shards &&
+                   service->lookups
+               ? ST_OK
+               : ST_NO_MEMORY;
 }
 
 static enum status make_memory(struct service *service)
@@ -401,6 +406,7 @@ void server_free(struct server *server)
     /* Jobs first: what they post to the loops is delivered when those are freed. */
     pool_free(server->lookers);
     pulls_free(server->service.pulls);
+    lookups_free(server->service.lookups);
     disk_queues_free(server->service.queues);
     registrar_free(server->registrar);
     loop_timer_free(server->next_look);

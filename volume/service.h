@@ -19,6 +19,7 @@ struct http_latency;
 struct http_server;
 struct loop;
 struct access_list;
+struct lookups;
 struct pulls;
 struct memory_budget;
 struct scrub;
@@ -54,6 +55,7 @@ struct service {
     struct disk_queues *queues;  /* the threads that work on disks */
     struct pulls *pulls;         /* copies that are fetched from other volumes */
     struct access_list *masters; /* who may ask for these */
+    struct lookups *lookups;     /* asks them about files without an MD5 attribute */
     struct shard_list *shards;
     struct scrub *scrub;
     struct trusted *trusted;          /* values that were verified lately: verified_cache.h */

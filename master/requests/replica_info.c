@@ -114,7 +114,6 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
 {
     struct replica *replica = malloc(sizeof *replica);
     struct json *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
-    unsigned shard;
     if (!st)
         st = replica ? parse(replica, worker->master->volumes, json) : ST_NO_MEMORY;
     json_free(json);
@@ -128,10 +127,7 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
     }
     replica->worker = worker;
     replica->req = req;
-    if (shards_find(worker->master->shards, &replica->key, &shard))
-        located(replica, ST_OK, shard);
-    else
-        shards_locate(worker, &replica->key, located, replica);
+    shards_locate(worker, &replica->key, located, replica);
 }
 
 void replica_info_start(struct worker *worker, struct http_request *req)

@@ -3,7 +3,9 @@
  *
  *   get_now      A small object that was verified recently and is still in the page cache is sent
  *                without leaving the event loop.
- *   get_open     (on the pool) Otherwise the object is opened, and the response is planned.
+ *   get_open     (on the pool) Otherwise the object is opened.
+ *   get_opened   If the file has no MD5 attribute, a master is asked for the MD5.
+ *   get_plan     (on the pool) Plans the response.
  *   get_read     (on the pool) Reads and verifies a chunk: all of a small object, by its MD5, or
  *                some blocks of a large one, by their block checksums.
  *   get_next     Sends the chunk or an empty response, or calls get_read again while missing block
@@ -28,6 +30,7 @@
 #include "common/http/http_server.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolumes.h"
+#include "volume/masters/lookup.h"
 #include "volume/requests/answer.h"
 #include "volume/requests/flow.h"
 #include "volume/scrub/scrub.h"
@@ -49,6 +52,7 @@ enum {
 struct get {
     struct flow flow;
     struct store_value value; /* its file is ours until it is -1 */
+    struct lookup lookup;     /* `found` is cleared once the file has its attributes again */
     struct answer answer;
     struct block_reader *blocks; /* only for a large object that is verified */
     struct loop_timer *retry;    /* only after CHECK_WAIT */
@@ -58,12 +62,15 @@ struct get {
     size_t from, to;             /* the part of the chunk that is still to be sent */
     uint64_t sent;               /* bytes of the response body */
     enum check_result check;     /* of the last read */
+    bool needs_lookup;           /* get_open() has left the planning until after the lookup */
     bool suspect;                /* the object is corrupt, or could not be read */
     bool started;                /* the response headers have been sent */
 };
 
 static bool get_now(struct get *get);
 static void get_open(void *arg); /* on the pool */
+static void get_opened(void *arg);
+static void get_plan(void *arg); /* on the pool */
 static void get_read(void *arg); /* on the pool */
 static void get_next(void *arg);
 static void get_wait(struct get *get);
@@ -84,7 +91,7 @@ void get_start(struct service *service, struct http_request *req, struct path *p
     atomic_fetch_add(&service->counters.gets, 1);
     enum status st = flow_admit(&get->flow, SUBVOLUME_READ, 0);
     if (st || !get_now(get))
-        flow_run(&get->flow, st, get_open, get_next);
+        flow_run(&get->flow, st, get_open, get_opened);
 }
 
 static const struct disk *get_disk(const struct get *get)
@@ -154,6 +161,13 @@ static bool get_now(struct get *get)
     return true;
 }
 
+/* Such a client compares the MD5 itself. */
+static bool declines_check(const struct get *get)
+{
+    const char *check = http_request_field(get->flow.req, "Larder-Check");
+    return check && !strcmp(check, "none");
+}
+
 /* What is not trusted any more is forgotten before anybody reads it from the disk again, so that
  * nobody takes what comes from there for verified. */
 static bool has_to_be_verified(const struct get *get)
@@ -161,7 +175,6 @@ static bool has_to_be_verified(const struct get *get)
     const struct store_value *value = &get->value;
     struct trusted *trusted = get->flow.service->trusted;
     struct trusted_file file = store_identify(value);
-    const char *check = http_request_field(get->flow.req, "Larder-Check");
     if (!get->answer.sends || !(value->attributes.md5[0] || value->attributes.broken))
         return false;
     if (trusted_has(trusted, &file)) {
@@ -171,7 +184,7 @@ static bool has_to_be_verified(const struct get *get)
         }
         trusted_remove(trusted, &file);
     }
-    return !check || strcmp(check, "none") != 0; /* that client compares the MD5 itself */
+    return !declines_check(get);
 }
 
 /* --- On the pool --- */
@@ -211,7 +224,45 @@ static void get_open(void *arg)
         get->value.fd = -1;
         return;
     }
+    get->lookup = (struct lookup){.at = &get->flow.at, .value = &get->value};
+    get->needs_lookup = lookup_is_needed(get->flow.service->lookups, &get->lookup);
+    if (!get->needs_lookup)
+        get_plan(get);
+}
+
+static void note_check(struct get *get, enum check_result check)
+{
+    get->check = check;
+    get->suspect = check == CHECK_CORRUPT || check == CHECK_UNREADABLE;
+    if (check == CHECK_CORRUPT)
+        get->flow.result = ST_NOT_FOUND;
+    else if (check == CHECK_UNREADABLE)
+        get->flow.result = ST_IO;
+    else if (check == CHECK_FAILED)
+        get->flow.result = ST_NO_MEMORY;
+    if (check == CHECK_GOOD && get->lookup.found) {
+        store_restore_attributes(&get->flow.at, &get->value);
+        get->lookup.found = false;
+    }
+}
+
+/* A response without a body still reports the size, and no attribute confirms it. A small object is
+ * therefore verified anyway. A large one is left to the scrub if the index has another size. */
+static void check_size(struct get *get)
+{
+    if (!is_large(get))
+        note_check(get, allocate_chunk(get) ? check_small(&get->flow.at, &get->value, get->chunk)
+                                            : CHECK_FAILED);
+    else if (get->lookup.other_size)
+        note_check(get, CHECK_CORRUPT);
+}
+
+static void get_plan(void *arg)
+{
+    struct get *get = arg;
     answer_plan(&get->answer, get->flow.req, &get->value);
+    if (get->lookup.found && !get->answer.sends)
+        check_size(get);
     if (!has_to_be_verified(get))
         return;
     if (is_large(get))
@@ -246,19 +297,28 @@ static enum check_result read_blocks(struct get *get)
 static void get_read(void *arg)
 {
     struct get *get = arg;
-    get->check = get->blocks ? read_blocks(get) : read_small(get);
-    get->suspect = get->check == CHECK_CORRUPT || get->check == CHECK_UNREADABLE;
+    note_check(get, get->blocks ? read_blocks(get) : read_small(get));
     if (get->check == CHECK_GOOD && !get->started)
         atomic_fetch_add(&get->flow.service->counters.reads_verified, 1);
-    else if (get->check == CHECK_CORRUPT)
-        get->flow.result = ST_NOT_FOUND;
-    else if (get->check == CHECK_UNREADABLE)
-        get->flow.result = ST_IO;
-    else if (get->check == CHECK_FAILED)
-        get->flow.result = ST_NO_MEMORY;
 }
 
 /* --- The response --- */
+
+static void get_looked_up(void *arg)
+{
+    struct get *get = arg;
+    flow_continue(&get->flow, get_plan, get_next);
+}
+
+static void get_opened(void *arg)
+{
+    struct get *get = arg;
+    if (get->needs_lookup)
+        lookup_start(get->flow.service->lookups, &get->lookup, http_request_loop(get->flow.req),
+                     get_looked_up, get);
+    else
+        get_next(get);
+}
 
 static void read_again(void *arg)
 {
@@ -289,7 +349,7 @@ static void get_next(void *arg)
         get_wait(get);
     else if (get->started)
         get_send(get, true);
-    else if (get->blocks || get->held)
+    else if (get->answer.sends && (get->blocks || get->held))
         get_send_chunk(get);
     else
         get_send_file(get);

@@ -22,6 +22,7 @@
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
+#include "volume/masters/lookup.h"
 #include "volume/values/checksum_file.h"
 #include "volume/values/checksums.h"
 
@@ -135,7 +136,12 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         if (!examine->pause(examine->arg, (uint64_t)n))
             return EXAMINE_STOPPED;
     } while (offset < value.size);
+    struct lookup lookup = {.at = examine->at, .value = &value};
+    if (examine->lookups && lookup_is_needed(examine->lookups, &lookup))
+        lookup_run(examine->lookups, &lookup);
     enum examine_result result = compare(examine, pass->md5, &value.attributes);
+    if (result == EXAMINE_GOOD && lookup.found)
+        store_restore_attributes(examine->at, &value);
     if (result == EXAMINE_GOOD && value.size > CHECKSUMS_ABOVE && value.attributes.md5[0]) {
         checksums_finish(pass->sums, value.attributes.md5);
         (void)checksum_file_commit(&pass->sums_file, examine->at, checksums_output(pass->sums));

@@ -1,6 +1,7 @@
 /*
  * Whether a value is what it was: read whole, and compared with its attributes. Blocks; any thread,
- * one buffer each. The only change on the disk is that a large object gets new block checksums.
+ * one buffer each. An intact object gets the attributes that it lacks and, if it is large, new
+ * block checksums. Nothing else is changed on the disk.
  */
 #ifndef LARDER_VOLUME_EXAMINE_H
 #define LARDER_VOLUME_EXAMINE_H
@@ -11,6 +12,8 @@
 
 #include "common/base/attr.h"
 #include "volume/values/store.h"
+
+struct lookups;
 
 enum examine_result {
     EXAMINE_GOOD,    /* or without attributes, and readable */
@@ -27,7 +30,8 @@ enum { EXAMINE_STEP = 1024 * 1024, EXAMINE_ALIGNMENT = 4096, EXAMINE_REASON = 20
 struct examine {
     /* The caller's: */
     const struct store_at *at;
-    char *buffer; /* of EXAMINE_STEP bytes, aligned to EXAMINE_ALIGNMENT */
+    struct lookups *lookups; /* may be NULL */
+    char *buffer;            /* of EXAMINE_STEP bytes, aligned to EXAMINE_ALIGNMENT */
     /* Called after each step with the bytes that were read; may wait. Nothing of the disk is open
      * then, and the buffer is free. False: give up. */
     bool (*pause)(void *arg, uint64_t bytes);

@@ -338,7 +338,11 @@ static enum examine_result check(struct lane *lane, struct part *part, const cha
     struct scrub *scrub = lane->scrub;
     const struct store_at at = at_of(scrub, part, path);
     struct subvolume *sub = subvolumes_find(at.all, at.subvolume);
-    struct examine examine = {.at = &at, .buffer = lane->buffer, .pause = pause, .arg = lane};
+    struct examine examine = {.at = &at,
+                              .lookups = scrub->options.lookups,
+                              .buffer = lane->buffer,
+                              .pause = pause,
+                              .arg = lane};
     char id[QUARANTINE_ID] = "";
     enum examine_result result = examine_value(&examine);
     enum status st = result == EXAMINE_DAMAGED ? quarantine_take(&at, &examine, id) : ST_NOT_FOUND;

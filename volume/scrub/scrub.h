@@ -13,6 +13,7 @@
 #include "common/base/attr.h"
 
 struct access_list;
+struct lookups;
 struct scrub;
 struct service_counters;
 struct subvolumes;
@@ -21,6 +22,7 @@ struct scrub_options {
     struct subvolumes *all;            /* these outlive it */
     struct service_counters *counters; /* of requests: where they go up, the scrub gives way */
     struct access_list *masters;       /* to be told of damage */
+    struct lookups *lookups;           /* NULL: files without an MD5 are only read */
     char *base;                        /* of this volume; taken over, freed also on failure */
     uint64_t period_ms;                /* 0: only rounds that are asked for */
 };

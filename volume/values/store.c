@@ -268,6 +268,41 @@ bool store_open_now(const struct store_at *at, struct trusted *trusted, struct s
     return false;
 }
 
+/* --- Restoring attributes --- */
+
+static bool write_attribute(const struct disk *disk, int fd, const char *name, const char *text)
+{
+    return !text[0] || disk->set_attribute(fd, name, text, strlen(text)) == 0;
+}
+
+/* The MD5 comes last, and nothing is synced: after a failure or a crash the file still lacks its
+ * MD5, so the master is asked again. `created` stays absent, because it decides who may change the
+ * file and whether it can be an orphan. */
+void store_restore_attributes(const struct store_at *at, const struct store_value *value)
+{
+    const struct trusted_file verified = store_identify(value);
+    struct subvolume *sub;
+    struct stat is;
+    enum status st;
+    char size[32];
+    int root = store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+    if (root < 0)
+        return;
+    const struct disk *disk = subvolume_disk(sub);
+    int fd = open_file(sub, root, at, &is, &st);
+    (void)disk->close(root);
+    if (fd < 0)
+        return;
+    const struct trusted_file now = store_identify_file(&is);
+    (void)snprintf(size, sizeof size, "%" PRIu64, value->size);
+    if (!memcmp(&now, &verified, sizeof now) &&
+        write_attribute(disk, fd, "user.larder.size", size) &&
+        write_attribute(disk, fd, "user.larder.type", value->attributes.type) &&
+        write_attribute(disk, fd, "user.larder.fields", value->fields))
+        (void)write_attribute(disk, fd, "user.larder.md5", value->attributes.md5);
+    (void)disk->close(fd);
+}
+
 /* --- Removing --- */
 
 /* By the last part of the name within its open directory. EISDIR is what Linux says of a directory;

@@ -105,6 +105,11 @@ enum status store_open(const struct store_at *at, struct store_value *value) MUS
 bool store_open_now(const struct store_at *at, struct trusted *trusted,
                     struct store_value *value) MUST_CHECK;
 
+/* Writes the MD5, size and stored headers in `value` to a file that lacked the MD5 attribute and
+ * has been verified. It does nothing if the file has changed since it was opened, or cannot be
+ * written. It does not use value->fd. */
+void store_restore_attributes(const struct store_at *at, const struct store_value *value);
+
 /* Removes it, durably. ST_NOT_FOUND (that, too, is durable); ST_CONFLICT for a directory;
  * ST_NOT_WRITER. */
 enum status store_delete(const struct store_at *at) MUST_CHECK;

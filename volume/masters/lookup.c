@@ -1,0 +1,260 @@
+#include "volume/masters/lookup.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/log.h"
+#include "common/base/table.h"
+#include "common/format/meta.h"
+#include "common/format/name.h"
+#include "common/format/scheme.h"
+#include "common/http/http_fetch.h"
+#include "volume/disk/subvolume.h"
+#include "volume/disk/subvolumes.h"
+#include "volume/masters/access_list.h"
+
+enum {
+    THREADS = 8,
+    TIMEOUT_MS = 2500,     /* less than the time that another volume server waits for a copy */
+    QUEUED_MAX_MS = 10000, /* then the reader gets the file without a lookup */
+    SKIP_MASTER_MS = 10000,
+    SKIP_FILE_MS = 60000,
+    SKIPS = 64 * 1024,
+    REDIRECTS = 5,
+    URL_SIZE = 1024
+};
+
+struct lookups {
+    struct access_list *masters;
+    struct pool *pool;
+    pthread_mutex_t lock; /* guards the rest */
+    struct http_fetcher *idle[THREADS];
+    unsigned idle_count;
+    /* Files without a known MD5, and masters that hang or do not support the request. A new entry
+     * replaces the one in its slot, which only costs another request. */
+    struct skip {
+        uint64_t hash, until_ms;
+    } skips[SKIPS];
+};
+
+struct lookups *lookups_new(struct access_list *masters)
+{
+    struct lookups *all = calloc(1, sizeof *all);
+    if (!all)
+        return NULL;
+    (void)pthread_mutex_init(&all->lock, NULL);
+    all->masters = masters;
+    all->pool = pool_new(THREADS, THREADS);
+    if (all->pool)
+        return all;
+    lookups_free(all);
+    return NULL;
+}
+
+void lookups_free(struct lookups *all)
+{
+    if (!all)
+        return;
+    pool_free(all->pool);
+    while (all->idle_count)
+        http_fetcher_free(all->idle[--all->idle_count]);
+    (void)pthread_mutex_destroy(&all->lock);
+    free(all);
+}
+
+/* --- What is not asked again for a while --- */
+
+static void skip(struct lookups *all, uint64_t hash, unsigned ms)
+{
+    (void)pthread_mutex_lock(&all->lock);
+    all->skips[hash % SKIPS] = (struct skip){hash, loop_now_ms() + ms};
+    (void)pthread_mutex_unlock(&all->lock);
+}
+
+static bool is_skipped(struct lookups *all, uint64_t hash)
+{
+    (void)pthread_mutex_lock(&all->lock);
+    struct skip entry = all->skips[hash % SKIPS];
+    (void)pthread_mutex_unlock(&all->lock);
+    return entry.hash == hash && loop_now_ms() < entry.until_ms;
+}
+
+static uint64_t hash_file(const struct store_value *value)
+{
+    const struct trusted_file file = store_identify(value);
+    return hash_bytes(0, (const char *)&file, sizeof file);
+}
+
+bool lookup_is_needed(struct lookups *all, const struct lookup *lookup)
+{
+    const struct store_attributes *attributes = &lookup->value->attributes;
+    struct subvolume_report disk;
+    if (attributes->md5[0] || attributes->broken || is_skipped(all, hash_file(lookup->value)))
+        return false;
+    subvolume_report(subvolumes_find(lookup->at->all, lookup->at->subvolume), &disk);
+    return !disk.no_attributes;
+}
+
+/* --- The request --- */
+
+static struct http_fetcher *take_fetcher(struct lookups *all)
+{
+    (void)pthread_mutex_lock(&all->lock);
+    struct http_fetcher *fetcher = all->idle_count ? all->idle[--all->idle_count] : NULL;
+    (void)pthread_mutex_unlock(&all->lock);
+    return fetcher ? fetcher : http_fetcher_new();
+}
+
+/* Keeps its connections open for the next lookup. */
+static void return_fetcher(struct lookups *all, struct http_fetcher *fetcher)
+{
+    (void)pthread_mutex_lock(&all->lock);
+    bool kept = fetcher && all->idle_count < THREADS;
+    if (kept)
+        all->idle[all->idle_count++] = fetcher;
+    (void)pthread_mutex_unlock(&all->lock);
+    if (!kept)
+        http_fetcher_free(fetcher);
+}
+
+/* Returns the HTTP status, or 0 if there is no response. A master that refuses the connection or
+ * returns 503 is not skipped: asking it costs little, and it may be back for the next reader. */
+static int send_to(struct lookups *all, struct http_fetcher *fetcher, const char *url,
+                   const struct buf *body)
+{
+    static const char *const fields[] = {"Content-Type: application/json", NULL};
+    const struct http_call_spec spec = {.method = "PUT",
+                                        .url = url,
+                                        .fields = fields,
+                                        .has_body = true,
+                                        .body_length = (int64_t)body->len,
+                                        .body = body->data,
+                                        .name_timeout_ms = TIMEOUT_MS,
+                                        .timeout_ms = TIMEOUT_MS};
+    size_t len = strcspn(url, "?"); /* without the ticket of a redirect */
+    uint64_t hash = hash_bytes(0, url, len), began = loop_now_ms();
+    if (is_skipped(all, hash))
+        return 0;
+    int status = http_fetch(fetcher, &spec) ? 0 : http_fetch_status(fetcher);
+    bool hangs = !status && loop_now_ms() - began >= TIMEOUT_MS / 4;
+    if (hangs || status == 401 || status == 403 || status == 404) {
+        skip(all, hash, SKIP_MASTER_MS);
+        log_event(LOG_WARN, "lookup",
+                  "url=%.*s status=%d error=\"files without an MD5 attribute are not verified, "
+                  "because the master does not describe them\" advice=\"check that it responds, "
+                  "has the same --secret, and is not an older release\"",
+                  (int)len, url, status);
+    }
+    return status;
+}
+
+/* Follows the redirects to the key's shard and to its leader. */
+static int ask(struct lookups *all, struct http_fetcher *fetcher, const struct buf *body)
+{
+    char master[ACCESS_LIST_ADDRESS], url[URL_SIZE];
+    if (!access_list_living(all->masters, master))
+        return 0;
+    (void)snprintf(url, sizeof url, "%s%s/admin/replica-info", url_scheme(), master);
+    for (unsigned i = 0;; i++) {
+        int status = send_to(all, fetcher, url, body);
+        const char *location = status == 307 ? http_fetch_field(fetcher, "Location") : NULL;
+        if (!location || i == REDIRECTS)
+            return status;
+        (void)snprintf(url, sizeof url, "%s", location);
+    }
+}
+
+/* Attributes that the file still has take precedence. */
+static bool take_headers(struct store_value *value, const char *text)
+{
+    struct buf copy = BUF_INIT, kept = BUF_INIT;
+    buf_adds(&copy, text);
+    char *at = buf_ok(&copy) ? copy.data : NULL;
+    for (const char *name, *line; at && kept_fields_next(&at, &name, &line);) {
+        if (strcmp(name, "Content-Type") != 0)
+            (void)kept_fields_add(&kept, name, line);
+        else if (!value->attributes.type[0] && store_is_field_value(line))
+            (void)snprintf(value->attributes.type, sizeof value->attributes.type, "%s", line);
+    }
+    if (!value->fields[0])
+        (void)snprintf(value->fields, sizeof value->fields, "%s", buf_text(&kept));
+    value->attributes.has_fields = value->fields[0];
+    bool complete = buf_ok(&copy) && buf_ok(&kept);
+    buf_free(&copy);
+    buf_free(&kept);
+    return complete;
+}
+
+static void take_response(struct lookup *lookup, const char *text, uint64_t generation)
+{
+    char line[MD5_HEX + 1] = "", md5[MD5_HEX + 1];
+    struct meta meta;
+    if (strcspn(text, "\n") != MD5_HEX || !text[MD5_HEX])
+        return;
+    memcpy(line, text, MD5_HEX);
+    if (md5_parse(line, md5))
+        return;
+    if (meta_look(&meta, text + MD5_HEX + 1, generation, md5)) {
+        if (!take_headers(lookup->value, meta.fields))
+            return;
+        lookup->other_size = meta.size != lookup->value->size;
+    }
+    memcpy(lookup->value->attributes.md5, md5, sizeof md5);
+    lookup->found = true;
+}
+
+void lookup_run(struct lookups *all, struct lookup *lookup)
+{
+    const struct store_at *at = lookup->at;
+    char disk[PATH_SUBVOLUME_NAME];
+    struct buf body = BUF_INIT;
+    struct key key;
+    uint64_t generation;
+    enum naming naming;
+    size_t len;
+    if (name_parse(at->file, strlen(at->file), &key, &generation, &naming))
+        return;
+    path_subvolume_name(at->subvolume, disk);
+    buf_addf(&body, "{\"id\":\"%s\",\"place\":\"%s%s\",\"path\":", subvolumes_id(at->all),
+             disk[0] ? "/" : "", disk);
+    json_add_string(&body, at->file, strlen(at->file));
+    buf_adds(&body, "}\n");
+    struct http_fetcher *fetcher = take_fetcher(all);
+    int status = fetcher && buf_ok(&body) ? ask(all, fetcher, &body) : 0;
+    if (status == 200)
+        take_response(lookup, http_fetch_body(fetcher, &len), generation);
+    else if (status == 204)
+        skip(all, hash_file(lookup->value), SKIP_FILE_MS);
+    return_fetcher(all, fetcher);
+    buf_free(&body);
+}
+
+static void run_queued(void *arg)
+{
+    struct lookup *lookup = arg;
+    if (loop_now_ms() - lookup->queued_ms < QUEUED_MAX_MS)
+        lookup_run(lookup->all, lookup);
+}
+
+static void finished(void *arg)
+{
+    const struct lookup *lookup = arg;
+    lookup->done(lookup->arg);
+}
+
+/* The queue is bounded by the number of requests that the server has admitted. */
+void lookup_start(struct lookups *all, struct lookup *lookup, struct loop *loop,
+                  void (*done)(void *arg), void *arg)
+{
+    lookup->all = all;
+    lookup->queued_ms = loop_now_ms();
+    lookup->done = done;
+    lookup->arg = arg;
+    lookup->job =
+        (struct pool_job){.run = run_queued, .done = finished, .arg = lookup, .loop = loop};
+    pool_continue(all->pool, &lookup->job);
+}

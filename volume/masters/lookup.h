@@ -1,0 +1,46 @@
+/*
+ * Asks a master what an object file without an MD5 attribute should contain (larder-design(7),
+ * 'Missing attributes'). All functions may be called on any thread.
+ */
+#ifndef LARDER_VOLUME_LOOKUP_H
+#define LARDER_VOLUME_LOOKUP_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/pool.h"
+#include "volume/values/store.h"
+
+struct access_list;
+struct lookups;
+
+struct lookup {
+    /* Set by the caller: */
+    const struct store_at *at;
+    struct store_value *value; /* gets the MD5 and the stored headers that it lacks */
+    /* The result: */
+    bool found;
+    bool other_size; /* The index has a different size, which it may have from a bad replica. */
+    /* Private: */
+    struct lookups *all;
+    uint64_t queued_ms;
+    struct pool_job job;
+    void (*done)(void *arg);
+    void *arg;
+};
+
+/* `masters` must outlive the result. Returns NULL if memory or threads run out. */
+struct lookups *lookups_new(struct access_list *masters) MUST_CHECK;
+/* Waits for the lookups that were started. NULL is allowed. */
+void lookups_free(struct lookups *all);
+
+/* Returns true if the file has no MD5 and a master may know it. It does not block. */
+bool lookup_is_needed(struct lookups *all, const struct lookup *lookup) MUST_CHECK;
+/* Asks a master, and blocks for a few seconds at most. It does not touch the file. */
+void lookup_run(struct lookups *all, struct lookup *lookup);
+/* Does the same on a thread that serves no disk, and then calls `done` on `loop`. */
+void lookup_start(struct lookups *all, struct lookup *lookup, struct loop *loop,
+                  void (*done)(void *arg), void *arg);
+
+#endif
