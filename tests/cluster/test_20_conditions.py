@@ -75,6 +75,9 @@ class ConditionsTest(ClusterTest):
         self.tags(key)
 
     def test_tags_of_values_without_md5(self):
+        # The index must lack the MD5 too, or the volume servers would get it from there.
+        self.cluster = self.new_cluster(volumes=3, master_options=["--overwrite", "--no-md5sum"])
+        self.addCleanup(delattr, self, "cluster")
         c, key = self.cluster, self.key()
         self.expect(c.put(key, "first"), 201)
         for volume in c.volumes:

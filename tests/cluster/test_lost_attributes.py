@@ -2,6 +2,8 @@
 import json
 import os
 import random
+import shutil
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -131,6 +133,33 @@ class SingleReplicaTest(AttributesTest):
             self.assertTrue(response.status >= 500 or b"<Error>" in response.body[:200], (i, response.status))
         self.expect(self.s3.get(target), 404)
         self.has(self.stripped(c, "intact", LARGE)[0], LARGE, HEADERS)
+
+    def test_a_file_that_cannot_be_changed_is_verified(self):
+        c = self.store(volumes=1)
+        for name, data in (("small", SMALL), ("large", LARGE)):
+            _, (good,) = self.stripped(c, "good-" + name, data)
+            _, (bad,) = self.stripped(c, "bad-" + name, data)
+            flip_in_file(bad, 5000)
+            if subprocess.run(["chattr", "+i", good, bad], capture_output=True, check=False).returncode:
+                self.skipTest("chattr +i is not available")
+            self.addCleanup(subprocess.run, ["chattr", "-i", good, bad], check=True)
+            for _ in range(2):
+                response = self.ok(fetch("GET", url_of(c, good)))
+                self.assertTrue(response.body == data)
+                self.assertEqual({name: response.headers.get(name) for name in HEADERS}, HEADERS)
+                self.expect(fetch("GET", url_of(c, bad), follow=False), 302, 404)
+
+    def test_a_restored_index_is_not_used(self):
+        c = self.store(volumes=1)
+        _, (path,) = self.stripped(c, "object", SMALL)
+        self.assertEqual(c.larder("backup", c.path("backup")).returncode, 0)
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        self.assertEqual(c.larder("restore", c.path("backup"), c.path("index"), master=False).returncode, 0)
+        c.start_master(ready=False)
+        flip_in_file(path, 5000)  # It stands for a newer object under the same name.
+        self.ok(fetch("GET", url_of(c, path), follow=False))
+        self.assertEqual(attributes(path), {})
 
     def test_a_frozen_master_delays_only_the_first_reads(self):
         c = self.store(volumes=1)
