@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import minikeyvalue
 from access import Secret
-from harness import SLOW, fetch, md5, mkv_path, placement, poll
-from s3 import MIB, S3Test, files_of
+from harness import SLOW, Cluster, fetch, md5, mkv_path, placement, poll, start_together
+from s3 import MIB, S3Test, files_of, with_door
 from shards import Shards
 from test_12_reads import flip_in_file
 
@@ -22,8 +22,11 @@ HEADERS = {"content-type": "text/x-kept", "x-amz-meta-colour": "red"}
 def strip(*paths):
     """Leaves the files as `cp -r` would."""
     for path in paths:
+        before = os.stat(path)
         for name in os.listxattr(path):
             os.removexattr(path, name)
+        while os.stat(path).st_ctime_ns == before.st_ctime_ns:  # The clock of files is coarse.
+            os.chmod(path, before.st_mode)
 
 
 def attributes(path):
@@ -43,7 +46,19 @@ def url_of(c, path):
     return volume.url + path[len(volume.dir):]
 
 
+def start(c):
+    """Starts a cluster whose volume servers know their master, and scrub only on demand."""
+    for volume in c.volumes:
+        volume.argv += ["--master", c.url, "--base", volume.url, "--scrub-days", "0"]
+    start_together(c.volumes)
+    c.start_master()
+    return c
+
+
 class AttributesTest(S3Test):
+    def new_cluster(self, **options):
+        return start(super().new_cluster(start=False, **options))
+
     def stripped(self, c, name, data):
         """Stores an object, removes the attributes of all replicas, and returns its key and files."""
         key = self.b + "/" + name
@@ -62,16 +77,20 @@ class AttributesTest(S3Test):
 class ReplicasTest(AttributesTest):
     SHARED = True
 
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = start(Cluster(start=False, **with_door()))
+
     def test_a_read_restores_the_attributes(self):
-        for name, data, method in (("small", SMALL, "GET"), ("large", LARGE, "GET"), ("empty", b"", "HEAD"),
-                                   ("head", SMALL, "HEAD")):
+        for name, data, method in (("small", SMALL, "GET"), ("large", LARGE, "GET"),
+                                   ("empty", b"", "HEAD"), ("head", SMALL, "HEAD")):
             _, (path, *_) = self.stripped(self.cluster, name, data)
             modified = os.stat(path).st_mtime_ns
             response = self.ok(fetch(method, url_of(self.cluster, path), follow=False))
             self.assertTrue(response.body == (data if method == "GET" else b""))
             self.assertEqual({name: response.headers.get(name) for name in HEADERS}, HEADERS)
-            self.assertEqual(attributes(path), {"md5": md5(data), "size": str(len(data)), "type": "text/x-kept",
-                                                "fields": "x-amz-meta-colour: red\n"})
+            self.assertEqual(attributes(path), {"md5": md5(data), "size": str(len(data)),
+                                                "type": "text/x-kept", "fields": "x-amz-meta-colour: red\n"})
             self.assertEqual(os.stat(path).st_mtime_ns, modified)
 
     def test_a_reader_of_a_bad_replica_gets_another(self):
@@ -84,7 +103,8 @@ class ReplicasTest(AttributesTest):
                 for fields, wanted in (({}, data), ({"Range": "bytes=4000-5999"}, data[4000:6000])):
                     key, (path, *_) = self.stripped(c, "%02d-%s" % (len(objects), how), data)
                     spoil(path)
-                    response = self.expect(fetch("GET", url_of(c, path), None, fields, follow=True), 200, 206)
+                    response = fetch("GET", url_of(c, path), None, fields, follow=True)
+                    self.expect(response, 200, 206)
                     self.assertTrue(response.body == wanted, key)
                     objects.append((key, data))
         for key, data in objects:
@@ -114,7 +134,8 @@ class ReplicasTest(AttributesTest):
         question = {"id": c.admin("/admin/health", c.volumes[0])["id"], "place": "/" + disk, "path": name}
         for change, status in (({}, 200), ({"place": "/sv09"}, 204), ({"path": name + ".7"}, 204),
                                ({"id": "0" * 32}, 503), ({"id": ""}, 400), ({"path": "x"}, 400)):
-            self.expect(fetch("PUT", c.url + "/admin/replica-info", json.dumps(question | change).encode()), status)
+            body = json.dumps(question | change).encode()
+            self.expect(fetch("PUT", c.url + "/admin/replica-info", body), status)
 
 
 class SingleReplicaTest(AttributesTest):
@@ -155,7 +176,8 @@ class SingleReplicaTest(AttributesTest):
         self.assertEqual(c.larder("backup", c.path("backup")).returncode, 0)
         c.master.stop()
         shutil.rmtree(c.path("index"))
-        self.assertEqual(c.larder("restore", c.path("backup"), c.path("index"), master=False).returncode, 0)
+        restored = c.larder("restore", c.path("backup"), "--db", c.path("index"), master=False)
+        self.assertEqual(restored.returncode, 0, restored)
         c.start_master(ready=False)
         flip_in_file(path, 5000)  # It stands for a newer object under the same name.
         self.ok(fetch("GET", url_of(c, path), follow=False))
@@ -177,12 +199,14 @@ class SingleReplicaTest(AttributesTest):
 
 class OtherStoresTest(AttributesTest):
     def test_minikeyvalue(self):
-        c = self.new_cluster(volumes=2, start=False)
+        c = S3Test.new_cluster(self, volumes=2, start=False)
         records, paths = {}, {}
-        for key, known in ((b"/corrupt", SMALL), (b"/truncated", SMALL), (b"/a???", SMALL), (b"/no-md5", None)):
+        for key, known in ((b"/corrupt", SMALL), (b"/truncated", SMALL), (b"/a???", SMALL),
+                           (b"/no-md5", None)):
             places = placement(key, c.names(), c.subvolumes)[:2]
             records[key] = minikeyvalue.record(places, known)
-            paths[key] = [c.volume_of(place).dir + "/" + place.partition("/")[2] + mkv_path(key) for place in places]
+            paths[key] = [c.volume_of(place).dir + "/" + place.partition("/")[2] + mkv_path(key)
+                          for place in places]
             for path in paths[key]:
                 os.makedirs(os.path.dirname(path), exist_ok=True)
                 with open(path, "wb") as file:
@@ -190,12 +214,8 @@ class OtherStoresTest(AttributesTest):
         minikeyvalue.write_index(c.path("index"), records)
         flip_in_file(paths[b"/corrupt"][0], 5000)
         os.truncate(paths[b"/truncated"][0], 500)
-        for volume in c.volumes:
-            volume.start()
-        c.start_master()
+        start(c)
         poll("the master trusts its index", 30 * SLOW, lambda: c.get("/absent").status == 404)
-        poll("the volume servers know the master", 30 * SLOW,
-             lambda: all(c.admin("/admin/health", volume)["master"] for volume in c.volumes))
         for key, (path, _) in paths.items():
             url = url_of(c, path).replace("+", "%2B")
             self.assertTrue(self.ok(fetch("GET", url, follow=True)).body == SMALL, key)
