@@ -40,6 +40,9 @@ const char *http_fetch_why(const struct http_fetcher *fetcher);
 int http_fetch_status(const struct http_fetcher *fetcher);
 /* A header of the answer, in any case of letters; NULL without it. The first of several. */
 const char *http_fetch_field(const struct http_fetcher *fetcher, const char *name);
+/* Calls `fn` for each header of the response. */
+void http_fetch_each_field(const struct http_fetcher *fetcher,
+                           void (*fn)(void *arg, const char *name, const char *value), void *arg);
 /* The body, with a NUL behind it; "" where `write` took it. Belongs to the fetcher. */
 const char *http_fetch_body(const struct http_fetcher *fetcher, size_t *len);
 

@@ -539,6 +539,12 @@ const char *client_field(const struct client *client, const char *name)
     return http_fetch_field(client->fetcher, name);
 }
 
+void client_each_field(const struct client *client,
+                       void (*fn)(void *arg, const char *name, const char *value), void *arg)
+{
+    http_fetch_each_field(client->fetcher, fn, arg);
+}
+
 const char *client_body(const struct client *client, size_t *len)
 {
     return http_fetch_body(client->fetcher, len);

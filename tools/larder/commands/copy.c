@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/format/kept_fields.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
@@ -18,6 +19,9 @@ enum { ANSWER_MS = 300 * 1000, BYTES_A_MS = 1000, CONDITION = 128 };
 
 static const char no_key[] = "there is no such key; a folder needs -r, a local file 'larder put'";
 static const char replaced[] = "it was replaced while it was copied; both keys stay";
+static const char other_headers[] =
+    "the destination exists with the same content but different headers, and this master runs "
+    "without --overwrite. Delete the destination with 'larder rm', and run the command again";
 
 struct copy {
     struct batch_options options;
@@ -104,11 +108,63 @@ static enum batch_result duplicate(struct batch_job *job, const struct key *to,
     return made ? BATCH_DONE : batch_not_stored(job, st, to, md5);
 }
 
-/* Of a key that had the same value already, only the index has said so. */
-static enum batch_result check_present(struct batch_job *job, const struct key *to)
+/* Appends the stored headers of an object as lines. Every line is between two line breaks. */
+static enum batch_result read_headers(struct batch_job *job, const struct key *key,
+                                      struct buf *lines)
 {
     const struct http_call_spec spec = {.method = "HEAD", .timeout_ms = ANSWER_MS};
-    enum status st = client_insist(job->client, &spec, to, "?relay");
+    enum status st = client_insist(job->client, &spec, key, "?relay");
+    if (st || client_status(job->client) != 200)
+        return batch_explain(job, st, "compare the headers of the unreadable", key);
+    const char *type = client_field(job->client, "Content-Type");
+    struct buf kept = BUF_INIT;
+    client_each_field(job->client, kept_fields_collect, &kept);
+    buf_addf(lines, "\nContent-Type: %s\n%s", type ? type : "", buf_text(&kept));
+    bool complete = buf_ok(&kept) && buf_ok(lines);
+    buf_free(&kept);
+    return complete ? BATCH_SAME : batch_fail(job, "copy", status_text(ST_NO_MEMORY));
+}
+
+/* The order of the lines does not matter. */
+static bool has_lines(const struct buf *text, const struct buf *lines)
+{
+    for (const char *at = buf_text(lines), *end; (end = strchr(at + 1, '\n')); at = end)
+        if (!memmem(text->data, text->len, at, (size_t)(end + 1 - at)))
+            return false;
+    return true;
+}
+
+/* A destination with the same bytes counts as a copy only if its headers are the same, too. */
+static enum batch_result compare_headers(struct batch_job *job, const char *doing,
+                                         const struct key *to)
+{
+    struct buf source = BUF_INIT, destination = BUF_INIT;
+    enum batch_result result = read_headers(job, &job->value->key, &source);
+    if (result == BATCH_SAME)
+        result = read_headers(job, to, &destination);
+    if (result == BATCH_SAME &&
+        !(has_lines(&source, &destination) && has_lines(&destination, &source)))
+        result = batch_fail(job, doing, other_headers);
+    buf_free(&source);
+    buf_free(&destination);
+    return result;
+}
+
+static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
+{
+    return true;
+}
+
+/* So far only the index has said that the destination has the same bytes. Its replicas may be lost,
+ * and a HEAD would not reach them, so it is read before the source is deleted. */
+static enum batch_result check_present(struct batch_job *job, const struct key *to)
+{
+    const struct http_call_spec spec = {.method = "GET", .write = discard, .stall_ms = ANSWER_MS};
+    struct buf path = BUF_INIT;
+    key_encode(&path, to->bytes, to->len);
+    buf_adds(&path, "?relay");
+    enum status st = buf_ok(&path) ? client_send(job->client, &spec, path.data) : ST_NO_MEMORY;
+    buf_free(&path);
     if (!st && client_status(job->client) == 200)
         return BATCH_DONE;
     return batch_explain(job, st, "move a value onto the unreadable", to);
@@ -147,6 +203,8 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     enum batch_result result = copy->moves ? note_tag(job, condition) : BATCH_DONE;
     if (result == BATCH_DONE)
         result = duplicate(job, &to, md5);
+    if (result == BATCH_SAME)
+        result = compare_headers(job, copy->moves ? "move" : "copy", &to);
     if (copy->moves && result == BATCH_SAME)
         result = check_present(job, &to);
     if (copy->moves && result == BATCH_DONE)
