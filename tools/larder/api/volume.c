@@ -32,6 +32,7 @@ enum {
     TRY_PAUSE_MS = 250, /* before the second try; doubled for each further one */
     CONNECT_MS = 3000,
     ANSWER_MS = 120 * 1000, /* a directory with millions of files takes its time */
+    PROMPT_MS = 10 * 1000,  /* for what a volume can tell at once */
     STALL_MS = 60 * 1000
 };
 
@@ -71,7 +72,8 @@ static enum status fetch(struct http_fetcher *fetcher, const struct http_call_sp
             anew(spec->arg);
         st = http_fetch(fetcher, spec);
         *http = st ? 0 : http_fetch_status(fetcher);
-        if (!is_passing(st, *http) || interrupt_seen() ||
+        bool frozen = st == ST_PEER_TIMEOUT && spec->timeout_ms == PROMPT_MS;
+        if (!is_passing(st, *http) || frozen || interrupt_seen() ||
             (st && failure_is_misconfiguration(http_fetch_why(fetcher))))
             break;
     }
@@ -282,6 +284,8 @@ static enum status ask(struct http_fetcher *fetcher, const char *method, const c
     const char *const fields[] = {internal[0], field, NULL};
     struct http_call_spec spec = request(method, &url);
     spec.fields = fields;
+    if (tries == TRIES_QUICK)
+        spec.timeout_ms = PROMPT_MS;
     *json = NULL;
     *http = 0;
     enum status st = buf_ok(&url) ? fetch(fetcher, &spec, NULL, tries, http, why)
@@ -384,20 +388,35 @@ static void take_answer(struct http_fetcher *fetcher, struct volume_copy *copy)
 }
 
 /* A 404 leaves *copy zeroed: there is none. */
-enum status volume_head(struct http_fetcher *fetcher, const char *place, const struct key *key,
-                        uint64_t generation, enum naming naming, struct volume_copy *copy,
-                        char *why)
+static enum status head(struct http_fetcher *fetcher, const char *place, const struct key *key,
+                        uint64_t generation, enum naming naming, unsigned timeout_ms,
+                        struct volume_copy *copy, char *why)
 {
     memset(copy, 0, sizeof *copy);
     struct buf url = BUF_INIT;
     enum status st = copy_url(&url, place, key, generation, naming);
-    const struct http_call_spec spec = request("HEAD", &url);
+    struct http_call_spec spec = request("HEAD", &url);
+    spec.timeout_ms = timeout_ms;
     int http = 0;
     st = st ? explain(&spec, st, why) : fetch_sure(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
     if (!st && http == 200)
         take_answer(fetcher, copy);
     buf_free(&url);
     return st;
+}
+
+enum status volume_head(struct http_fetcher *fetcher, const char *place, const struct key *key,
+                        uint64_t generation, enum naming naming, struct volume_copy *copy,
+                        char *why)
+{
+    return head(fetcher, place, key, generation, naming, ANSWER_MS, copy, why);
+}
+
+enum status volume_head_promptly(struct http_fetcher *fetcher, const char *place,
+                                 const struct key *key, uint64_t generation, enum naming naming,
+                                 struct volume_copy *copy, char *why)
+{
+    return head(fetcher, place, key, generation, naming, PROMPT_MS, copy, why);
 }
 
 /* A value on its way through the digest. */

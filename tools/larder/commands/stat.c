@@ -5,6 +5,7 @@
  */
 #include <inttypes.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/attr.h"
@@ -15,6 +16,7 @@
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/api/values.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
@@ -26,6 +28,7 @@ struct looked {
     char reached[INVENTORY_PLACE]; /* where it was asked for */
     struct volume_copy copy;
     bool answered;
+    bool corrupt; /* according to the index */
     char why[VOLUME_WHY];
 };
 
@@ -35,48 +38,71 @@ static void look(struct http_fetcher *fetcher, const struct inventory *volumes,
 {
     const struct record *record = &info->record;
     memset(looked, 0, sizeof *looked);
+    looked->corrupt = record->bad.corrupt & record_place_bit(record, place);
     inventory_reach(volumes, place, looked->reached);
-    looked->answered = volume_head(fetcher, looked->reached, &info->key, record->generation,
-                                   record->naming, &looked->copy, looked->why) == ST_OK;
+    looked->answered =
+        volume_head_promptly(fetcher, looked->reached, &info->key, record->generation,
+                             record->naming, &looked->copy, looked->why) == ST_OK;
+}
+
+/* Returns the size that the index has for this version, or -1 if it cannot tell. */
+static int64_t find_size(struct client *client, const struct info *info)
+{
+    struct listed value;
+    enum status st;
+    bool known = info->record.state == KEY_LIVE &&
+                 values_find(client, &info->key, &value, &st) == VALUES_FOUND &&
+                 strcmp(value.md5, info->record.md5) == 0;
+    return known ? (int64_t)value.size : -1;
+}
+
+static bool has_wrong_size(const struct looked *looked, int64_t size)
+{
+    return looked->copy.there && size >= 0 && looked->copy.size != (uint64_t)size;
 }
 
 /* "there", or what is wrong. */
-static const char *verdict(const struct looked *looked, const char *md5)
+static const char *verdict(const struct looked *looked, const char *md5, int64_t size)
 {
     if (!looked->answered)
         return "unreachable";
     if (!looked->copy.there)
         return "MISSING";
-    if (md5[0] && looked->copy.md5[0] && strcmp(md5, looked->copy.md5) != 0)
+    if (looked->corrupt || has_wrong_size(looked, size) ||
+        (md5[0] && looked->copy.md5[0] && strcmp(md5, looked->copy.md5) != 0))
         return "DAMAGED";
     return "there";
 }
 
 /* True where the copy is as it should be. */
-static bool print_copy(const struct looked *looked, const char *place, const char *md5)
+static bool print_copy(const struct looked *looked, const char *place, const char *md5,
+                       int64_t size)
 {
-    say("  %-40s %s", place, verdict(looked, md5));
+    say("  %-40s %s", place, verdict(looked, md5, size));
     if (looked->copy.there)
         say(", %" PRIu64 " bytes", looked->copy.size);
+    if (has_wrong_size(looked, size))
+        say(" instead of %" PRId64, size);
     if (strcmp(looked->reached, place) != 0)
         say(", at %s", looked->reached);
     if (!looked->answered)
         say(" (%s)", looked->why);
     say("\n");
-    return strcmp(verdict(looked, md5), "there") == 0;
+    return strcmp(verdict(looked, md5, size), "there") == 0;
 }
 
 /* Places in the order of the record, which is that of placement. */
 static bool print_copies(struct http_fetcher *fetcher, const struct inventory *volumes,
-                         const struct info *info)
+                         const struct info *info, int64_t size)
 {
     bool good = true;
     say("copies:     %zu%s\n", info->record.place_count,
         info->record.few_copies ? " (fewer than wanted)" : "");
     for (size_t i = 0; i < info->record.place_count; i++) {
         struct looked looked;
+        (void)fflush(stdout); /* The next volume may take seconds. */
         look(fetcher, volumes, info, info->record.places[i], &looked);
-        good = print_copy(&looked, info->record.places[i], info->record.md5) && good;
+        good = print_copy(&looked, info->record.places[i], info->record.md5, size) && good;
     }
     return good;
 }
@@ -148,7 +174,8 @@ static int stat_key(const char *master, const struct key *key)
             explain_missing(client, master, key);
         } else if (!st && !inventory_fetch(&volumes, client, NULL)) {
             print_record(&info);
-            if (print_copies(fetcher, volumes, &info))
+            if (print_copies(fetcher, volumes, &info, find_size(client, &info)) &&
+                info_is_visible(&info.record))
                 result = EXIT_WELL;
             print_rest(&info);
         }
@@ -180,7 +207,8 @@ static const char summary[] =
     "its\n"
     "place and what the volume says of it: 'there' and its size, 'MISSING', 'DAMAGED' "
     "(another\n"
-    "MD5 than the index has), or 'unreachable', and where the volume is reached if that is not\n"
+    "MD5 or size than the index has), or 'unreachable', and where the volume is reached if that is "
+    "not\n"
     "its name. Then, where there is any: where the copies "
     "are\n"
     "wanted, the tombstone, and copies that are to be removed.\n"

@@ -143,7 +143,7 @@ static bool can_scrub(const struct json *volume)
            !survey_is(volume, "lost") && !survey_is(volume, "foreign");
 }
 
-/* Once, and briefly: volume_scrub() waits for minutes. */
+/* Asks once, with a shorter timeout than volume_scrub() has. */
 static struct json *ask_scrub(struct http_fetcher *fetcher, const struct json *volume,
                               const char *method, unsigned ms)
 {
