@@ -191,9 +191,10 @@ static void explain(const struct fetching *fetching, enum status st, struct buf 
     else
         buf_addf(why, "%s: %s", master,
                  st == ST_CLOSED ? "stopped"
-                 : st == ST_PEER || st == ST_PEER_TIMEOUT
-                     ? "the connection breaks off again and again"
-                     : status_text(st));
+                 : st == ST_PEER_TIMEOUT
+                     ? "it does not respond; check whether it is suspended or overloaded"
+                 : st == ST_PEER ? "the connection breaks off again and again"
+                                 : status_text(st));
 }
 
 static enum status begin_anew(struct fetching *fetching)

@@ -194,7 +194,7 @@ static void copy_source_ended(void *arg, struct http_call *call, enum status st)
     if (st == ST_UNAVAILABLE || st == ST_PEER_TIMEOUT)
         volumes_failed(job->spec.worker->master->volumes, source(job));
     /* ST_CLOSED: copy_arrived() wanted no more of it. */
-    job->st = st && st != ST_CLOSED ? st : ST_PEER;
+    job->st = st && st != ST_CLOSED ? st : http_call_status(call) == 404 ? ST_NOT_FOUND : ST_PEER;
     copy_from_next(job);
 }
 

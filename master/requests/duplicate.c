@@ -49,6 +49,7 @@ struct duplicate {
     struct key key;
     struct stored original;
     struct put_order put;
+    enum reader_failure failure;
     struct buf fields, merged; /* the original's lines, and those that the copy gets */
 };
 
@@ -58,6 +59,8 @@ static void duplicate_stored(void *arg, enum status st, const char *why, const c
     char text[SHARDS_WHY];
     if (st == ST_LAGGING && !why)
         why = shards_why_untrusted(copy->worker->master->shards, text);
+    if (st == ST_UNAVAILABLE && copy->failure)
+        why = STORED_OUT_OF_REACH;
     if (!st) {
         http_reply_field(copy->req, "Content-Md5", md5);
         http_reply(copy->req, 201, NULL, 0);
@@ -107,7 +110,10 @@ static void duplicate_found(void *arg, enum status st)
     const struct reader_spec spec = {.worker = copy->worker,
                                      .request = order.request,
                                      .value = &copy->original,
-                                     .length = copy->original.meta.size};
+                                     .length = copy->original.meta.size,
+                                     .failure = &copy->failure};
+    if (st == ST_UNAVAILABLE)
+        copy->failure = READER_UNAVAILABLE;
     /* Some clients send the MD5 of every body, which is empty here. */
     if (!copy->put.md5[0] || !strcmp(copy->put.md5, MD5_OF_NOTHING))
         memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);

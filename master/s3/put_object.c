@@ -42,6 +42,7 @@ struct writing {
     struct buf fields;
     bool copies;
     struct stored original;
+    enum reader_failure failure;
     struct reader_spec range;       /* what is copied from it */
     struct stored upload;           /* the marker, if a part is copied */
     struct checksum_request named;  /* by a request without a body */
@@ -123,6 +124,8 @@ static void stored(void *arg, enum status st, const char *why, const char *md5)
     } else if (writing->kind == PART && s3_name_upload(s3, &upload) &&
                stored_exists(s3->worker, &upload) == ST_NOT_FOUND) {
         part_checked(s3, ST_NOT_FOUND);
+    } else if (st == ST_UNAVAILABLE && writing->failure) {
+        s3_fail(s3, st, STORED_OUT_OF_REACH);
     } else if (st) {
         s3_fail_writing(s3, st == ST_DIGEST && writing->copies ? ST_CORRUPT : st, why);
     } else {
@@ -315,6 +318,7 @@ static void copy(void *arg, enum status st)
     else
         st = duplicate_fields(&writing->put, of, &writing->checksum, &writing->fields);
     writing->put.original = of;
+    writing->range.failure = &writing->failure;
     writing->put.source = reader_new(&writing->range);
     store(writing, writing->put.source ? st : ST_NO_MEMORY);
 }

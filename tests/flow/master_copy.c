@@ -145,7 +145,7 @@ END_TEST
 
 START_TEST(no_source_is_good)
 {
-    static const enum status results[] = {ST_UNAVAILABLE, ST_PEER, ST_PEER, ST_CORRUPT};
+    static const enum status results[] = {ST_UNAVAILABLE, ST_NOT_FOUND, ST_NOT_FOUND, ST_CORRUPT};
     (void)start_copy();
     for (int i = 0; i < 2; i++) {
         struct http_call *call = call_to(sources[i]);

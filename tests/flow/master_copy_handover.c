@@ -84,7 +84,7 @@ START_TEST(other_kinds_of_volumes_fetch_nothing)
     loop_turns();
     ck_trace("GET:v1:1 ");
     call_ends(call_to("v1:1"), ST_OK, 404);
-    ck_assert_int_eq(ended, ST_PEER);
+    ck_assert_int_eq(ended, ST_NOT_FOUND);
 }
 END_TEST
 
