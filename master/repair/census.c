@@ -21,6 +21,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/repair/key_walk.h"
+#include "master/repair/tally.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
@@ -84,29 +85,20 @@ struct tally {
     bool doubtful, reported; /* see struct census_count */
 };
 
-/* A suspect key lacks at least one replica. The janitor cannot replace a corrupt replica of an
- * object that has no MD5. */
+/* The janitor cannot replace a corrupt replica of an object that has no MD5. */
 static struct tally count_copies(struct census *census, const struct index_cursor *at,
                                  const struct record_view *view)
 {
     struct volumes *volumes = census->worker->master->volumes;
     struct tally tally = {0};
     struct record work;
-    size_t available = 0;
     record_init(&work);
     if (find(census, &census->work, INDEX_WORK, at))
         (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
-    uint64_t suspect_ms = work.suspect && !work.since ? 1 : work.suspect ? work.since : 0;
+    struct replica_tally replicas = tally_replicas(volumes, view->places, view->place_count, &work);
     uint64_t bad = record_bad_bits(&work);
-    for (size_t i = 0; i < view->place_count; i++) {
-        if (!volume_readable(volumes_state(volumes, view->places[i])))
-            continue;
-        available++;
-        tally.copies += !(bad >> i & 1) && !volumes_in_doubt(volumes, view->places[i], suspect_ms);
-    }
-    if (work.suspect && tally.copies && tally.copies == view->place_count)
-        tally.copies--;
-    tally.doubtful = tally.copies < available;
+    tally.copies = replicas.intact;
+    tally.doubtful = replicas.intact < replicas.reachable;
     tally.reported =
         (bad && !work.suspect && !work.few_copies) || (work.bad.corrupt && !view->md5[0]);
     record_free(&work);

@@ -100,8 +100,7 @@ static void setup(void)
     answer("POST", "http://a:1/admin/scrub", 200, "{\"running\":true}");
     (void)fake_answer("http://m:1/admin/volumes", 200,
                       "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"draining\",\"kind\":\"larder\"},"
-                      "{\"name\":\"b:1\",\"state\":\"up\",\"kind\":\"plain\"},"
-                      "{\"name\":\"c:1\",\"state\":\"down\",\"kind\":\"larder\"}]}");
+                      "{\"name\":\"b:1\",\"state\":\"up\",\"kind\":\"plain\"}]}");
 }
 
 static void teardown(void)
@@ -283,6 +282,17 @@ START_TEST(an_older_volume_is_passed_over)
 }
 END_TEST
 
+START_TEST(a_volume_that_is_down_makes_the_scrub_incomplete)
+{
+    (void)fake_answer("http://m:1/admin/volumes", 200,
+                      "{\"volumes\":[{\"name\":\"c:1\",\"state\":\"down\",\"kind\":\"larder\"},"
+                      "{\"name\":\"a:1\",\"state\":\"up\",\"kind\":\"larder\"}]}");
+    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --no-wait"), EXIT_TROUBLE);
+    ck_assert_uint_eq(posts("http://a:1/admin/scrub"), 1);
+    ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 1);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {drain_waits_until_it_is_empty,
@@ -300,6 +310,7 @@ int main(void)
                                   scrub_of_one_part,
                                   damage_that_nobody_repairs_is_told,
                                   an_older_volume_is_passed_over,
+                                  a_volume_that_is_down_makes_the_scrub_incomplete,
                                   NULL};
     Suite *suite = suite_create("tool/healing");
     TCase *tcase = suite_case(suite, "healing", tests);

@@ -127,6 +127,9 @@ static enum status parse_info(const struct json *json, struct info *info)
         record->md5[0] = 0;
     record->few_copies = json_bool(json_member(json, "few"), false);
     record->suspect = json_bool(json_member(json, "suspect"), false);
+    int64_t available = json_int(json_member(json, "available"), -1);
+    info->under_replicated = available >= 0;
+    info->available = available > 0 ? (size_t)available : 0;
     const struct json *tombstone = json_member(json, "tombstone");
     record->has_tombstone = json_int(tombstone, -1) >= 0;
     if (record->has_tombstone)

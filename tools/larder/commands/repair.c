@@ -40,6 +40,7 @@ struct healing {
     struct client *client;
     uint64_t damaged; /* values that volumes laid aside, and keys that lack a copy */
     uint64_t untold;  /* of those, values that no volume could tell its master of */
+    bool incomplete;  /* a volume or disk was unavailable, so a scrub skipped it */
 };
 
 /* POSTs are answered at once; from then on /admin/status says that it is running, so the first look
@@ -180,8 +181,8 @@ static enum watch_end repair(struct healing *healing)
 /* --- scrub: the volumes --- */
 
 enum {
-    QUIET_MIN = 3,   /* looks at which it is not at it: a scrub may take a moment to begin */
-    SILENCE_MAX = 30 /* looks without an answer, each of a second or more */
+    QUIET_MIN = 3,         /* looks at which it is not at it: a scrub may take a moment to begin */
+    SILENCE_MS = 30 * 1000 /* without a response, after which a volume is given up */
 };
 
 /* What a volume has read, or all of them. */
@@ -198,12 +199,60 @@ struct figures {
 struct reading {
     const struct inventory_volume *volume;
     bool over;
-    unsigned quiet, silent; /* looks in a row: it is not at it; it did not answer */
+    unsigned quiet;         /* looks in a row at which it is not at it */
+    uint64_t silent_since;  /* 0 if it responded to the last request */
     struct figures figures; /* as it said last */
 };
 
-/* True where it is at work now; else it is said why not. */
-static bool begin_reading(struct http_fetcher *fetcher, const struct inventory_volume *volume)
+/* A foreign volume responds, but belongs to another store. */
+static bool is_unavailable(const char *state)
+{
+    return state && (!strcmp(state, "down") || !strcmp(state, "lost") || !strcmp(state, "foreign"));
+}
+
+struct disk_check {
+    struct healing *scrub;
+    const char *volume;
+};
+
+static void note_if_unavailable(void *arg, const char *disk, const struct json *json)
+{
+    const struct disk_check *check = arg;
+    const char *state = json_text(json_member(json, "state"));
+    if (!is_unavailable(state) || json_bool(json_member(json, "given_up"), false))
+        return;
+    say_error("%s%s%s is %s: it is not scrubbed", check->volume, *disk ? "/" : "", disk, state);
+    check->scrub->incomplete = true;
+}
+
+/* Names the volumes and disks that both parts of a scrub skip. Returns false if the master cannot
+ * be asked. */
+static bool note_unavailable(struct healing *scrub)
+{
+    enum status st = client_request(scrub->client, "GET", "/admin/volumes");
+    if (st || client_status(scrub->client) != 200) {
+        client_explain(scrub->client, st, "ask for the volumes", NULL);
+        return false;
+    }
+    struct json *json = client_json(scrub->client);
+    const struct json *volumes = json_member(json, "volumes");
+    for (size_t i = 0; i < json_count(volumes); i++) {
+        const struct json *volume = json_item(volumes, i);
+        const char *name = json_text(json_member(volume, "name"));
+        struct disk_check check = {scrub, name ? name : "a volume"};
+        if (is_unavailable(json_text(json_member(volume, "state"))))
+            note_if_unavailable(&check, "", volume);
+        else
+            json_each(json_member(volume, "subvolumes"), note_if_unavailable, &check);
+    }
+    json_free(json);
+    return true;
+}
+
+/* True where it is at work now; else it is said why not. A server that has no scrub at all does not
+ * make the scrub incomplete. */
+static bool begin_reading(struct healing *scrub, struct http_fetcher *fetcher,
+                          const struct inventory_volume *volume)
 {
     const char *name = volume->name;
     const char *state = volume->state;
@@ -212,9 +261,10 @@ static bool begin_reading(struct http_fetcher *fetcher, const struct inventory_v
     enum status st = ST_BAD_REQUEST;
     if (!*volume->kind || !*state) {
         return false; /* an older master's */
-    } else if (strcmp(state, "down") == 0 || strcmp(state, "lost") == 0 ||
-               strcmp(state, "foreign") == 0) { /* that one answers, and is somebody else's */
-        say_error("%s is %s: it is not scrubbed", name, state);
+    } else if (is_unavailable(state)) {
+        if (!scrub->incomplete) /* Otherwise note_unavailable() has named it. */
+            say_error("%s is %s: it is not scrubbed", name, state);
+        scrub->incomplete = true;
     } else if (strcmp(volume->kind, "larder") != 0) {
         say_error("%s is not larder's: it cannot scrub; 'larder verify --deep' reads its values",
                   name);
@@ -222,6 +272,7 @@ static bool begin_reading(struct http_fetcher *fetcher, const struct inventory_v
         say_error("%s is an older larder-volume, which cannot scrub: passed over", name);
     } else if (st) {
         say_error("%s is not scrubbed: %s", name, why);
+        scrub->incomplete = true;
     }
     json_free(json);
     return !st;
@@ -237,30 +288,33 @@ static void take_figures(struct reading *reading, const struct json *json)
     /* After the one that was asked for it goes on at its own slow pace, some day. */
     bool running = json_bool(json_member(json, "running"), false);
     bool forced = json_bool(json_member(json, "forced"), running);
-    reading->silent = 0;
+    reading->silent_since = 0;
     reading->quiet = running && forced ? 0 : reading->quiet + 1;
     reading->over = reading->quiet >= QUIET_MIN;
 }
 
 /* One that is away is taken for running for a while, then told and given up. One that does not know
  * the question any more was exchanged for an older one. */
-static void look(struct http_fetcher *fetcher, struct reading *reading)
+static void look(struct healing *scrub, struct http_fetcher *fetcher, struct reading *reading)
 {
     char why[VOLUME_WHY];
     struct json *json;
+    if (!reading->silent_since)
+        reading->silent_since = loop_now_ms();
     enum status st = volume_scrub(fetcher, reading->volume->address, false, &json, why);
     if (!st && json) {
         take_figures(reading, json);
-    } else if (++reading->silent == SILENCE_MAX || st == ST_NOT_FOUND) {
+    } else if (loop_now_ms() - reading->silent_since >= SILENCE_MS || st == ST_NOT_FOUND) {
         say_error("%s: its scrub cannot be watched any more: %s", reading->volume->name,
                   st && st != ST_NOT_FOUND ? why : "its answer is not understood");
-        reading->over = true;
+        reading->over = scrub->incomplete = true;
     }
     json_free(json);
 }
 
 /* All volumes that have begun. */
 struct readings {
+    struct healing *scrub;
     struct http_fetcher *fetcher;
     struct reading *list;
     size_t count;
@@ -280,7 +334,7 @@ static int64_t left_to_read(void *arg, const struct watch_state *state UNUSED,
         struct reading *reading = &readings->list[i];
         const struct figures *figures = &reading->figures;
         if (!reading->over)
-            look(readings->fetcher, reading);
+            look(readings->scrub, readings->fetcher, reading);
         running += !reading->over;
         sum.values += figures->values;
         sum.bytes += figures->bytes;
@@ -320,14 +374,17 @@ static enum watch_end scrub_volumes(struct healing *scrub)
     if (inventory_fetch(&volumes, scrub->client, NULL))
         return WATCH_FAILED;
     (void)inventory_volumes(volumes, &count);
-    struct readings readings = {.fetcher = http_fetcher_new(),
+    struct readings readings = {.scrub = scrub,
+                                .fetcher = http_fetcher_new(),
                                 .list = calloc(count + 1, sizeof *readings.list)};
     enum watch_end end = readings.fetcher && readings.list ? WATCH_DONE : WATCH_FAILED;
     if (end == WATCH_FAILED)
         say_error("%s", status_text(ST_NO_MEMORY));
     for (size_t i = 0; i < count && end == WATCH_DONE; i++)
-        if (begin_reading(readings.fetcher, inventory_volume(volumes, i)))
+        if (begin_reading(scrub, readings.fetcher, inventory_volume(volumes, i)))
             readings.list[readings.count++].volume = inventory_volume(volumes, i);
+    if (!readings.count && scrub->only_volumes)
+        scrub->incomplete = true; /* Nothing at all is checked. */
     if (readings.count && scrub->waits)
         end = wait_for_volumes(scrub, &readings);
     free(readings.list);
@@ -391,8 +448,8 @@ static enum watch_end wait_for_repairs(const struct healing *scrub)
  * must find. */
 static enum watch_end scrub(struct healing *scrub)
 {
-    enum watch_end end = WATCH_DONE;
-    if (!scrub->only_master)
+    enum watch_end end = note_unavailable(scrub) ? WATCH_DONE : WATCH_FAILED;
+    if (end == WATCH_DONE && !scrub->only_master)
         end = scrub_volumes(scrub);
     if (end == WATCH_DONE && !scrub->only_volumes)
         end = scrub_master(scrub);
@@ -402,7 +459,13 @@ static enum watch_end scrub(struct healing *scrub)
         say_error("interrupted; what was begun goes on in the volumes and the master");
     if (end == WATCH_DONE && !scrub->waits)
         say("the scrub has begun\n");
-    return end;
+    /* A disk may have failed in the meantime. */
+    if (end == WATCH_DONE && scrub->waits && !scrub->incomplete && !note_unavailable(scrub))
+        return WATCH_FAILED;
+    if (end != WATCH_DONE || !scrub->incomplete)
+        return end;
+    say_error("the scrub is incomplete, because it skips the volumes or disks named above");
+    return WATCH_FAILED;
 }
 
 /* --- the commands --- */
@@ -475,7 +538,8 @@ static const char scrub_summary[] =
     "waiting,\n"
     "not the scrub.\n"
     "Exit status: 0 nothing was found, or all is repaired (without --wait: it has begun), 1 not "
-    "all\nis repaired, or it was interrupted, 2 wrong usage, or the master cannot be reached.";
+    "all\nis repaired, or it was interrupted, 2 wrong usage, the master cannot be reached, or "
+    "a\nvolume or disk was skipped because it is unavailable or refused the request.";
 
 int scrub_run(int argc, char **argv)
 {

@@ -112,8 +112,8 @@ static void add_census(struct buf *out, const struct json *census)
         if (keys <= 0)
             continue;
         buf_addf(out, "\n  %zu %-16s ", i, i == 1 ? "copy" : "copies");
-        progress_number(out, (uint64_t)keys);
-        buf_addf(out, " keys%s", i < watch_number(census, "wanted") ? "   <- TOO FEW" : "");
+        progress_counts(out, "# key~", (uint64_t[]){(uint64_t)keys});
+        buf_adds(out, i < watch_number(census, "wanted") ? "   <- TOO FEW" : "");
     }
 }
 
@@ -161,7 +161,7 @@ static bool add_when(struct buf *out, const struct json *of)
 static void add_sweep(struct buf *out, const struct json *sweep)
 {
     if (add_when(out, sweep))
-        progress_counts(out, "# keys looked at, # to be repaired",
+        progress_counts(out, "# key~ looked at, # to be repaired",
                         (uint64_t[]){watch_number(sweep, "keys"), watch_number(sweep, "flagged")});
 }
 
@@ -169,7 +169,7 @@ static void add_sweep(struct buf *out, const struct json *sweep)
 static void add_audit(struct buf *out, const struct json *audit)
 {
     if (add_when(out, audit))
-        progress_counts(out, "# keys compared, # to be repaired, # files, # in no record",
+        progress_counts(out, "# key~ compared, # to be repaired, # file~, # in no record",
                         (uint64_t[]){watch_number(audit, "keys"), watch_number(audit, "suspects"),
                                      watch_number(audit, "files"), watch_number(audit, "orphans")});
 }

@@ -151,7 +151,7 @@ static void finish_json(const struct verify *verify, bool complete)
 static void finish_text(const struct verify *verify, bool complete)
 {
     struct buf text = BUF_INIT;
-    progress_counts(&text, "# keys, # files, # bytes; ",
+    progress_counts(&text, "# key~, # file~, # byte~; ",
                     (uint64_t[]){verify->keys, verify->found.files, verify->found.bytes});
     buf_adds(&text, verify->deep ? "every copy was read; " : "");
     if (verify->found.strays)

@@ -1,0 +1,133 @@
+"""A command that could not do all of its work says so, names the cause, and does not hang."""
+import json
+import os
+
+import replicas
+from access import file_with
+from harness import ClusterTest, poll
+from layout import file_path
+from s3 import S3Test, damage, files_of, text
+
+NO_REPLICA = "no intact replica"
+
+
+def run(test, c, code, *args):
+    done = c.larder(*args, timeout=60)
+    said = (done.stdout + done.stderr).decode()
+    test.assertEqual(done.returncode, code, said)
+    return said
+
+
+def files(c, key):
+    return [c.volume_of(place).dir + place[len(c.volume_of(place).address):] + file_path(key)
+            for place in c.places_with(key)]
+
+
+class CopyTest(S3Test):
+    def test_same_bytes_with_other_headers(self):
+        c = self.store(volumes=1)
+        key = self.b + "/source"
+        source = {"Content-Type": "a/b", "Cache-Control": "public", "x-amz-meta-a": "1", "x-amz-meta-b": "2"}
+        others = [{**source, name: "c/d"} for name in (*source, "x-amz-meta-c")] + [{"Content-Type": "a/b"}]
+        self.ok(self.s3.put(key, b"same", source))
+        for number, headers in enumerate(others):
+            self.ok(self.s3.put(key + str(number), b"same", headers))
+            for command in ("cp", "mv"):
+                self.assertIn("different headers", run(self, c, 1, command, key, key + str(number)))
+        self.has(key, b"same")
+        with open(c.path("source"), "wb") as file:
+            file.write(b"same")
+        run(self, c, 0, "put", "-t", "a/b", file.name, self.b + "/")
+        self.assertIn("different type", run(self, c, 1, "put", "-t", "c/d", file.name, self.b + "/"))
+        self.ok(self.s3.put(key + "-equal", b"same", dict(reversed(source.items()))))
+        run(self, c, 0, "cp", key, key + "-equal")
+        run(self, c, 0, "mv", key, key + "-equal")
+        self.expect(c.get(key), 404)
+
+    def test_a_lost_destination_does_not_replace_the_source(self):
+        c = self.new_cluster(volumes=1)
+        for key in ("/source", "/lost"):
+            self.expect(c.put(key, b"same"), 201)
+        os.unlink(*files(c, "/lost"))
+        self.assertIn("unreadable /lost", run(self, c, 1, "mv", "source", "lost"))
+        self.assertEqual(c.get("/source").body, b"same")
+
+
+class UnavailableTest(ClusterTest):
+    def test_a_volume_is_down(self):
+        c = self.new_cluster(volumes=3, replicas=2)
+        keys = ["/%d" % number for number in range(12)]
+        for key in keys:
+            self.expect(c.put(key, b"value"), 201)
+        victim = c.volume_of(c.places_with(keys[0])[0])
+        short = {key for key in keys if victim in map(c.volume_of, c.places_with(key))}
+        victim.kill()
+        poll("status counts them", 30, lambda: c.admin("/admin/status")["census"]["below"] == len(short))
+        rows = [line.split() for line in run(self, c, 0, "ls", "-l").splitlines()]
+        self.assertEqual({row[4]: row[3] for row in rows},
+                         {key: "1!" if key in short else "2" for key in keys})
+        listed = json.loads(run(self, c, 0, "ls", "--json"))["keys"]
+        self.assertEqual({entry["key"] for entry in listed if entry["few"]}, short)
+        for options in ((), ("--all",)):
+            self.assertIn(" %d left" % len(short), run(self, c, 1, "rebalance", *options))
+        for options in (("--wait", "--master-only"), ("--no-wait",)):
+            self.assertIn(victim.address + " is down", run(self, c, 2, "scrub", *options))
+
+    def test_a_disk_is_down(self):
+        c = self.new_cluster(volumes=1, subvolumes=2)
+        replicas.fill(c, 20)
+        disk = c.volumes[0].dir + "/sv01"
+        state = lambda: c.admin("/admin/volumes")["volumes"][0]["subvolumes"].get("sv01", {}).get("state")
+        os.rename(disk, c.path("away"))
+        self.addCleanup(os.rename, c.path("away"), disk)
+        poll("the disk is down", 30, lambda: state() == "down")
+        self.assertIn("/sv01 is down", run(self, c, 2, "scrub", "--wait", "--volumes-only"))
+
+    def test_volumes_refuse_the_scrub(self):
+        options = ["--secret", file_with("the-cluster-secret-of-this-test-store\n")]
+        accounts = file_with("anonymous - admin\n")
+        c = self.new_cluster(volumes=1, volume_options=options,
+                             master_options=[*options, "--credentials", accounts])
+        self.assertIn("is not scrubbed", run(self, c, 2, "scrub", "--wait", "--volumes-only"))
+
+    def test_stat_of_a_truncated_and_a_frozen_replica(self):
+        c = self.new_cluster(volumes=1)
+        self.expect(c.put("/key", b"x" * 1000), 201)
+        path = files(c, "/key")[0]
+        for name in os.listxattr(path):  # Without them, the volume cannot notice the truncation.
+            os.removexattr(path, name)
+        os.truncate(path, 500)
+        self.assertRegex(run(self, c, 1, "stat", "key"), "DAMAGED, 500 bytes instead of 1000|MISSING")
+        c.volumes[0].pause()
+        self.addCleanup(c.volumes[0].resume)
+        self.assertRegex(run(self, c, 1, "stat", "key"), "unreachable .*no answer in time")
+
+
+class LostReplicasTest(S3Test):
+    def test_an_object(self):
+        c = self.store(volumes=2)
+        for name, spoil in (("/missing", os.unlink), ("/corrupt", damage)):
+            key = self.b + name
+            self.ok(self.s3.put(key, b"some bytes"))
+            for path in files(c, key):
+                spoil(path)
+            self.assertIn(NO_REPLICA, text(self.expect(self.s3.copy(key, key + "2"), 503), "Message"))
+            self.assertIn(NO_REPLICA.encode(), c.request("PUT", key + "2", b"", query="from=" + key).body)
+            self.assertIn(NO_REPLICA.encode(), self.soon(lambda: c.request("REBALANCE", key), 503).body)
+        self.assertIn(NO_REPLICA, run(self, c, 1, "get", key))
+
+    def test_a_part(self):
+        c = self.store(volumes=2)
+        key, parts = self.b + "/joined", [os.urandom(5 << 20), b"the second part"]
+        upload = self.upload(key, parts)
+        for spoil in (os.unlink, damage):
+            for path in files_of(c, "/admin/s3/p/"):
+                if os.path.getsize(path) == len(parts[1]):
+                    spoil(path)
+            answer = self.s3.complete(key, upload, parts)
+            self.assertEqual(text(answer, "Code"), "InvalidPart")
+            self.assertRegex(text(answer, "Message"), "Part 2 has no intact replica.*Upload it again")
+            self.ok(self.s3.put(key, parts[1], uploadId=upload, partNumber=2))
+            c.wait_idle()
+        self.ok(self.s3.complete(key, upload, parts))
+        self.has(key, b"".join(parts))
