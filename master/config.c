@@ -68,7 +68,7 @@ static const struct option_spec specs[] = {
     {"md5sum", 0, OPTION_FLAG, &the.md5sum, 0, 0, NULL, NULL,
      "compute and keep MD5s (on; --no-md5sum turns it off)"},
     {"voltimeout", 0, OPTION_DURATION, &the.voltimeout_ms, 1, 600000, NULL, "TIME",
-     "a volume that is silent so long is down (1s)"},
+     "timeout for one health check; a volume is down after two in a row (1s)"},
     {"orphan-after", 0, OPTION_DURATION, &the.orphan_after_ms, 1, 0xffffffff, NULL, "TIME",
      "files in no record are removed when they are older (1h)"},
     {"down-after", 0, OPTION_DURATION, &the.down_after_ms, 1, 0xffffffff, NULL, "TIME",

@@ -40,7 +40,7 @@ static void make_table(struct config *c, struct option_spec table[OPTIONS])
         {"dir", 'd', OPTION_TEXT, &c->dir, 0, 0, NULL, "DIR",
          "where values live; made where it is missing"},
         {"master", 'm', OPTION_LIST, &c->masters, 0, 0, NULL, "HOST:PORT,...",
-         "masters to register at; readers of a missing value are sent to the first"},
+         "masters to register with; readers of a missing object are redirected to one of them"},
         {"base", 'b', OPTION_TEXT, &c->base, 0, 0, NULL, "HOST:PORT[/PATH]",
          "under which address masters and readers reach this volume (default: where it listens)"},
         {"sync", 0, OPTION_CHOICE, &c->sync, 0, 0, "full|none", "full|none",
@@ -60,7 +60,7 @@ static void make_table(struct config *c, struct option_spec table[OPTIONS])
         {"reserve", 0, OPTION_SIZE, &c->reserve, 0, 0, NULL, "SIZE",
          "new values leave so much room on each disk (default: the smaller of 1GiB and 5 %)"},
         {"scrub-days", 0, OPTION_UNSIGNED, &c->scrub_days, 0, 3650, NULL, "DAYS",
-         "in which every value is read once and compared with its MD5 (default 30; 0: never)"},
+         "days in which every object is verified once (default 30; 0: only on 'larder scrub')"},
         {"log-level", 0, OPTION_CHOICE, &c->log_level, 0, 0, "debug|info|warn|error", "LEVEL",
          "debug, info, warn or error (default info)"},
     };

@@ -3,8 +3,8 @@
  * db_lock for reading, and the database may be away (NULL) while the committer fails to open it
  * anew: then they are ST_IO.
  *
- * A record that cannot be understood was written so by no version of larder or minikeyvalue.
- * LevelDB's checksums do not let a disk do that, so it was another program, or a fault of this one.
+ * LevelDB's checksums catch corruption on the disk, so a record that cannot be parsed comes from a
+ * later release, from another program, or from a bug.
  * It is an error for whoever asks for its key, never an absence; a scan of what is to be done
  * passes it over, or one record would hide all behind it.
  */
@@ -43,9 +43,10 @@ static enum status judge(struct index *index, enum status st, const char *key, s
     key_encode(&text, key, len);
     log_event(
         LOG_ERROR, "index",
-        "event=damaged-record key=\"%s\" error=\"no version of larder wrote it so\" "
-        "advice=\"requests for it are answered 500, and its copies are not repaired: stop the "
-        "master, and have 'larder rebuild' make the index anew from the volumes\"",
+        "event=damaged-record key=\"%s\" error=\"this release of larder cannot parse the record\" "
+        "advice=\"Requests for this key fail with 500, and its replicas are not repaired. If a "
+        "later release has used this index, upgrade this master. Otherwise stop it and run "
+        "'larder rebuild'\"",
         buf_text(&text));
     buf_free(&text);
     return st;
