@@ -146,7 +146,8 @@ class SingleReplicaTest(AttributesTest):
         part = {"uploadId": self.upload(target), "partNumber": 1}
         requests = (self.s3.get, lambda key: self.s3.get(key, {"Range": "bytes=4000-5999"}),
                     lambda key: self.s3.copy(key, target), lambda key: self.s3.copy(key, target, **part),
-                    lambda key: self.s3.copy(key, target, {"x-amz-copy-source-range": "bytes=0-9999"}, **part))
+                    lambda key: self.s3.copy(key, target, {"x-amz-copy-source-range": "bytes=0-9999"},
+                                             **part))
         for i, request in enumerate(requests):
             key, (path,) = self.stripped(c, "source%d" % i, LARGE)
             flip_in_file(path, 5000)
