@@ -191,6 +191,9 @@ void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
  * index of minikeyvalue, or of a larder that knew no owners, had them on the command line alone. It
  * remembers those that it is told first, with commas between, and appends them to `out`. */
 enum status index_listed(struct index *index, const char *volumes, struct buf *out) MUST_CHECK;
+/* Writes a volume's INDEX_DISKS entry, unless it has this value already. The entry is outside the
+ * log, and the sequence number does not change. Blocks. */
+enum status index_save_disks(struct index *index, const char *volume, const char *value) MUST_CHECK;
 /* For who begins to write, of several masters: a change that begins turn `id`; and, when that is
  * committed, the term in which it is ours. */
 void index_change_turn(struct index *index, struct index_change *change,

@@ -19,6 +19,7 @@
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/format/entry.h"
+#include "common/format/placement.h"
 #include "master/index/index_state.h"
 
 enum {
@@ -274,6 +275,28 @@ enum status index_listed(struct index *index, const char *volumes, struct buf *o
     }
     (void)pthread_mutex_unlock(&index->write_lock);
     return st || buf_ok(out) ? st : ST_NO_MEMORY;
+}
+
+/* Opening a broken database again is left to the next commit. Nothing is written after
+ * index_stop(), which leaves LevelDB's log empty. */
+enum status index_save_disks(struct index *index, const char *volume, const char *value)
+{
+    char key[sizeof INDEX_DISKS + VOLUME_NAME_MAX];
+    struct buf stored = BUF_INIT;
+    (void)snprintf(key, sizeof key, INDEX_DISKS "%s", volume);
+    (void)pthread_mutex_lock(&index->lock);
+    bool ending = index->ending;
+    (void)pthread_mutex_unlock(&index->lock);
+    (void)pthread_mutex_lock(&index->write_lock);
+    enum status st = ending || index->broken || !index->db ? ST_UNAVAILABLE : ST_OK;
+    (void)load_text(index, key, &stored, &st);
+    if (!st && strcmp(buf_text(&stored), value) != 0) {
+        index_put_text(index, key, value);
+        st = index_write(index, index->options.sync);
+    }
+    (void)pthread_mutex_unlock(&index->write_lock);
+    buf_free(&stored);
+    return st;
 }
 
 /* --- who and how old it is --- */

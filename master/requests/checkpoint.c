@@ -48,8 +48,9 @@ struct checkpoint {
     struct buf entries; /* of the block at hand */
     uint64_t count;     /* of them */
     struct buf block;
-    bool started; /* the answer has begun */
-    bool last;    /* the block at hand ends it */
+    bool with_disks; /* include the INDEX_DISKS entries */
+    bool started;    /* the answer has begun */
+    bool last;       /* the block at hand ends it */
     enum status st;
 };
 
@@ -68,6 +69,7 @@ static enum status parse(struct checkpoint *checkpoint)
     size_t len;
     const char *query = http_request_query(req, &len);
     char chain[2 * MD5_SIZE + 1];
+    checkpoint->with_disks = http_request_has(req, "disks");
     long n = key_query(query, len, "id", checkpoint->id, sizeof checkpoint->id);
     if (n == -1)
         return ST_OK;
@@ -131,6 +133,11 @@ static bool take_entry(void *arg, const char *key, size_t key_len, const char *v
                        size_t value_len)
 {
     struct checkpoint *checkpoint = arg;
+    /* These entries change without a commit, and two checkpoints with the same sequence number must
+     * be equal. */
+    if (!checkpoint->with_disks && key_len >= strlen(INDEX_DISKS) &&
+        memcmp(key, INDEX_DISKS, strlen(INDEX_DISKS)) == 0)
+        return true;
     if (checkpoint->entries.len >= CHECKPOINT_BLOCK) {
         checkpoint->last = false;
         return false;

@@ -114,11 +114,24 @@ static bool is_older_copy(const struct disk_stamps *stamps, uint64_t remembered)
     return stamps->found < remembered && remembered < stamps->first;
 }
 
+/* Returns what is known of a disk since its last committed replacement. A replacement of the whole
+ * volume counts for each of its disks. */
+static struct disk_memory recall(const struct volume *volume, const struct volume_facts *facts,
+                                 size_t slot)
+{
+    const struct disk_facts *disks = facts->local.disks;
+    uint64_t replacements = disks[0].replacements + (slot ? disks[slot].replacements : 0);
+    if (volume->memory[slot].replacements == replacements)
+        return volume->memory[slot];
+    return (struct disk_memory){replacements, disks[slot].mark, disks[slot].stamp};
+}
+
 /* True if the disk was replaced, and `facts` do not say so yet. */
 static bool is_news(const struct volume *volume, const struct volume_facts *facts, size_t slot)
 {
-    return is_replacement(facts->local.disks[slot].mark, volume->marks[slot]) ||
-           is_older_copy(&volume->stamps[slot], facts->local.disks[slot].stamp) ||
+    struct disk_memory memory = recall(volume, facts, slot);
+    return is_replacement(memory.mark, volume->marks[slot]) ||
+           is_older_copy(&volume->stamps[slot], memory.stamp) ||
            (slot == 0 && facts->replaced_ms != facts->local.replaced_ms);
 }
 
@@ -148,8 +161,7 @@ bool disks_need_sweep(const struct volume *volume, const struct volume_facts *be
     for (size_t i = 0; i < VOLUME_DISKS; i++) {
         const struct disk_facts *was = &before->local.disks[i], *is = &facts->local.disks[i];
         char name[DISK_NAME];
-        bool replaced = is->unswept && (!was->unswept || is_replacement(was->mark, is->mark) ||
-                                        is_older_copy(&volume->stamps[i], was->stamp));
+        bool replaced = is->unswept && is->replacements != was->replacements;
         if (replaced)
             log_event(LOG_WARN, "volumes",
                       "volume=%s%s%s event=disk-replaced advice=\"its replicas count as missing "
@@ -162,19 +174,37 @@ bool disks_need_sweep(const struct volume *volume, const struct volume_facts *be
 
 /* A disk may already be down when the master first sees it. Its volume then reports the identity
  * that it expects. */
-static bool learn_missing(const struct volume *volume, struct volume_facts *facts)
+static uint64_t expected_mark(const struct volume *volume, size_t slot)
 {
-    bool learned = false;
-    for (size_t i = 0; volume->marks[0] && i < volume->subvolume_count; i++) {
+    for (size_t i = 0; slot && volume->marks[0] && i < volume->subvolume_count; i++) {
         const struct subvolume_report *report = &volume->subvolumes[i];
-        struct disk_facts *disk = &facts->local.disks[slot_of(report->name)];
-        if (slot_of(report->name) && report->id[0] && disk->mark < MARK_FIRST_IDENTITY &&
-            report->state == VOLUME_DOWN) {
-            disk->mark = mark_of(report->id);
-            learned = true;
-        }
+        if (report->state == VOLUME_DOWN && report->id[0] && slot_of(report->name) == slot)
+            return mark_of(report->id);
     }
-    return learned;
+    return MARK_UNKNOWN;
+}
+
+bool disks_learn(struct volumes *volumes, const char *name)
+{
+    bool changed = false;
+    (void)pthread_rwlock_wrlock(&volumes->lock);
+    struct volume *volume = volumes_by_name(volumes, name);
+    for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
+        if (is_news(volume, &volume->facts, i))
+            continue;
+        struct disk_memory memory = recall(volume, &volume->facts, i);
+        uint64_t mark = volume->marks[i];
+        if (mark == MARK_UNKNOWN && memory.mark < MARK_FIRST_IDENTITY)
+            mark = expected_mark(volume, i);
+        if (mark >= MARK_OWNED)
+            memory.mark = mark;
+        if (volume->stamps[i].last > memory.stamp)
+            memory.stamp = volume->stamps[i].last;
+        changed = changed || memcmp(&memory, &volume->memory[i], sizeof memory) != 0;
+        volume->memory[i] = memory;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return changed;
 }
 
 /* Any change that calls for a sweep raises the epoch, so a sweep of the current epoch has seen
@@ -184,26 +214,26 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_name(volumes, name);
-    bool changed = volume && learn_missing(volume, facts);
-    for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
+    bool changed = false;
+    /* The volume's own directory is last, because its count affects the other disks. */
+    for (size_t i = VOLUME_DISKS; volume && i-- > 0;) {
         struct disk_facts *disk = &facts->local.disks[i];
         uint64_t mark = volume->marks[i];
         bool replaced = is_news(volume, facts, i);
         bool swept = !replaced && disk->unswept && volumes->swept_epoch == volumes->epoch;
-        bool learned = mark >= MARK_OWNED && mark != disk->mark;
         bool back = decides && facts->given_up[i] && mark != MARK_UNKNOWN;
-        bool written = volume->stamps[i].last > disk->stamp;
-        if (replaced || learned)
+        if (replaced) {
+            disk->replacements++;
             disk->mark = mark;
-        if (replaced || written)
             disk->stamp = volume->stamps[i].last;
+        }
         if (replaced || swept)
             disk->unswept = replaced;
         if (swept)
             disk->swept_ms = loop_wall_ms();
         if (back)
             facts->given_up[i] = false;
-        changed = changed || replaced || swept || learned || written || back;
+        changed = changed || replaced || swept || back;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     facts->local.replaced_ms = facts->replaced_ms;
@@ -261,20 +291,42 @@ void disks_describe_shared(struct buf *out, const struct volume_facts *facts)
     buf_adds(out, count ? "]" : "");
 }
 
-void disks_describe_local(struct buf *out, const struct volume_facts *facts)
+/* Appends the members that the facts and the memory have in common, and leaves the object open. */
+static void begin_disk(struct buf *out, size_t slot, const struct disk_memory *disk)
 {
     char name[DISK_NAME];
+    buf_addf(out,
+             "\"%s\":{\"replacements\":%" PRIu64 ",\"mark\":\"%" PRIx64 "\",\"stamp\":%" PRIu64,
+             disks_name(slot, name), disk->replacements, disk->mark, disk->stamp);
+}
+
+void disks_describe_memory(struct volumes *volumes, const char *name, struct buf *out)
+{
+    size_t count = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_name(volumes, name);
+    for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
+        if (!volume->memory[i].mark && !volume->memory[i].stamp)
+            continue;
+        buf_addc(out, count++ ? ',' : '{');
+        begin_disk(out, i, &volume->memory[i]);
+        buf_addc(out, '}');
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    buf_adds(out, count ? "}" : "");
+}
+
+void disks_describe_local(struct buf *out, const struct volume_facts *facts)
+{
     size_t count = 0;
     if (facts->local.replaced_ms)
         buf_addf(out, ",\"replaced_seen\":%" PRIu64, facts->local.replaced_ms);
     for (size_t i = 0; i < VOLUME_DISKS; i++) {
         const struct disk_facts *disk = &facts->local.disks[i];
-        if (!disk->mark && !disk->unswept && !disk->swept_ms)
+        if (!disk->replacements)
             continue;
-        buf_addf(out, "%s\"%s\":{\"mark\":\"%" PRIx64 "\"", count++ ? "," : ",\"disks\":{",
-                 disks_name(i, name), disk->mark);
-        if (disk->stamp)
-            buf_addf(out, ",\"stamp\":%" PRIu64, disk->stamp);
+        buf_adds(out, count++ ? "," : ",\"disks\":{");
+        begin_disk(out, i, &(struct disk_memory){disk->replacements, disk->mark, disk->stamp});
         if (disk->swept_ms)
             buf_addf(out, ",\"swept\":%" PRIu64, disk->swept_ms);
         buf_adds(out, disk->unswept ? ",\"unswept\":true}" : "}");
@@ -282,15 +334,43 @@ void disks_describe_local(struct buf *out, const struct volume_facts *facts)
     buf_adds(out, count ? "}" : "");
 }
 
+static struct disk_memory parse_disk(const struct json *value)
+{
+    const char *mark = json_text(json_member(value, "mark"));
+    return (struct disk_memory){.replacements =
+                                    (uint64_t)json_int(json_member(value, "replacements"), 0),
+                                .mark = mark ? strtoull(mark, NULL, 16) : MARK_UNKNOWN,
+                                .stamp = (uint64_t)json_int(json_member(value, "stamp"), 0)};
+}
+
+static void read_memory(void *arg, const char *name, const struct json *value)
+{
+    struct volume *volume = arg;
+    if (slot_of(name) || !*name)
+        volume->memory[slot_of(name)] = parse_disk(value);
+}
+
+void disks_read_memory(struct volumes *volumes, const char *name, const char *text)
+{
+    struct json *json = json_parse(text, strlen(text), NULL);
+    (void)pthread_rwlock_wrlock(&volumes->lock);
+    struct volume *volume = volumes_by_name(volumes, name);
+    if (volume)
+        json_each(json, read_memory, volume);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    json_free(json);
+}
+
 static void read_disk(void *arg, const char *name, const struct json *value)
 {
     struct volume_facts *facts = arg;
-    const char *mark = json_text(json_member(value, "mark"));
+    struct disk_memory disk = parse_disk(value);
     size_t slot = slot_of(name);
     if (slot || !*name)
         facts->local.disks[slot] =
-            (struct disk_facts){.mark = mark ? strtoull(mark, NULL, 16) : MARK_UNKNOWN,
-                                .stamp = (uint64_t)json_int(json_member(value, "stamp"), 0),
+            (struct disk_facts){.replacements = disk.replacements,
+                                .mark = disk.mark,
+                                .stamp = disk.stamp,
                                 .swept_ms = (uint64_t)json_int(json_member(value, "swept"), 0),
                                 .unswept = json_bool(json_member(value, "unswept"), false)};
 }

@@ -1,11 +1,14 @@
 /*
  * Notices when a disk has been replaced, and remembers which disks an operator has given up.
  *
- * The index stores a mark for each disk, which is derived from the disk's identity. It also
- * stores the disk's last stamp (volume/disk/write_stamp.h). When a health check reports a different
- * mark, or stamps that show an older copy of the disk, the replicas there cannot be trusted:
+ * Each master remembers a mark for each disk, which is derived from the disk's identity, and the
+ * disk's last stamp (volume/disk/write_stamp.h). This memory is not committed, because the sequence
+ * number of an idle index must not change; disk_memory.h saves it. When a health check reports a
+ * different mark, or stamps that show an older copy of the disk, the replicas there cannot be
+ * trusted:
  *
- *   1. The new mark is stored, and the disk becomes "unswept". All its replicas count as missing.
+ *   1. The leader commits the replacement, which makes every master's memory of the disk obsolete.
+ *      The disk becomes "unswept". All its replicas count as missing.
  *   2. A sweep flags every key that has a replica there as suspect.
  *   3. The time of that sweep's end is stored. From then on, a replica there counts as missing
  *      only while its key is still suspect, and the janitor copies it again.
@@ -36,6 +39,14 @@ size_t disks_find(struct volumes *volumes, const char *text, char name[VOLUME_NA
 
 /* Returns true if the volume's last report said that this disk is missing. */
 bool disks_is_down(struct volumes *volumes, const char *name, size_t number);
+
+/* Remembers the marks and stamps of the last health check, except those of a disk whose replacement
+ * has not been committed yet. Returns true if the memory changed. */
+bool disks_learn(struct volumes *volumes, const char *name);
+/* Appends the memory of a volume's disks as JSON, or nothing if it is empty. */
+void disks_describe_memory(struct volumes *volumes, const char *name, struct buf *out);
+/* Reads that JSON into the table. An unknown volume is ignored. */
+void disks_read_memory(struct volumes *volumes, const char *name, const char *text);
 
 /* Updates `facts` from the last health check and the last sweep, and returns true if that changed
  * them. If `decides` is set, a disk that was given up and works again is taken back; of several

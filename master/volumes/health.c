@@ -26,6 +26,7 @@
 #include "master/index/index.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/claims.h"
+#include "master/volumes/disk_memory.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/members.h"
 #include "master/volumes/plain_owner.h"
@@ -69,6 +70,7 @@ struct health {
     unsigned periods;
     struct trust *trust;
     struct member_list *members;
+    struct disk_saver saver;
     struct index_change restored;    /* that the index is an older copy */
     bool leaving;                    /* disks are let go of; nobody is asked any more */
     struct index_change turn;        /* of several masters: that this one begins */
@@ -133,8 +135,11 @@ static void note_identity(struct check *check, const char *name, const char *id)
 static void note_disks(struct check *check, const char *name, struct volume_facts *facts)
 {
     struct master *master = check->health->worker->master;
-    if (check->noting || facts->removed || (facts->fresh && facts->id[0]) ||
-        !master_may_write(master) || index_restored(master->index) || index_health(master->index))
+    if (facts->removed || (facts->fresh && facts->id[0]))
+        return;
+    disk_memory_save(&check->health->saver, master, disks_learn(master->volumes, name));
+    if (check->noting || !master_may_write(master) || index_restored(master->index) ||
+        index_health(master->index))
         return;
     check->decides = !shards_active(master->shards) || shards_keep_volumes(master->shards);
     if (disks_update(master->volumes, name, check->decides, facts))

@@ -114,10 +114,10 @@ void volumes_free(struct volumes *volumes);
 enum { VOLUME_DISKS = 1 + 0x100 };
 
 struct disk_facts {
-    uint64_t mark;     /* identifies the disk that was last seen here */
-    uint64_t stamp;    /* the highest stamp that this disk has reported */
-    uint64_t swept_ms; /* unix time at which the sweep after its last replacement ended */
-    bool unswept;      /* it was replaced, and that sweep has not ended yet */
+    uint64_t replacements; /* how often a replacement of this disk was committed */
+    uint64_t mark, stamp;  /* what the disk reported when the last one was detected */
+    uint64_t swept_ms;     /* unix time at which the sweep after its last replacement ended */
+    bool unswept;          /* it was replaced, and that sweep has not ended yet */
 };
 
 /* The facts that each index keeps for itself. Shards share all the others. */

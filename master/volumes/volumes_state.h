@@ -14,6 +14,13 @@ struct layout_warning {
 
 enum { LAYOUT_WARNINGS = 2 };
 
+/* What this master has seen of a disk; see disks.h. */
+struct disk_memory {
+    uint64_t replacements; /* The memory is obsolete once the facts have a different count. */
+    uint64_t mark;         /* identifies the disk */
+    uint64_t stamp;        /* the highest stamp that it has reported */
+};
+
 struct volume {
     char name[VOLUME_NAME_MAX + 1];
     size_t name_len;
@@ -38,6 +45,7 @@ struct volume {
     size_t subvolume_count;
     uint64_t marks[VOLUME_DISKS];            /* of its disks, as last reported; see disks.h */
     struct disk_stamps stamps[VOLUME_DISKS]; /* likewise */
+    struct disk_memory memory[VOLUME_DISKS];
     struct layout_warning warnings[LAYOUT_WARNINGS];
     bool lacks_shards; /* as its last report has them */
     bool takes_batches;

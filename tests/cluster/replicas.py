@@ -33,7 +33,7 @@ def wait_recorded(cluster, masters):
     """Waits until the indexes of these masters have the identity and stamp of every disk."""
     def recorded():
         found = [stamps(volume) for volume in cluster.volumes]
-        indexes = [fetch("GET", master.url + "/admin/checkpoint?own").body for master in masters]
+        indexes = [fetch("GET", master.url + "/admin/checkpoint?own&disks").body for master in masters]
         return all(found) and all(b'"stamp":%d' % stamp in index
                                   for index in indexes for disks in found for stamp in disks)
     poll("the index has recorded all disks", 30, recorded, every=0.1)

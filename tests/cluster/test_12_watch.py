@@ -7,7 +7,6 @@ import threading
 import time
 import unittest
 
-import replicas
 from harness import (BIN, SLOW, SMALL, Client, fetch, md5, poll, quote)
 from test_08_tools import ToolTest
 
@@ -239,16 +238,6 @@ class LimitsTest(WatchTest):
         c.wait_idle()
         c.master.stop()
         poll("the watch has ended", 10, lambda: watch.ended)
-        # The master records the identities and stamps of the disks in the background, which advances
-        # the sequence. A restarted volume has its final stamps, so wait until those are recorded.
-        for volume in c.volumes:
-            volume.stop()
-            volume.start()
-        c.start_master()
-        c.wait_idle()
-        replicas.wait_recorded(c, [c.master])
-        c.master.stop()
-        c.client.close()
         c.start_master()
         now = c.admin("/admin/status")["sequence"]
         self.assertEqual(self.watch(c, since=now).status, 200)

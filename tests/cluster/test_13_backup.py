@@ -87,15 +87,12 @@ class TakingTest(BackupTest):
         for key in keys:
             self.expect(c.put(key, key), 201)
         c.wait_idle()
-        # The index records the identities and stamps of the disks in the background.
-        before = c.admin("/admin/status")["sequence"]
         path, done = self.backup(c)
         self.assertIn(b"30 keys", done.stdout)
         self.assertEqual(os.listdir(c.dir).count("backup.part"), 0)
         taken = Checkpoint(self.read(path))
         self.assertEqual(taken.keys(), keys)
-        self.assertLessEqual(before, taken.sequence)
-        self.assertLessEqual(taken.sequence, c.admin("/admin/status")["sequence"])
+        self.assertEqual(taken.sequence, c.admin("/admin/status")["sequence"])
         self.assertEqual(taken.entries[b"!msequence"], b"%d" % taken.sequence)
         self.assertEqual(taken.store, c.admin("/admin/status")["id"])
         # To standard output, the same but for its id and the chain.

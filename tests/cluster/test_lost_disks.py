@@ -30,6 +30,7 @@ class ReplacedTest(ClusterTest):
         c = self.new_cluster(volumes=3, subvolumes=2)
         objects = replicas.fill(c)
         count_below(c, 0)
+        replicas.wait_recorded(c, [c.master])
         c.master.kill()
         replace_disk(c.volumes[0], "sv00")
         c.volumes[0].start()
@@ -109,7 +110,7 @@ class ReplacedWithMastersTest(MastersTest):
         c = self.new_masters(masters=2, volumes=3, subvolumes=2)
         objects = replicas.fill(c)
         leader, follower = c.writer(), c.followers()[0]
-        replicas.wait_recorded(c, [leader])
+        replicas.wait_recorded(c, c.masters)
         volume = c.volumes[0]
         replace_disk(volume, "sv01")
         volume.argv += ["--reserve", "1000TiB"]

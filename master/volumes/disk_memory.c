@@ -1,0 +1,65 @@
+#include "master/volumes/disk_memory.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/index/index_cursor.h"
+#include "master/volumes/disks.h"
+
+/* The entries are also checked this often when nothing has changed. A write may have failed, or the
+ * index may have been replaced with a checkpoint, which does not contain them. */
+enum { RECHECK_MS = 10 * 1000 };
+
+enum status disk_memory_load(struct master *master)
+{
+    static const size_t skip = sizeof INDEX_DISKS - 1;
+    struct index_cursor at;
+    index_cursor_begin(&at, master->index, INDEX_DISKS, skip, NULL);
+    while (index_cursor_next(&at)) {
+        char name[VOLUME_NAME_MAX + 1];
+        (void)snprintf(name, sizeof name, "%.*s", (int)(at.key_len - skip), at.key + skip);
+        disks_read_memory(master->volumes, name, at.value);
+    }
+    return index_cursor_end(&at);
+}
+
+/* The index logs a failed write. */
+static void save_all(void *arg)
+{
+    struct disk_saver *saver = arg;
+    struct master *master = saver->master;
+    struct buf text = BUF_INIT;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < volumes_count(master->volumes) && !st; i++) {
+        const char *name = volumes_name(master->volumes, i);
+        buf_clear(&text);
+        disks_describe_memory(master->volumes, name, &text);
+        if (!buf_ok(&text))
+            st = ST_NO_MEMORY;
+        else if (text.len)
+            st = index_save_disks(master->index, name, buf_text(&text));
+    }
+    buf_free(&text);
+    saver->busy = false;
+}
+
+void disk_memory_save(struct disk_saver *saver, struct master *master, bool changed)
+{
+    uint64_t now = loop_now_ms();
+    saver->changed = saver->changed || changed;
+    if (saver->busy || (!saver->changed && now - saver->started_ms < RECHECK_MS) ||
+        index_health(master->index))
+        return;
+    saver->master = master;
+    saver->job = (struct pool_job){.run = save_all, .arg = saver};
+    saver->busy = true;
+    if (!pool_submit(master->pool, &saver->job)) {
+        saver->busy = false;
+        return;
+    }
+    saver->started_ms = now;
+    saver->changed = false;
+}
