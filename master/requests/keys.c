@@ -164,6 +164,15 @@ static bool take_key(void *arg, const char *bytes, size_t len, const struct reco
     return true;
 }
 
+/* A report from `larder verify` is not work: it stays until somebody requests a repair. */
+static bool take_work(void *arg, const char *bytes, size_t len, const struct record *rec)
+{
+    bool only_report = record_bad_bits(rec) && !rec->few_copies && !rec->suspect &&
+                       !rec->has_tombstone && !rec->garbage.count && !rec->holder_count &&
+                       !rec->maybe_count;
+    return only_report || take_key(arg, bytes, len, rec);
+}
+
 static void add_row(struct keys *keys, const struct entry_op *row)
 {
     if (keys->rows) {
@@ -216,7 +225,7 @@ static void keys_read(void *arg)
     struct keys *keys = arg;
     struct index *index = keys->worker->master->index;
     struct buf all = BUF_INIT;
-    keys->st = keys->only_work ? index_scan_work(index, &keys->start, take_key, keys)
+    keys->st = keys->only_work ? index_scan_work(index, &keys->start, take_work, keys)
                                : index_scan(index, &all, &keys->start, take_key, keys);
     if (!keys->st)
         keys->st = buf_ok(&keys->names) ? add_records(keys) : ST_NO_MEMORY;

@@ -362,14 +362,11 @@ class Cluster:
         return json.loads(answer.body) if answer.status == 200 else None
 
     def work_left(self):
-        """Records on which the janitor still has something to do. What `larder verify` has only reported is
-        no work until a repair is requested."""
+        """Records on which the janitor still has something to do."""
         answer = fetch("GET", self.url + "/admin/keys?limit=1000&work")
         if answer.status != 200:
             raise AssertionError("%r" % answer)
-        work = {"few", "suspect", "garbage", "tombstone", "holders", "maybes"}
-        return [record for record in json.loads(answer.body)["records"]
-                if work & record.keys() or not {"missing", "corrupt"} & record.keys()]
+        return json.loads(answer.body)["records"]
 
     def wait_idle(self, seconds=60):
         """Until the janitor has nothing left to do; else says what is left, and of whom."""
