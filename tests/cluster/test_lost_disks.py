@@ -125,12 +125,27 @@ class ReplacedWithMastersTest(MastersTest):
         volume.start()
         self.assertIs(c.writer(), follower)
         leader.start()
+        c.wait_master_ready()
         repair = c.larder("repair", "--wait")
         self.assertEqual(repair.returncode, 0, repair.stderr)
         self.assertEqual(replicas.short(c, objects), [])
         for master in c.masters:
             poll("%s reports a healthy store" % master.name, 30,
                  lambda m=master: c.larder("status", "-m", m.url).returncode == 0, every=0.2)
+
+    def test_a_follower_remembers_the_disks_across_a_restart(self):
+        c = self.new_masters(masters=2, etcds=1, volumes=3, subvolumes=2)
+        objects = replicas.fill(c)
+        leader, follower = c.writer(), c.followers()[0]
+        replicas.wait_recorded(c, [follower])
+        follower.kill()
+        leader.stop()
+        replace_disk(c.volumes[0], "sv01")
+        c.volumes[0].start()
+        self.assertTrue(replicas.short(c, objects))
+        follower.start()
+        poll("the disk is refilled", 60, lambda: not replicas.short(c, objects), every=0.1)
+        self.assertIn("disk=sv01 event=disk-replaced", follower.log_text())
 
 
 class CorruptTest(ClusterTest):
