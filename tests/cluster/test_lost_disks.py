@@ -2,11 +2,12 @@
 import glob
 import os
 import shutil
+import subprocess
 import unittest
 
 import replicas
 from console import Console
-from harness import ClusterTest, poll
+from harness import BIN, ClusterTest, poll
 from masters import MastersTest
 from shards import ShardsTest
 
@@ -38,6 +39,22 @@ class ReplacedTest(ClusterTest):
         c.start_master()
         poll("the disk is refilled", 20, lambda: not replicas.short(c, objects), every=0.1)
         self.assertIn("disk=sv00 event=disk-replaced", c.master.log_text())
+
+    def test_a_disk_is_replaced_while_the_index_is_restored(self):
+        c = self.new_cluster(volumes=3, subvolumes=2)
+        objects = replicas.fill(c)
+        self.assertEqual(c.larder("backup", c.path("backup")).returncode, 0)
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        replace_disk(c.volumes[0], "sv00")
+        c.volumes[0].start()
+        self.assertTrue(replicas.short(c, objects))
+        subprocess.run([BIN + "/larder", "restore", c.path("backup"), "--db", c.path("index")],
+                       check=True, capture_output=True)
+        c.master.start()
+        self.assertEqual(c.larder("verify", "--repair").returncode, 0)
+        self.assertEqual(c.larder("repair", "--wait").returncode, 0)
+        replicas.confirm(c, objects)
 
     def test_replicas_count_as_missing_until_they_are_copied(self):
         """The new disk is too full to take them, so the count can be compared with the files."""
