@@ -49,7 +49,8 @@
     X(ST_TIMEOUT, 408, "the client took too long")                                                 \
     X(ST_CONFLICT, 409, "another write or delete of the key is under way; try again")              \
     X(ST_GONE, 410, "it is not kept any more; begin anew")                                         \
-    X(ST_LENGTH_REQUIRED, 411, "a value must have a length, and may not be empty")                 \
+    X(ST_LENGTH_REQUIRED, 411,                                                                     \
+      "the request has no body. To store an empty object, send the header Larder-Empty: 1")        \
     X(ST_CONDITION, 412, "the condition that came with the request does not hold")                 \
     X(ST_TOO_LARGE, 413, "the value is larger than this server accepts")                           \
     X(ST_URI_TOO_LONG, 414, "the key or the URI is too long")                                      \

@@ -27,7 +27,9 @@
     X(InvalidURI, 400, "the path has a NUL or a broken escape")                                    \
     X(KeyTooLongError, 400, "a key has 1024 bytes at most")                                        \
     X(MalformedXML, 400, "the body is not the XML that this operation takes")                      \
-    X(MetadataTooLarge, 400, "metadata may have 2 KiB in 64 fields, a Content-Type 255 bytes")     \
+    X(MetadataTooLarge, 400,                                                                       \
+      "the headers to store are too large. The limits are 2 KiB in 64 x-amz-meta- headers, "       \
+      "255 bytes for Content-Type, and 2 KiB for Cache-Control and the other standard headers")    \
     X(MissingContentLength, 411, "a value must come with a Content-Length, or chunked")            \
     X(NoSuchBucket, 404, "there is no such bucket")                                                \
     X(NoSuchBucketPolicy, 404, "none is set")                                                      \
