@@ -570,7 +570,7 @@ int restore_run(int argc, char **argv)
         "\n"
         "Then start the master on it, and run 'larder verify --repair': until that has brought "
         "the\n"
-        "index and the volumes together, the master serves reads only.\n"
+        "index and the volumes together, the master refuses writes and reads of changed objects.\n"
         "Exit status: 0 the index is in place, 1 it is not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
     int rest = 0;
