@@ -110,6 +110,23 @@ class RangeTest(ChecksumTest):
         else:
             self.assertIn("?avoid=", self.expect(retry, 302).headers["location"])
 
+    def test_a_volume_without_the_master_option_has_its_replica_repaired(self):
+        c = self.store(volumes=2)
+        self.assertNotIn("--master", c.volumes[0].argv)
+        key = self.b + "/large"
+        self.ok(self.s3.put(key, DATA))
+        self.path = next(path for path in files_of(c, key) if path.startswith(c.volumes[0].dir + "/"))
+        flip_in_file(self.path, 5 * MIB)
+
+        def intact():
+            try:
+                return read(self.path) == DATA
+            except FileNotFoundError:
+                return False
+        self.assertLessEqual(len(self.received(c)), 5 * MIB)
+        poll("the volume reports it", 30 * SLOW, lambda: "event=reported" in c.master.log_text())
+        poll("the replica is repaired", 30 * SLOW, intact, every=0.2)
+
     def test_an_older_corrupt_object_sends_nothing(self):
         c = self.one_replica()
         forget_checksums(c)

@@ -77,11 +77,14 @@ bool report_damage(struct report_damage *to, unsigned subvolume, const char *pat
     buf_adds(&body, ", \"host\": ");
     json_add_string(&body, to->base, strlen(to->base));
     buf_adds(&body, "}\n");
-    size_t first = to->current, count = access_list_count(to->masters);
+    /* A volume without --master reports to the master that checks its health. */
+    char master[ACCESS_LIST_ADDRESS];
+    size_t first = to->current, listed = access_list_count(to->masters);
+    size_t count = listed ? listed : access_list_living(to->masters, master);
     for (size_t i = 0; i < count && i < MASTERS && !done && buf_ok(&body); i++) {
         to->current = (first + i) % count;
-        char master[ACCESS_LIST_ADDRESS];
-        access_list_master(to->masters, to->current, master);
+        if (listed)
+            access_list_master(to->masters, to->current, master);
         int answer = ask(to, master, &body);
         done = (answer >= 200 && answer < 300) || answer == 400 || answer == 422;
         /* Once an outage, not once a try. */

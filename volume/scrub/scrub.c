@@ -269,13 +269,22 @@ static void add_finding(struct scrub *scrub, struct part *part, const char *path
 
 /* --- The teller --- */
 
+static bool knows_master(const struct scrub *scrub)
+{
+    char master[ACCESS_LIST_ADDRESS];
+    return access_list_count(scrub->options.masters) > 0 ||
+           access_list_living(scrub->options.masters, master);
+}
+
 /* The first whose pause is over; else NULL, and how long to wait. None before `earliest`. */
 static struct finding *next_to_tell(struct scrub *scrub, uint64_t earliest, unsigned *wait_ms)
 {
     uint64_t now = loop_now_ms();
     *wait_ms = TELL_LONGEST_MS;
-    if (access_list_count(scrub->options.masters) == 0)
+    if (!knows_master(scrub)) {
+        *wait_ms = TELL_FIRST_MS; /* One may introduce itself at any time. */
         return NULL;
+    }
     for (struct finding *f = scrub->findings; f; f = f->next) {
         uint64_t due = f->told_ms + f->pause_ms;
         due = due > earliest ? due : earliest;
@@ -420,7 +429,7 @@ static bool tend(struct lane *lane, struct part *part, bool loaded)
     }
     struct part *reading = lane->part;
     lane->part = part;
-    if (access_list_count(scrub->options.masters) > 0)
+    if (knows_master(scrub))
         quarantine_scan(&at, found_in_quarantine, lane);
     lane->part = reading;
     return true;
