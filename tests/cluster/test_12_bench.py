@@ -77,6 +77,10 @@ class OperationsTest(BenchTest):
         self.assertEqual(self.cluster.list(prefix)["keys"], [])
 
     def test_a_wrong_byte_is_found(self):
+        # The index must lack the MD5 too, or the volume servers would refuse to send the wrong byte.
+        options = {**self.OPTIONS, "master_options": self.OPTIONS["master_options"] + ["--no-md5sum"]}
+        self.cluster = self.new_cluster(**options)
+        self.addCleanup(delattr, self, "cluster")
         prefix = self.written()
         key = prefix + "0000000003"
         for place in self.cluster.places_with(key):

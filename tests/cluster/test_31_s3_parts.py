@@ -140,7 +140,7 @@ class FailureTest(S3Test):
         upload = self.upload(key, [b"all damaged"])
         for path in self.part_files(c, key, upload, 1):
             damage(path)
-        self.refused(self.s3.complete(key, upload, [b"all damaged"]), 503, "ServiceUnavailable")
+        self.refused(self.s3.complete(key, upload, [b"all damaged"]), 400, "InvalidPart")
         self.has(key, WHOLE)
         upload = self.upload(key, [b"on two"])
         c.volumes[0].kill()
