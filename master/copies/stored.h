@@ -15,6 +15,7 @@ struct http_call_spec;
 struct master;
 struct worker;
 
+#define STORED_LOST "the object has no intact replica: all are missing or corrupt. Store it again"
 #define STORED_OUT_OF_REACH                                                                        \
     "no intact replica is available: its volumes are down, or its replicas are missing or "        \
     "corrupt. Try again later; 'larder status' shows the cause"

@@ -7,6 +7,7 @@
  *   put_body_data      … and streams to the volumes (copies/replicate.h)
  *   put_body_ended     the body is complete
  *   put_replicated     every volume has answered or was dropped, and enough copies are durable
+ *   put_staged         only if the key is unlinked: see "replacing a hidden object"
  *   put_committed      the index says so
  *   put_end            answered, unlocked, freed
  *
@@ -85,7 +86,7 @@ struct put {
     struct record part_at;  /* and their places */
     /* If the key was unlinked: */
     struct stored *staged; /* what the upload stored under a later generation */
-    enum replica_end staged_ends[RECORD_COPIES_MAX]; /* by candidate; they count if `rep` is NULL */
+    enum replica_end staged_ends[RECORD_COPIES_MAX]; /* each candidate's result for `staged` */
     struct http_source *reader; /* set while `rep` copies `staged` to generation 0 */
 };
 
@@ -195,7 +196,8 @@ static enum status put_check(void *arg)
     if (put->edit.req) {
         st = read_head(put);
     } else {
-        put->value = *put->edit.order.put;
+        if (put->lock != RETURNING)
+            put->value = *put->edit.order.put;
         put->length = put->value.source ? put->value.source->length : 0;
         if (undoes_change(put))
             st = ST_CONFLICT;
@@ -366,6 +368,14 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
     return taken;
 }
 
+/* Adding the trailer may move the stored headers, so `rep` must learn of it at once. */
+static void end_replicas(struct put *put)
+{
+    if (put->value.last_fields)
+        put->value.fields = put->value.last_fields(put->edit.order.arg);
+    replicate_end(put->rep);
+}
+
 static void put_body_ended(void *arg, enum status st)
 {
     struct put *put = arg;
@@ -377,15 +387,13 @@ static void put_body_ended(void *arg, enum status st)
         st = check_sha256(put);
     if (!st && (st = digests_check(put->digests)) == ST_CHECKSUM)
         buf_adds(&put->why, DIGESTS_MISMATCH);
-    if (!st && put->value.last_fields)
-        put->value.fields = put->value.last_fields(put->edit.order.arg);
     put->ended = true;
     if (st)
         put_end(put, st);
     else if (put->lock != HOLDING)
         call_back(put);
     else
-        replicate_end(put->rep);
+        end_replicas(put);
 }
 
 /* --- giving way ---
@@ -470,7 +478,7 @@ static void put_returned(struct put *put)
     } else if (rec->state == KEY_LIVE && !put->value.overwrite) {
         put_end(put, ST_EXISTS);
     } else if (put->ended) {
-        replicate_end(put->rep);
+        end_replicas(put);
     } else {
         watch_pauses(put);
         put_room(put);
@@ -548,7 +556,8 @@ static void put_copy_staged(void *arg, enum status st)
         put->reader->read(put->reader, &sink, put);
 }
 
-/* A rebuild would prefer any other generation that is left to generation 0. */
+/* If files of the hidden object are left, generation 0 cannot be used: they may occupy its names,
+ * and if their generation is higher, a rebuild would take them for the newer object. */
 static void put_hidden_purged(void *arg)
 {
     struct put *put = arg;
@@ -598,6 +607,29 @@ static enum status describe_staged(struct put *put)
             record_drop_garbage(&put->edit.rec, put->generation, put->candidates[i]);
     }
     return st;
+}
+
+/* Staging is pointless if a tombstone would cover generation 0. It is not possible while another
+ * upload has given way, because it would remove that upload's files with the hidden object. */
+static bool should_stage(const struct put *put)
+{
+    const struct record *rec = &put->edit.rec;
+    if (rec->state != KEY_UNLINKED || rec->has_tombstone)
+        return false;
+    for (size_t i = 0; i < rec->garbage.count; i++) {
+        const struct copy *copy = &rec->garbage.list[i];
+        if (copy->generation > rec->generation && copy->due > loop_wall_ms())
+            return false;
+    }
+    return true;
+}
+
+static bool has_fewer_replicas_than_staged(const struct put *put)
+{
+    size_t stored = 0;
+    for (size_t i = 0; i < put->candidate_count; i++)
+        stored += replicate_result(put->rep, i) == REPLICA_STORED;
+    return stored < put->staged->rec.place_count;
 }
 
 static void put_staged(struct put *put)
@@ -709,7 +741,7 @@ static void put_replicated(void *arg, enum status st)
 {
     struct put *put = arg;
     const char *failures = replicate_failures(put->rep);
-    if (st && put->reader) {
+    if (put->reader && (st || has_fewer_replicas_than_staged(put))) {
         put_keep_staged(put);
         return;
     }
@@ -722,8 +754,8 @@ static void put_replicated(void *arg, enum status st)
                  st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or make room" : "");
     if (st)
         put_end(put, st);
-    else if (put->edit.rec.state == KEY_UNLINKED && !put->edit.rec.has_tombstone)
-        put_staged(put); /* An older tombstone would cover generation 0. */
+    else if (should_stage(put))
+        put_staged(put);
     else
         put_publish(put);
 }

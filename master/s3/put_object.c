@@ -125,7 +125,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5)
                stored_exists(s3->worker, &upload) == ST_NOT_FOUND) {
         part_checked(s3, ST_NOT_FOUND);
     } else if (st == ST_UNAVAILABLE && writing->failure) {
-        s3_fail(s3, st, STORED_OUT_OF_REACH);
+        s3_fail(s3, st, writing->failure == READER_LOST ? STORED_LOST : STORED_OUT_OF_REACH);
     } else if (st) {
         s3_fail_writing(s3, st == ST_DIGEST && writing->copies ? ST_CORRUPT : st, why);
     } else {
@@ -227,7 +227,8 @@ static const char *fields_with_trailer(void *arg)
 {
     struct writing *writing = arg;
     kept_checksum_add(&writing->fields, checksum_of(writing), NULL);
-    return writing->fields.data;
+    writing->put.fields = writing->fields.data;
+    return writing->put.fields;
 }
 
 /* The index keeps the checksum even if the volumes have no space for it. */

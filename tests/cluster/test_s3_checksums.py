@@ -169,6 +169,26 @@ class RebuildTest(Checksums):
         self.assertEqual(done.returncode, 0, done)
         c.start_master()
 
+    def test_a_pause_before_the_trailer(self):
+        """For some sizes of the stored headers, adding the checksum moves them in memory."""
+        c = self.store()
+        name, value = header("SHA256"), checksum("SHA256", b"data")
+        data, trailer = b"4\r\ndata\r\n", ("0\r\n%s:%s\r\n\r\n" % (name, value)).encode()
+        uploads = []
+        for size in range(10, 500, 40):
+            key, stored = "%s/%d" % (self.b, size), {"x-amz-meta-pad": "p" * size}
+            connection = self.s3.begin("PUT", key, data + trailer, {
+                **STREAMING, **stored, "x-amz-trailer": name, "x-amz-decoded-content-length": 4,
+                "Expect": "100-continue"})
+            self.addCleanup(connection.close)
+            self.expect(connection.answer(), 100)
+            uploads.append((key, stored, connection.send(data)))
+        for key, stored, connection in uploads:
+            self.soon(lambda k=key: c.request("UNLINK", k), 404)  # It is 409 until the PUT gives way.
+            self.ok(connection.send(trailer).answer("PUT"))
+            self.has(key, b"data", stored)
+            self.has_checksum(key, "SHA256", value)
+
     def test_checksums_in_trailers(self):
         c = self.store()
         values = {"%s/%d" % (self.b, size): PART[:size] for size in (0, 5, 65536, 65537)}

@@ -63,6 +63,14 @@ class UnlinkedTest(S3Test):
         verify = c.larder("verify", "--deep")
         self.assertEqual(verify.returncode, 0, verify)
 
+    def test_an_upload_that_is_overtaken(self):
+        c = self.store(volumes=2, replicas=2)
+        key = self.hide(c, "/k")
+        connection = self.held(key, b"slow")
+        self.soon(lambda: c.put(key, "fast"), 201)
+        self.ok(connection.send(b"w").answer("PUT"))
+        self.has(key, b"slow")
+
     def test_an_upload_that_pauses(self):
         c = self.store(volumes=2, replicas=2)
         key = self.hide(c, "/k")
