@@ -1,6 +1,8 @@
 /*
  * Each replica's directory is listed in turn. A HEAD would not do, because the file of a replaced
  * object stays for a while beside the newer version, and that of an unlinked object stays for good.
+ * A newer version of a key with a long or unusual name is in another directory, which is listed
+ * first. A HEAD is only used for a server that does not list directories.
  */
 #include "master/copies/confirm.h"
 
@@ -8,6 +10,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "common/format/name.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
@@ -17,14 +20,20 @@
 
 enum { ANSWER_MS = 5000 };
 
+enum step { LIST_NEWER, LIST_OWN, HEAD_OWN };
+
 struct confirmation {
     struct worker *worker;
     struct stored object;
-    struct buf path; /* begins with the object's directory */
+    struct buf own;   /* the path of the object's file */
+    struct buf newer; /* the path that a newer version would have, up to its generation */
+    struct buf path;  /* begins with the directory that is being listed */
     size_t directory_len;
-    uint64_t tried, asking, holding; /* bits for the places of the record */
-    bool missing;                    /* a replica is gone */
-    bool changed;                    /* a replica was unlinked, or has a successor */
+    const char *place; /* the replica that is being checked */
+    enum step step;
+    uint64_t tried, asking, holding, unreadable; /* bits for the places of the record */
+    bool missing;                                /* a replica is gone */
+    bool changed;                                /* a replica was unlinked or replaced */
     confirm_done *done;
     void *arg;
 };
@@ -33,12 +42,15 @@ static void finish(struct confirmation *check, enum status st)
 {
     check->done(check->arg, st, check->holding);
     stored_free(&check->object);
+    buf_free(&check->own);
+    buf_free(&check->newer);
     buf_free(&check->path);
     free(check);
 }
 
-/* A missing replica may have been moved or lost, or the object was deleted while the other volumes
- * were offline. An operator who restores a backup has accepted that risk in order to read. */
+/* If only some replicas are missing, they may have been moved or lost, or the object may have been
+ * deleted while the other volumes were offline. A restored index serves the object anyway, because
+ * the operator chose to restore it. An index that turned out to be outdated does not. */
 static enum status judge(const struct confirmation *check)
 {
     if (check->changed ||
@@ -57,17 +69,43 @@ static void read_entry(struct confirmation *check, const struct json *entry)
     enum naming naming;
     buf_truncate(&check->path, check->directory_len);
     buf_adds(&check->path, name ? name : "");
+    /* A long name may be cut into directories in the middle of its generation. */
+    if (strncmp(buf_text(&check->path), check->newer.data, check->newer.len) == 0 &&
+        check->path.data[check->path.len - 1] == '-' &&
+        strcmp(check->path.data, check->own.data) > 0)
+        check->changed = true;
     if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) ||
         strcmp(key.bytes, object->key.bytes) != 0 || generation < object->rec.generation)
         return;
     if (generation > object->rec.generation || json_bool(json_member(entry, "unlinked"), false) ||
         (md5 && *md5 && *object->rec.md5 && strcmp(md5, object->rec.md5) != 0))
         check->changed = true;
-    else
+    else if (check->step == LIST_OWN && json_bool(json_member(entry, "unreadable"), false))
+        check->unreadable |= check->asking;
+    else if (check->step == LIST_OWN)
         check->holding |= check->asking;
 }
 
-static void ask_next(struct confirmation *check);
+static size_t directory_len(const struct buf *path)
+{
+    return (size_t)(strrchr(path->data, '/') + 1 - path->data);
+}
+
+static void ask(struct confirmation *check, enum step step);
+
+static void ask_next(struct confirmation *check)
+{
+    uint64_t before = check->tried;
+    size_t len = directory_len(&check->own);
+    bool same =
+        len == directory_len(&check->newer) && !memcmp(check->own.data, check->newer.data, len);
+    check->place = stored_next_place(check->worker, &check->object, false, &check->tried);
+    check->asking = check->tried ^ before;
+    if (!check->place)
+        finish(check, judge(check));
+    else
+        ask(check, same ? LIST_OWN : LIST_NEWER);
+}
 
 static void listed(void *arg, struct http_call *call, enum status st)
 {
@@ -76,27 +114,52 @@ static void listed(void *arg, struct http_call *call, enum status st)
     int status = st ? 0 : http_call_status(call);
     const char *body = status == 200 ? http_call_body(call, &len) : NULL;
     struct json *listing = body ? json_parse_names(body, len, NULL) : NULL;
+    bool known = listing || status == 404;
+    bool cannot_list = !known && (status == 200 || status == 403 || status == 405);
     for (size_t i = 0; i < json_count(listing); i++)
         read_entry(check, json_item(listing, i));
-    if ((listing || status == 404) && !(check->holding & check->asking))
-        check->missing = true;
     json_free(listing);
+    if (!buf_ok(&check->path)) {
+        finish(check, ST_NO_MEMORY);
+    } else if (cannot_list && index_outdated(check->worker->master->index)) {
+        finish(check, ST_LAGGING);
+    } else if (cannot_list) {
+        ask(check, HEAD_OWN);
+    } else if (known && check->step == LIST_NEWER) {
+        ask(check, LIST_OWN);
+    } else {
+        if (known && !((check->holding | check->unreadable) & check->asking))
+            check->missing = true;
+        ask_next(check);
+    }
+}
+
+static void headed(void *arg, struct http_call *call, enum status st)
+{
+    struct confirmation *check = arg;
+    int status = st ? 0 : http_call_status(call);
+    if (status == 200)
+        check->holding |= check->asking;
+    else if (status == 404)
+        check->missing = true;
     ask_next(check);
 }
 
-static void ask_next(struct confirmation *check)
+static void ask(struct confirmation *check, enum step step)
 {
-    const struct http_call_spec spec = {
-        .method = "GET", .done = listed, .arg = check, .timeout_ms = ANSWER_MS};
-    uint64_t before = check->tried;
-    const char *place = stored_next_place(check->worker, &check->object, false, &check->tried);
-    check->asking = check->tried ^ before;
-    buf_truncate(&check->path, check->directory_len);
-    buf_adds(&check->path, "?meta");
-    if (buf_ok(&check->path) && !place)
-        finish(check, judge(check));
-    else if (!buf_ok(&check->path) ||
-             !reach_call(check->worker, place, buf_text(&check->path), &spec))
+    bool head = step == HEAD_OWN;
+    const struct http_call_spec spec = {.method = head ? "HEAD" : "GET",
+                                        .done = head ? headed : listed,
+                                        .arg = check,
+                                        .timeout_ms = ANSWER_MS};
+    const struct buf *file = step == LIST_NEWER ? &check->newer : &check->own;
+    check->step = step;
+    check->directory_len = directory_len(file);
+    buf_clear(&check->path);
+    buf_add(&check->path, file->data, check->directory_len);
+    buf_adds(&check->path, head ? file->data + check->directory_len : "?meta");
+    if (!buf_ok(&check->path) ||
+        !reach_call(check->worker, check->place, buf_text(&check->path), &spec))
         finish(check, ST_NO_MEMORY);
 }
 
@@ -113,11 +176,13 @@ void confirm_start(struct worker *worker, const struct key *key, confirm_done *d
     if (!st && rec->state != KEY_LIVE)
         st = ST_NOT_FOUND;
     if (!st)
-        st = name_path(&check->path, key, rec->generation, rec->naming);
+        st = name_path(&check->own, key, rec->generation, rec->naming);
+    if (!st)
+        st = name_path(&check->newer, key, loop_wall_ms(), NAMING_LARDER);
     if (st) {
         finish(check, st == ST_NOT_FOUND ? ST_LAGGING : st);
         return;
     }
-    check->directory_len = (size_t)(strrchr(buf_text(&check->path), '/') + 1 - check->path.data);
+    buf_truncate(&check->newer, strcspn(check->newer.data, ".") + 1);
     ask_next(check);
 }

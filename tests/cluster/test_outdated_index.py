@@ -113,6 +113,23 @@ class ChangedObjectsTest(IndexTest):
             for key in "/b/deleted", "/b/replaced":
                 self.assertIn(b"outdated copy", self.expect(c.get(key), 503).body)
 
+    def test_a_newer_version_in_another_directory(self):
+        keys = ["/b/???>>>"] + ["/b/".ljust(length, "k") for length in (182, 185, 188, 368)]
+        c = self.store(volumes=1)
+        kept = [key[:-1] + "!" for key in keys]
+        for key in keys + kept + kept[1:3]:
+            self.soon(lambda k=key: c.put(k, "old"), 201)
+        path, _ = self.backup(c)
+        for key in keys:
+            self.soon(lambda k=key: c.put(k, "new"), 201)
+        self.lose_index(c)
+        self.start_restored(c, path)
+        for key in kept:
+            self.assertEqual(self.patiently(lambda k=key: c.get(k), 200).body, b"old")
+        for key in keys:
+            with self.subTest(length=len(key)):
+                self.assertIn(b"outdated copy", self.expect(c.get(key), 503).body)
+
     def test_a_repair_of_a_current_index_still_lists(self):
         c = self.store(volumes=1)
         self.expect(c.put("/b/k", "x"), 201)
