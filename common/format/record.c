@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
+
 /* A move that the table does not allow is an error in larder, not in its data: going on would write
  * it into the index. A state may become itself: a version is replaced, or only the work of the key
  * changes. Nothing comes back from absent but by a new write (PENDING), and a key with a version
@@ -212,6 +214,20 @@ void record_drop_holder(struct record *rec, const char *place)
 {
     drop_string(rec->holders, &rec->holder_count, place);
     drop_string(rec->maybes, &rec->maybe_count, place);
+}
+
+enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
+{
+    struct buf text = BUF_INIT;
+    unsigned char digest[MD5_SIZE];
+    buf_addf(&text, "%s\n", rec->md5);
+    for (size_t i = 0; i < rec->place_count; i++)
+        buf_addf(&text, "%s\n", rec->places[i]);
+    enum status st = buf_ok(&text) ? md5_pair(text.data, text.len, NULL, 0, digest) : ST_NO_MEMORY;
+    if (!st)
+        md5_hex(digest, hex);
+    buf_free(&text);
+    return st;
 }
 
 uint64_t record_place_bit(const struct record *rec, const char *place)

@@ -159,6 +159,9 @@ uint64_t record_place_bit(const struct record *rec, const char *place);
 /* Returns the bits of all replicas that are missing or corrupt. */
 uint64_t record_bad_bits(const struct record *rec);
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
+/* Identifies the replicas that such bits refer to: the MD5 of the object's MD5 and of its places,
+ * each followed by a newline. Returns ST_OK, ST_NO_MEMORY or ST_INTERNAL. */
+enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]) MUST_CHECK;
 
 /* True where one of the places is `place`. */
 bool record_has_place(const struct record *rec, const char *place);

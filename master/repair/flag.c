@@ -9,7 +9,9 @@
 #include "master/repair/flag.h"
 
 #include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/loop.h"
 #include "common/format/record.h"
@@ -27,8 +29,9 @@ struct flag {
     struct worker *worker;
     struct key key;
     enum flag_reason reason;
-    bool reports; /* The next two fields apply instead of `reason`. */
+    bool reports; /* The next three fields apply instead of `reason`. */
     uint64_t generation;
+    char fingerprint[MD5_HEX + 1];
     struct bad_replicas bad;
     bool locked;
     unsigned tries;           /* that found the key locked */
@@ -63,23 +66,26 @@ bool flag_start(struct worker *worker, const struct key *key, enum flag_reason r
 }
 
 bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
-                       const struct bad_replicas *bad, void (*flagged)(void *arg, enum status st),
-                       void *arg)
+                       const char *fingerprint, const struct bad_replicas *bad,
+                       void (*flagged)(void *arg, enum status st), void *arg)
 {
-    return start(&(struct flag){.worker = worker,
-                                .key = *key,
-                                .reports = true,
-                                .generation = generation,
-                                .bad = *bad,
-                                .flagged = flagged,
-                                .arg = arg});
+    struct flag wanted = {.worker = worker,
+                          .key = *key,
+                          .reports = true,
+                          .generation = generation,
+                          .bad = *bad,
+                          .flagged = flagged,
+                          .arg = arg};
+    (void)snprintf(wanted.fingerprint, sizeof wanted.fingerprint, "%s", fingerprint);
+    return start(&wanted);
 }
 
-static bool set_bad_replicas(struct flag *flag)
+static bool set_bad_replicas(struct flag *flag, const char *fingerprint)
 {
     struct record *rec = &flag->rec;
     struct bad_replicas before = rec->bad;
-    if (!rec->place_count || rec->generation != flag->generation)
+    if (!rec->place_count || rec->generation != flag->generation ||
+        strcmp(fingerprint, flag->fingerprint) != 0)
         return false;
     uint64_t places = UINT64_MAX >> (RECORD_COPIES_MAX - rec->place_count);
     rec->bad = (struct bad_replicas){flag->bad.missing & places, flag->bad.corrupt & places};
@@ -124,7 +130,10 @@ static void flag_turned(void *arg)
     enum status st = gone ? ST_SHARD : ST_BUSY;
     if (flag->locked)
         st = index_get_all(master->index, &flag->key, &flag->rec);
-    if (st || !(flag->reports ? set_bad_replicas(flag) : set_flag(flag))) {
+    char fingerprint[MD5_HEX + 1] = "";
+    if (!st && flag->reports)
+        st = record_fingerprint(&flag->rec, fingerprint);
+    if (st || !(flag->reports ? set_bad_replicas(flag, fingerprint) : set_flag(flag))) {
         flag_finish(flag, st);
         return;
     }

@@ -28,9 +28,9 @@ bool flag_start(struct worker *worker, const struct key *key, enum flag_reason r
                 void (*flagged)(void *arg, enum status st), void *arg);
 
 /* Like flag_start(), but records which replicas of this generation are bad, and starts no repair.
- * Nothing is written if the key has a different generation by now. */
+ * Nothing is written if the key has a different generation or record_fingerprint() by now. */
 bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
-                       const struct bad_replicas *bad, void (*flagged)(void *arg, enum status st),
-                       void *arg);
+                       const char *fingerprint, const struct bad_replicas *bad,
+                       void (*flagged)(void *arg, enum status st), void *arg);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * POST /admin/findings?key=K&generation=N&missing=BITS&corrupt=BITS: `larder verify` reports which
- * replicas of a key are bad. The report replaces what the record said before. It starts no repair;
- * the janitor acts on it when an operator asks for one.
+ * POST /admin/findings?key=K&generation=N&fingerprint=HEX&missing=BITS&corrupt=BITS: `larder
+ * verify` reports which replicas of a key are bad. The report replaces what the record said before.
+ * It starts no repair; the janitor acts on it when an operator asks for one.
  */
 #include "common/base/buf.h"
 #include "common/http/http_server.h"
@@ -24,11 +24,16 @@ static void findings_store(struct worker *worker, struct http_request *req, cons
 {
     uint64_t generation = 0;
     struct bad_replicas bad = {0};
+    struct buf text = BUF_INIT;
+    char fingerprint[MD5_HEX + 1];
     if (!input_number(req, "generation", &generation) ||
         !input_number(req, "missing", &bad.missing) || !input_number(req, "corrupt", &bad.corrupt))
         http_reply_status(req, ST_BAD_REQUEST, "generation, missing and corrupt must be numbers");
-    else if (!flag_bad_replicas(worker, key, generation, &bad, findings_stored, req))
+    else if (input_text(req, "fingerprint", &text) || md5_parse(buf_text(&text), fingerprint))
+        http_reply_status(req, ST_BAD_REQUEST, "fingerprint must be 32 hexadecimal digits");
+    else if (!flag_bad_replicas(worker, key, generation, fingerprint, &bad, findings_stored, req))
         http_reply_status(req, ST_NO_MEMORY, NULL);
+    buf_free(&text);
 }
 
 void findings_start(struct worker *worker, struct http_request *req)

@@ -43,7 +43,7 @@ static const struct {
     {"/admin/add-volume", ON_ADMIN "replace? "},
     {"/admin/drain", ON_ADMIN "stop? "},
     {"/admin/remove-volume", ON_ADMIN "lost? "},
-    {"/admin/findings", ON_ADMIN "key generation missing corrupt "},
+    {"/admin/findings", ON_ADMIN "key generation fingerprint missing corrupt "},
     {"/admin/repair", ON_ADMIN},
     {"/admin/scrub", ON_ADMIN},
     {"/admin/reconcile", ON_ADMIN "begin? end? renew? leave? "},

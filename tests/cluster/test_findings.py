@@ -7,7 +7,7 @@ import unittest
 
 import replicas
 from console import Console
-from harness import ClusterTest, fetch, poll
+from harness import ClusterTest, fetch, md5, poll
 from masters import MastersTest
 from shards import ShardsTest
 
@@ -22,6 +22,11 @@ def flip(path):
         first = f.read(1)[0]
         f.seek(0)
         f.write(bytes([first ^ 1]))
+
+
+def report_url(c, key, digest, places):
+    fingerprint = md5("".join(line + "\n" for line in [digest, *places]).encode())
+    return "%s/admin/findings?key=%s&fingerprint=%s&generation=" % (c.url, key, fingerprint)
 
 
 class Checks:
@@ -92,9 +97,17 @@ class VerifyTest(Checks, ClusterTest):
         self.run_tool(self.c, 0, "verify", "--deep", "--repair")
         replicas.confirm(self.c, self.objects)
 
+    def test_a_report_about_other_replicas_is_ignored(self):
+        c, key = self.c, "/object/0"
+        digest, places = md5(self.objects[key]), c.record(key)["volumes"]
+        for seen in (digest, places[::-1]), (md5(b"an earlier object"), places):
+            self.expect(fetch("POST", report_url(c, key, *seen) + "0&corrupt=1"), 204)
+            self.assertNotIn("corrupt", c.record(key))
+        self.expect(fetch("POST", c.url + "/admin/findings?key=%s&generation=0&corrupt=1" % key), 400)
+
     def test_a_wrong_report_destroys_nothing(self):
         c = self.c
-        url = c.url + "/admin/findings?key=/object/0&generation="
+        url = report_url(c, "/object/0", md5(self.objects["/object/0"]), c.record("/object/0")["volumes"])
         self.expect(fetch("POST", url + "x"), 400)
         self.expect(fetch("POST", c.url + "/admin/findings"), 400)
         self.expect(fetch("POST", url + "7&corrupt=1"), 204)

@@ -151,6 +151,8 @@ static void check_copies(struct comparison *of)
             *(file ? &bad->corrupt : &bad->missing) |= bit;
     }
     of->findings->generation = record->generation;
+    if (record_fingerprint(record, of->findings->fingerprint))
+        of->findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
     of->findings->news = !bad_replicas_equal(of->findings->bad, record->bad);
     if (record->few_copies)
         found(of, PROBLEM_FEW, "", record->generation, "%zu copies, fewer than wanted",
@@ -404,8 +406,10 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
 {
     struct buf path = BUF_INIT;
     buf_addf(&path,
-             "/admin/findings?generation=%" PRIu64 "&missing=%" PRIu64 "&corrupt=%" PRIu64 "&key=",
-             findings->generation, findings->bad.missing, findings->bad.corrupt);
+             "/admin/findings?generation=%" PRIu64 "&missing=%" PRIu64 "&corrupt=%" PRIu64
+             "&fingerprint=%s&key=",
+             findings->generation, findings->bad.missing, findings->bad.corrupt,
+             findings->fingerprint);
     key_encode(&path, key->bytes, key->len);
     enum status st =
         buf_ok(&path) ? client_post(examiner->client, buf_text(&path), NULL) : ST_NO_MEMORY;

@@ -50,6 +50,7 @@ struct findings {
     size_t count, room;
     /* What the record of this generation should say about its replicas: */
     uint64_t generation;
+    char fingerprint[MD5_HEX + 1]; /* see record_fingerprint() */
     struct bad_replicas bad;
     bool news; /* It says something else. */
 };
