@@ -23,7 +23,7 @@ struct worker;
  *
  * `done` is called once, never before place_copies_start() returned: ST_OK where the copies are as
  * wanted now; ST_NOT_FOUND where the volumes that are up hold none of them; else why it stopped.
- * In every case the record's bad replicas are updated from what the volumes said.
+ * Whatever the status, `rec->bad` is updated to match the volumes' responses.
  * `moved` counts the bytes written. ST_NO_MEMORY: nothing will be called.
  */
 enum status place_copies_start(struct worker *worker, const char *request, const struct key *key,
