@@ -172,7 +172,7 @@ static enum index_doubt find_doubt(struct trust *trust, const struct tally *tall
     if (doubt)
         return doubt;
     /* One stray volume does not discredit the index of a store that has been running for long. */
-    if (alone && (tally->founders || (tally->foreign && 2 * tally->foreign >= tally->members)))
+    if (alone && (tally->founders || (tally->foreign > 1 && 2 * tally->foreign >= tally->members)))
         return DOUBT_MIXED;
     if (empty && tally->joining)
         return DOUBT_ASKING;
