@@ -13,6 +13,7 @@
 #include "master/context.h"
 #include "master/copies/stored.h"
 #include "master/index/index_cursor.h"
+#include "master/shards/map/shards.h"
 
 enum { ASKED_AT_ONCE = 32 };
 
@@ -231,6 +232,11 @@ static void answered(void *arg, enum status st)
     struct catalog *page = question->page;
     if (!st) {
         describe(question->entry, &question->value.meta, question->value.rec.md5);
+    } else if (st == ST_LAGGING && !page->st) {
+        char text[SHARDS_WHY];
+        const char *why = shards_why_untrusted(page->worker->master->shards, text);
+        page->st = st;
+        buf_adds(&page->why, why ? why : status_text(st));
     } else if (st != ST_NOT_FOUND && !page->st) {
         page->st = st;
         buf_adds(&page->why, "only its volumes know the size of ");

@@ -60,7 +60,7 @@ static void duplicate_stored(void *arg, enum status st, const char *why, const c
     if (st == ST_LAGGING && !why)
         why = shards_why_untrusted(copy->worker->master->shards, text);
     if (st == ST_UNAVAILABLE && copy->failure)
-        why = STORED_OUT_OF_REACH;
+        why = copy->failure == READER_LOST ? STORED_LOST : STORED_OUT_OF_REACH;
     if (!st) {
         http_reply_field(copy->req, "Content-Md5", md5);
         http_reply(copy->req, 201, NULL, 0);

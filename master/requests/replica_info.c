@@ -87,7 +87,9 @@ static void describe(const struct replica *replica)
 static void located(void *arg, enum status st, unsigned shard)
 {
     struct replica *replica = arg;
-    if (st || shard)
+    if (st && st != ST_SHARD)
+        http_reply_status(replica->req, st, NULL);
+    else if (st || shard)
         route_to_shard(replica->worker, replica->req, shard);
     else
         describe(replica);

@@ -608,7 +608,8 @@ static void judge_copies(const struct census_count *count, const char *what, uns
         verdict_add(
             verdict, VERDICT_SOME_READS,
             count->doubtful
-                ? "Their replicas are missing or corrupt. If this remains after 'larder repair "
+                ? "Their replicas are missing or corrupt. If this remains after 'larder verify' "
+                  "and 'larder repair "
                   "--wait', the objects were lost with a disk or corrupted: put the old disk back, "
                   "or delete them; 'larder verify' lists them"
                 : "Bring back the volumes or disks that are down: no other has these values",
