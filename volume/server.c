@@ -41,7 +41,8 @@
 
 enum {
     DRAIN_LOOK_MS = 10,
-    SCRUB_STOP_MS = 2000,
+    SCRUB_STOP_MS = 3000,  /* longer than a request to a master for an MD5 */
+    STAMP_STOP_MS = 3000,  /* extra time for a check that is syncing a stamp */
     LOOKS = 64,            /* at once: more disks than that may not hang */
     LOOK_EVERY_MS = 1000,  /* the next one begins, unless the last has begun */
     LOOK_SLOW_MS = 2000,   /* less than this ago */
@@ -394,6 +395,8 @@ bool server_stop(struct server *server, unsigned timeout_ms)
         idle = idle && lane->idle;
     }
     bool looked = wait_for_looks(server, LOOK_STOP_MS);
+    if (!looked && disk_queues_stamping(server->service.queues))
+        looked = wait_for_looks(server, STAMP_STOP_MS);
     if (idle && looked && server->service.all)
         owners_save(server->service.all);
     return scrub_stop(server->service.scrub, SCRUB_STOP_MS) && looked && idle;

@@ -72,6 +72,7 @@ struct subvolume {
     uint64_t writes; /* calls of subvolume_note_written() */
     struct write_stamp stamp;
     bool stamping;           /* a thread is updating it */
+    bool stamp_failed;       /* and that has been logged; cleared when the stamp rises again */
     uint64_t checking_since; /* loop_now_ms(); 0: nobody looks */
     enum subvolume_state state;
 };
@@ -657,14 +658,22 @@ static void update_stamp(struct subvolume *sub)
     if (!starts)
         return;
     int root = openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    enum status st = ST_OK;
     if (root >= 0 && subvolume_is_at(sub, root))
-        write_stamp_update(&stamp, root, writes);
+        st = write_stamp_update(&stamp, subvolume_queue(sub), root, writes);
     if (root >= 0)
         (void)close(root);
     (void)pthread_mutex_lock(&sub->lock);
+    bool logs = st && !sub->stamp_failed;
+    sub->stamp_failed = st || (sub->stamp_failed && stamp.last == sub->stamp.last);
     sub->stamp = stamp;
     sub->stamping = false;
     (void)pthread_mutex_unlock(&sub->lock);
+    if (logs)
+        log_event(LOG_WARN, "subvolume",
+                  "subvolume=\"%s\" doing=\"update .larder/stamp\" error=\"%s\" advice=\"check the "
+                  "disk; until this succeeds, the master may not notice a rollback of the disk\"",
+                  sub->name, status_text(st));
 }
 
 /* For the subvolume, and for others of its disk. */

@@ -1,5 +1,6 @@
 #include "volume/disk/write_stamp.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/loop.h"
+#include "volume/disk/disk_queue.h"
 
 /* A busy disk is spared most of the syncs: its stamp rises this often, and when writes pause. */
 enum { BUSY_MS = 5000 };
@@ -33,33 +35,48 @@ static bool is_due(const struct write_stamp *stamp, uint64_t writes)
     return writes != stamp->writes_covered && (waited || writes == stamp->writes_seen);
 }
 
-static void raise_stamp(struct write_stamp *stamp, int own, uint64_t writes)
+static enum status raise_stamp(struct write_stamp *stamp, struct disk_queue *queue, int own,
+                               uint64_t writes)
 {
     char text[24];
-    uint64_t now = loop_wall_ms();
+    uint64_t now = loop_wall_ms(), value;
     uint64_t next = now > stamp->last ? now : stamp->last + 1;
     int len = snprintf(text, sizeof text, "%" PRIu64 "\n", next);
     stamp->tried_ms = loop_now_ms();
-    if (durable_write(own, "stamp", text, (size_t)len))
-        return; /* It is tried again. */
+    uint64_t began = disk_queue_wait_begin(queue);
+    enum status st = durable_write(own, "stamp", text, (size_t)len);
+    disk_queue_wait_end(queue, began);
+    if (st) {
+        /* If only the sync of the directory failed, the file already has the new value. */
+        if (read_stamp(own, &value) || value == next)
+            stamp->unsynced = next;
+        return st;
+    }
+    stamp->unsynced = 0;
     stamp->last = next;
     stamp->first = stamp->first ? stamp->first : next;
     stamp->writes_covered = writes;
+    return ST_OK;
 }
 
 /* The file is read every time, because a disk may be rolled back while it is mounted. */
-void write_stamp_update(struct write_stamp *stamp, int root, uint64_t writes)
+enum status write_stamp_update(struct write_stamp *stamp, struct disk_queue *queue, int root,
+                               uint64_t writes)
 {
     uint64_t value;
     int own = openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (own < 0)
-        return;
-    if (!read_stamp(own, &value)) {
-        if (value != stamp->last)
+        return status_of_errno(errno);
+    enum status st = read_stamp(own, &value);
+    if (!st) {
+        if (value != stamp->last && !(stamp->unsynced && value == stamp->unsynced))
             *stamp = (struct write_stamp){.found = value, .last = value};
-        if (is_due(stamp, writes))
-            raise_stamp(stamp, own, writes);
+        if (is_due(stamp, writes) && disk_queue_stamp_begin(queue)) {
+            st = raise_stamp(stamp, queue, own, writes);
+            disk_queue_stamp_end(queue);
+        }
         stamp->writes_seen = writes;
     }
     (void)close(own);
+    return st;
 }

@@ -14,6 +14,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct disk_queue;
+
 /* Starts out zeroed. */
 struct write_stamp {
     uint64_t found;                       /* 0 if the disk had none */
@@ -21,11 +26,13 @@ struct write_stamp {
     uint64_t last;                        /* what the disk has now */
     uint64_t writes_covered, writes_seen; /* at the last raise, and at the last update */
     uint64_t tried_ms;                    /* loop_now_ms() of the last attempt to raise it */
+    uint64_t unsynced;                    /* what a failed attempt has left in the file, or 0 */
 };
 
 /* Reads the stamp of the disk whose directory is `root`, and raises it if that is due. `writes` is
  * a number that grows whenever an object is written. Call this about once a second, from one thread
- * at a time. Blocks. */
-void write_stamp_update(struct write_stamp *stamp, int root, uint64_t writes);
+ * at a time. Blocks. Returns the cause if the stamp could not be read or written. */
+enum status write_stamp_update(struct write_stamp *stamp, struct disk_queue *queue, int root,
+                               uint64_t writes) MUST_CHECK;
 
 #endif
