@@ -36,6 +36,7 @@ struct service_counters {
     atomic_uint_least64_t bytes_written;             /* of values that were acknowledged */
     atomic_uint_least64_t holes;                     /* readers sent back to a master */
     atomic_uint_least64_t reads_verified; /* reads compared with an MD5 or block checksums */
+    atomic_uint_least64_t lookups_failed; /* reads for which no master supplied the MD5 in time */
     atomic_uint_least64_t reads_damaged;  /* that were not what they should be, or unreadable */
 };
 

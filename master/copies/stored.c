@@ -238,10 +238,14 @@ static void ask_next(struct search *search);
 static void answered(void *arg, struct http_call *call, enum status st)
 {
     struct search *search = arg;
-    if (!st && read_answer(search->value, call))
-        keep(search);
-    else
+    if (st || !read_answer(search->value, call)) {
         ask_next(search);
+        return;
+    }
+    if (http_call_field(call, "Larder-Unverified"))
+        finish(search, ST_OK); /* The file may be truncated, so its size is not recorded. */
+    else
+        keep(search);
 }
 
 static void ask_next(struct search *search)

@@ -13,6 +13,7 @@ from harness import SLOW, Cluster, fetch, md5, mkv_path, placement, poll, start_
 from s3 import MIB, S3Test, files_of, with_door
 from shards import Shards
 from test_12_reads import flip_in_file
+from test_block_checksums import forget_checksums
 
 SMALL = random.Random(1).randbytes(20000)
 LARGE = random.Random(2).randbytes(3 * MIB)
@@ -85,6 +86,7 @@ class ReplicasTest(AttributesTest):
         for name, data, method in (("small", SMALL, "GET"), ("large", LARGE, "GET"),
                                    ("empty", b"", "HEAD"), ("head", SMALL, "HEAD")):
             _, (path, *_) = self.stripped(self.cluster, name, data)
+            forget_checksums(self.cluster)
             modified = os.stat(path).st_mtime_ns
             response = self.ok(fetch(method, url_of(self.cluster, path), follow=False))
             self.assertTrue(response.body == (data if method == "GET" else b""))
@@ -92,6 +94,13 @@ class ReplicasTest(AttributesTest):
             self.assertEqual(attributes(path), {"md5": md5(data), "size": str(len(data)),
                                                 "type": "text/x-kept", "fields": "x-amz-meta-colour: red\n"})
             self.assertEqual(os.stat(path).st_mtime_ns, modified)
+
+    def test_a_verified_range_does_not_restore_the_attributes(self):
+        _, (path, *_) = self.stripped(self.cluster, "partly", LARGE)
+        flip_in_file(path, 2 * MIB)
+        self.expect(fetch("GET", url_of(self.cluster, path), None, {"Range": "bytes=0-99"}, follow=False), 206)
+        self.assertEqual(attributes(path), {})
+        flip_in_file(path, 2 * MIB)
 
     def test_a_reader_of_a_bad_replica_gets_another(self):
         c = self.cluster

@@ -25,7 +25,8 @@ enum {
     SKIP_FILE_MS = 60000,
     SKIPS = 64 * 1024,
     REDIRECTS = 5,
-    URL_SIZE = 1024
+    URL_SIZE = 1024,
+    NOT_SUPPORTED = 404 /* from an older master; it also stands for having no master to ask */
 };
 
 struct lookups {
@@ -38,6 +39,7 @@ struct lookups {
      * replaces the one in its slot, which only costs another request. */
     struct skip {
         uint64_t hash, until_ms;
+        int status; /* of the response that is not requested again; 0 if there was none */
     } skips[SKIPS];
 };
 
@@ -68,18 +70,19 @@ void lookups_free(struct lookups *all)
 
 /* --- What is not asked again for a while --- */
 
-static void skip(struct lookups *all, uint64_t hash, unsigned ms)
+static void skip(struct lookups *all, uint64_t hash, unsigned ms, int status)
 {
     (void)pthread_mutex_lock(&all->lock);
-    all->skips[hash % SKIPS] = (struct skip){hash, loop_now_ms() + ms};
+    all->skips[hash % SKIPS] = (struct skip){hash, loop_now_ms() + ms, status};
     (void)pthread_mutex_unlock(&all->lock);
 }
 
-static bool is_skipped(struct lookups *all, uint64_t hash)
+static bool is_skipped(struct lookups *all, uint64_t hash, int *status)
 {
     (void)pthread_mutex_lock(&all->lock);
     struct skip entry = all->skips[hash % SKIPS];
     (void)pthread_mutex_unlock(&all->lock);
+    *status = entry.status;
     return entry.hash == hash && loop_now_ms() < entry.until_ms;
 }
 
@@ -93,7 +96,9 @@ bool lookup_is_needed(struct lookups *all, const struct lookup *lookup)
 {
     const struct store_attributes *attributes = &lookup->value->attributes;
     struct subvolume_report disk;
-    if (attributes->md5[0] || attributes->broken || is_skipped(all, hash_file(lookup->value)))
+    int status;
+    if (attributes->md5[0] || attributes->broken ||
+        is_skipped(all, hash_file(lookup->value), &status))
         return false;
     subvolume_report(subvolumes_find(lookup->at->all, lookup->at->subvolume), &disk);
     return !disk.no_attributes;
@@ -137,12 +142,13 @@ static int send_to(struct lookups *all, struct http_fetcher *fetcher, const char
                                         .timeout_ms = TIMEOUT_MS};
     size_t len = strcspn(url, "?"); /* without the ticket of a redirect */
     uint64_t hash = hash_bytes(0, url, len), began = loop_now_ms();
-    if (is_skipped(all, hash))
-        return 0;
-    int status = http_fetch(fetcher, &spec) ? 0 : http_fetch_status(fetcher);
+    int status;
+    if (is_skipped(all, hash, &status))
+        return status;
+    status = http_fetch(fetcher, &spec) ? 0 : http_fetch_status(fetcher);
     bool hangs = !status && loop_now_ms() - began >= TIMEOUT_MS / 4;
     if (hangs || status == 401 || status == 403 || status == 404) {
-        skip(all, hash, SKIP_MASTER_MS);
+        skip(all, hash, SKIP_MASTER_MS, status);
         log_event(LOG_WARN, "lookup",
                   "url=%.*s status=%d error=\"files without an MD5 attribute are not verified, "
                   "because the master does not describe them\" advice=\"check that it responds, "
@@ -157,7 +163,7 @@ static int ask(struct lookups *all, struct http_fetcher *fetcher, const struct b
 {
     char master[ACCESS_LIST_ADDRESS], url[URL_SIZE];
     if (!access_list_living(all->masters, master))
-        return 0;
+        return NOT_SUPPORTED;
     (void)snprintf(url, sizeof url, "%s%s/admin/replica-info", url_scheme(), master);
     for (unsigned i = 0;; i++) {
         int status = send_to(all, fetcher, url, body);
@@ -201,6 +207,7 @@ static void take_response(struct lookup *lookup, const char *text, uint64_t gene
     if (meta_look(&meta, text + MD5_HEX + 1, generation, md5)) {
         if (!take_headers(lookup->value, meta.fields))
             return;
+        lookup->has_size = true;
         lookup->other_size = meta.size != lookup->value->size;
     }
     memcpy(lookup->value->attributes.md5, md5, sizeof md5);
@@ -228,7 +235,8 @@ void lookup_run(struct lookups *all, struct lookup *lookup)
     if (status == 200)
         take_response(lookup, http_fetch_body(fetcher, &len), generation);
     else if (status == 204)
-        skip(all, hash_file(lookup->value), SKIP_FILE_MS);
+        skip(all, hash_file(lookup->value), SKIP_FILE_MS, status);
+    lookup->failed = !lookup->found && status != 204 && status / 100 != 4;
     return_fetcher(all, fetcher);
     buf_free(&body);
 }
@@ -238,6 +246,8 @@ static void run_queued(void *arg)
     struct lookup *lookup = arg;
     if (loop_now_ms() - lookup->queued_ms < QUEUED_MAX_MS)
         lookup_run(lookup->all, lookup);
+    else
+        lookup->failed = true;
 }
 
 static void finished(void *arg)

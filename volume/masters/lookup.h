@@ -21,6 +21,8 @@ struct lookup {
     struct store_value *value; /* gets the MD5 and the stored headers that it lacks */
     /* The result: */
     bool found;
+    bool failed;     /* A master may know the MD5, but could not be asked or could not tell now. */
+    bool has_size;   /* The index has a size. */
     bool other_size; /* The index has a different size, which it may have from a bad replica. */
     /* Private: */
     struct lookups *all;

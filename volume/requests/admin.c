@@ -41,10 +41,10 @@ static void add_scrub(struct buf *text, struct scrub *scrub)
     buf_addf(text,
              "{\"running\":%s,\"forced\":%s,\"values\":%" PRIu64 ",\"bytes\":%" PRIu64
              ",\"damaged\":%" PRIu64 ",\"total_bytes_estimate\":%" PRIu64 ",\"started\":%" PRIu64
-             ",\"finished\":%" PRIu64 ",\"untold\":%" PRIu64 "}",
+             ",\"finished\":%" PRIu64 ",\"untold\":%" PRIu64 ",\"skipped\":%" PRIu64 "}",
              report.running ? "true" : "false", report.forced ? "true" : "false", report.values,
              report.bytes, report.damaged, report.total, report.started, report.finished,
-             report.waiting);
+             report.waiting, report.skipped);
 }
 
 /* Bytes a second; no limit without one. False where it is no number above 0: taking such a one for

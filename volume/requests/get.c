@@ -52,7 +52,7 @@ enum {
 struct get {
     struct flow flow;
     struct store_value value; /* its file is ours until it is -1 */
-    struct lookup lookup;     /* `found` is cleared once the file has its attributes again */
+    struct lookup lookup;     /* `found` is cleared after the attempt to restore attributes */
     struct answer answer;
     struct block_reader *blocks; /* only for a large object that is verified */
     struct loop_timer *retry;    /* only after CHECK_WAIT */
@@ -161,7 +161,7 @@ static bool get_now(struct get *get)
     return true;
 }
 
-/* Such a client compares the MD5 itself. */
+/* The client asks for the bytes as they are on the disk. */
 static bool declines_check(const struct get *get)
 {
     const char *check = http_request_field(get->flow.req, "Larder-Check");
@@ -240,21 +240,25 @@ static void note_check(struct get *get, enum check_result check)
         get->flow.result = ST_IO;
     else if (check == CHECK_FAILED)
         get->flow.result = ST_NO_MEMORY;
-    if (check == CHECK_GOOD && get->lookup.found) {
+    if (check == CHECK_GOOD && get->lookup.found &&
+        (!get->blocks || block_reader_verified_all(get->blocks))) {
         store_restore_attributes(&get->flow.at, &get->value);
         get->lookup.found = false;
     }
 }
 
 /* A response without a body still reports the size, and no attribute confirms it. A small object is
- * therefore verified anyway. A large one is left to the scrub if the index has another size. */
+ * therefore verified anyway. A large one is verified if the index has a different size, because
+ * either of the two may be wrong. */
 static void check_size(struct get *get)
 {
-    if (!is_large(get))
+    if (!is_large(get)) {
         note_check(get, allocate_chunk(get) ? check_small(&get->flow.at, &get->value, get->chunk)
                                             : CHECK_FAILED);
-    else if (get->lookup.other_size)
-        note_check(get, CHECK_CORRUPT);
+    } else if (get->lookup.other_size) {
+        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.at, &get->value);
+        note_check(get, get->blocks ? CHECK_AGAIN : CHECK_FAILED);
+    }
 }
 
 static void get_plan(void *arg)
@@ -286,6 +290,9 @@ static enum check_result read_small(struct get *get)
 
 static enum check_result read_blocks(struct get *get)
 {
+    /* Block checksums exist only for the right size, so there is no need to read a block. */
+    if (!get->answer.sends)
+        return block_reader_read(get->blocks, 0, NULL, 0);
     uint64_t next = get->answer.offset + get->sent, start = block_start(next);
     uint64_t wanted = get->answer.offset + get->answer.length - start;
     size_t len = blocks_left(get) < get->capacity ? (size_t)blocks_left(get) : get->capacity;
@@ -307,6 +314,8 @@ static void get_read(void *arg)
 static void get_looked_up(void *arg)
 {
     struct get *get = arg;
+    if (get->lookup.failed)
+        atomic_fetch_add(&get->flow.service->counters.lookups_failed, 1);
     flow_continue(&get->flow, get_plan, get_next);
 }
 
@@ -421,6 +430,9 @@ static void get_send_file(struct get *get)
     struct http_request *req = get->flow.req;
     int fd = get->value.fd;
     answer_fields(answer, req, &get->value);
+    /* This keeps a master from recording the size of a file that may be truncated. */
+    if (get->lookup.failed || (get->lookup.found && !get->lookup.has_size))
+        http_reply_field(req, "Larder-Unverified", "size");
     if (answer->status / 100 == 2) {
         get->value.fd = -1;
         http_reply_file(req, answer->status, fd, answer->offset, answer->length, get_left, get);

@@ -33,6 +33,32 @@ struct pass {
     struct checksum_draft sums_file;
 };
 
+/* What a master has said about a file without an MD5. Both passes use the same response. */
+struct description {
+    struct store_value value;
+    struct lookup lookup;
+};
+
+/* Returns false if the file cannot be verified now, because no master has responded. */
+static bool describe(struct description *description, const struct examine *examine,
+                     const struct store_value *value)
+{
+    struct lookup *lookup = &description->lookup;
+    if (lookup->found || !examine->lookups)
+        return true;
+    description->value = *value;
+    *lookup = (struct lookup){.at = examine->at, .value = &description->value};
+    if (lookup_is_needed(examine->lookups, lookup))
+        lookup_run(examine->lookups, lookup);
+    return !lookup->failed;
+}
+
+static bool is_same_file(const struct store_value *a, const struct store_value *b)
+{
+    const struct trusted_file x = store_identify(a), y = store_identify(b);
+    return !memcmp(&x, &y, sizeof x);
+}
+
 static enum examine_result unreadable(struct examine *examine, int err)
 {
     examine->err = err;
@@ -107,7 +133,7 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
 /* One reading, from the first byte to the comparison. A value of no bytes is one step, too: that
  * opens it. One that is shorter all of a sudden was changed by others; the next round sees. */
 static enum examine_result read_all(struct examine *examine, struct subvolume *sub,
-                                    struct pass *pass, bool direct)
+                                    struct pass *pass, struct description *description, bool direct)
 {
     const struct disk *disk = subvolume_disk(sub);
     struct store_value value;
@@ -129,6 +155,8 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
             return err == ENOMEM || err == EINTR ? EXAMINE_LATER : unreadable(examine, err);
         if (!same || (n == 0 && value.size > 0))
             return EXAMINE_GONE;
+        if (offset == 0 && !describe(description, examine, &value))
+            return EXAMINE_LATER;
         md5_update(pass->md5, examine->buffer, (size_t)n);
         checksums_add(pass->sums, examine->buffer, (size_t)n);
         checksum_file_spill(&pass->sums_file, examine->at, checksums_output(pass->sums));
@@ -136,11 +164,13 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         if (!examine->pause(examine->arg, (uint64_t)n))
             return EXAMINE_STOPPED;
     } while (offset < value.size);
-    struct lookup lookup = {.at = examine->at, .value = &value};
-    if (examine->lookups && lookup_is_needed(examine->lookups, &lookup))
-        lookup_run(examine->lookups, &lookup);
+    bool described = description->lookup.found && !value.attributes.md5[0];
+    if (described && !is_same_file(&value, &description->value))
+        return EXAMINE_LATER;
+    if (described)
+        value = description->value;
     enum examine_result result = compare(examine, pass->md5, &value.attributes);
-    if (result == EXAMINE_GOOD && lookup.found)
+    if (result == EXAMINE_GOOD && described)
         store_restore_attributes(examine->at, &value);
     if (result == EXAMINE_GOOD && value.size > CHECKSUMS_ABOVE && value.attributes.md5[0]) {
         checksums_finish(pass->sums, value.attributes.md5);
@@ -154,6 +184,7 @@ enum examine_result examine_value(struct examine *examine)
 {
     struct subvolume *sub = subvolumes_find(examine->at->all, examine->at->subvolume);
     enum examine_result result = sub ? EXAMINE_DAMAGED : EXAMINE_GONE;
+    struct description description = {0};
     examine->bytes = 0;
     examine->device = 0;
     examine->inode = 0;
@@ -161,8 +192,8 @@ enum examine_result examine_value(struct examine *examine)
     examine->reason[0] = '\0';
     for (int reading = 1; reading <= 2 && result == EXAMINE_DAMAGED; reading++) {
         struct pass pass = {.md5 = md5_new(), .sums = checksums_new()};
-        result =
-            pass.md5 && pass.sums ? read_all(examine, sub, &pass, reading == 1) : EXAMINE_LATER;
+        result = pass.md5 && pass.sums ? read_all(examine, sub, &pass, &description, reading == 1)
+                                       : EXAMINE_LATER;
         checksum_file_discard(&pass.sums_file, examine->at);
         checksums_free(pass.sums);
         md5_free(pass.md5);

@@ -20,7 +20,7 @@ enum examine_result {
     EXAMINE_DAMAGED, /* twice */
     EXAMINE_GONE,    /* deleted or replaced meanwhile, or no value */
     EXAMINE_STOPPED, /* by `pause` */
-    EXAMINE_LATER    /* the disk is away, or memory or descriptors are short */
+    EXAMINE_LATER    /* the disk or the master is unavailable, or memory or descriptors are short */
 };
 
 /* Bytes. A step is what is read between two pauses. O_DIRECT wants memory, place and length in

@@ -75,6 +75,7 @@ struct part {
     bool wanted; /* a forced round is to begin, at `wanted_rate` */
     uint64_t wanted_rate;
     struct scrub_position position; /* but for the rate, which scrub_force() changes */
+    uint64_t skipped;               /* files that this round could not examine */
     uint64_t retry_at;              /* loop_now_ms(); 0: now */
     /* The thread's: */
     unsigned tries; /* of the value that could not be examined */
@@ -550,7 +551,13 @@ static bool read_value(struct lane *lane, struct part *part, const char *path)
         return false;
     bool read = result == EXAMINE_GOOD || result == EXAMINE_DAMAGED;
     part->tries = 0;
+    if (result == EXAMINE_LATER)
+        log_event(LOG_WARN, "scrub",
+                  "subvolume=%u path=\"%s\" error=\"the file could not be verified, and is skipped "
+                  "in this round\" advice=\"check that the master and the disk are available\"",
+                  part->subvolume, path);
     (void)pthread_mutex_lock(&scrub->lock);
+    part->skipped += result == EXAMINE_LATER;
     position->values += read;
     position->bytes += read ? bytes : 0;
     position->damaged += result == EXAMINE_DAMAGED;
@@ -659,6 +666,7 @@ static void start_round(struct part *part)
                                              .started = loop_wall_ms(),
                                              .finished = part->position.finished,
                                              .total = part->position.total};
+    part->skipped = 0;
     part->wanted = false;
 }
 
@@ -852,6 +860,7 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
         report->values += part->wanted ? 0 : p->values;
         report->bytes += part->wanted ? 0 : p->bytes;
         report->damaged += part->wanted ? 0 : p->damaged;
+        report->skipped += part->wanted ? 0 : part->skipped;
         if (p->finished)
             report->total += p->total > p->bytes ? p->total : p->bytes;
         else

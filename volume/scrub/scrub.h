@@ -31,10 +31,11 @@ struct scrub_options {
 struct scrub_report {
     bool running, forced;
     uint64_t values, bytes, damaged; /* of the rounds that run, or ran last */
-    uint64_t total;                  /* bytes that a round is expected to read */
-    uint64_t started, finished;      /* unix milliseconds; 0: never */
-    uint64_t damaged_ever;           /* since the start of the process; by requests, too */
-    uint64_t waiting;                /* damaged values of which no master knows yet */
+    uint64_t skipped; /* files that those rounds could not examine, since the process started */
+    uint64_t total;   /* bytes that a round is expected to read */
+    uint64_t started, finished; /* unix milliseconds; 0: never */
+    uint64_t damaged_ever;      /* since the start of the process; by requests, too */
+    uint64_t waiting;           /* damaged values of which no master knows yet */
 };
 
 /* Begins; a disk that nobody has looked at yet comes with the next scrub_look(). NULL: no memory or

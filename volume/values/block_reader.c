@@ -46,6 +46,11 @@ void block_reader_free(struct block_reader *reader)
     free(reader);
 }
 
+bool block_reader_verified_all(const struct block_reader *reader)
+{
+    return reader->backfill != NULL;
+}
+
 /* Returns false if the page is not available without a backfill. */
 static bool load_page(struct block_reader *reader, uint64_t number)
 {

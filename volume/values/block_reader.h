@@ -5,6 +5,7 @@
 #ifndef LARDER_VOLUME_BLOCK_READER_H
 #define LARDER_VOLUME_BLOCK_READER_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -24,5 +25,8 @@ void block_reader_free(struct block_reader *reader);
  * The bytes in `to` may be used only if the result is CHECK_GOOD. */
 enum check_result block_reader_read(struct block_reader *reader, uint64_t offset, char *to,
                                     size_t len) MUST_CHECK;
+
+/* After CHECK_GOOD: returns true if the whole object was compared with its MD5. */
+bool block_reader_verified_all(const struct block_reader *reader) MUST_CHECK;
 
 #endif
