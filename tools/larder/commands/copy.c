@@ -115,7 +115,7 @@ static enum batch_result read_headers(struct batch_job *job, const struct key *k
     const struct http_call_spec spec = {.method = "HEAD", .timeout_ms = ANSWER_MS};
     enum status st = client_insist(job->client, &spec, key, "?relay");
     if (st || client_status(job->client) != 200)
-        return batch_explain(job, st, "compare the headers of the unreadable", key);
+        return batch_explain(job, st, "read the headers of", key);
     const char *type = client_field(job->client, "Content-Type");
     struct buf kept = BUF_INIT;
     client_each_field(job->client, kept_fields_collect, &kept);
@@ -160,14 +160,10 @@ static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED
 static enum batch_result check_present(struct batch_job *job, const struct key *to)
 {
     const struct http_call_spec spec = {.method = "GET", .write = discard, .stall_ms = ANSWER_MS};
-    struct buf path = BUF_INIT;
-    key_encode(&path, to->bytes, to->len);
-    buf_adds(&path, "?relay");
-    enum status st = buf_ok(&path) ? client_send(job->client, &spec, path.data) : ST_NO_MEMORY;
-    buf_free(&path);
+    enum status st = client_insist(job->client, &spec, to, "?relay");
     if (!st && client_status(job->client) == 200)
         return BATCH_DONE;
-    return batch_explain(job, st, "move a value onto the unreadable", to);
+    return batch_explain(job, st, "read the existing destination", to);
 }
 
 /* A 412 is also the answer where the key is gone, as after a try whose answer was lost. */
