@@ -322,7 +322,7 @@ class ScrubTest(HealingTest):
         for place in c.record("/heal/0")["volumes"]:
             self.remove_file(c, "/heal/0", place)
         done = self.run_tool(c, 1, "scrub", "--wait", "--patience", "4s")
-        self.assertIn("1 keys still need repair", done.stderr.decode())
+        self.assertIn("1 key still needs repair", done.stderr.decode())
         self.expect(c.get("/heal/1"), 200)
         self.expect(c.get("/heal/0"), 503)
         values.pop("/heal/0")

@@ -49,7 +49,7 @@ class CopyTest(S3Test):
         for key in ("/source", "/lost"):
             self.expect(c.put(key, b"same"), 201)
         os.unlink(*files(c, "/lost"))
-        self.assertIn("unreadable /lost", run(self, c, 1, "mv", "source", "lost"))
+        self.assertIn("existing destination /lost", run(self, c, 1, "mv", "source", "lost"))
         self.assertEqual(c.get("/source").body, b"same")
 
 
@@ -72,6 +72,15 @@ class UnavailableTest(ClusterTest):
             self.assertIn(" %d left" % len(short), run(self, c, 1, "rebalance", *options))
         for options in (("--wait", "--master-only"), ("--no-wait",)):
             self.assertIn(victim.address + " is down", run(self, c, 2, "scrub", *options))
+
+    def test_a_lost_volume_does_not_fail_the_scrub(self):
+        c = self.new_cluster(volumes=2, replicas=1, master_options=["--down-after", "1s", "--grace", "0s"])
+        victim = c.volumes[0]
+        victim.kill()
+        poll("the volume is lost", 60,
+             lambda: "lost" in [volume["state"] for volume in c.admin("/admin/volumes")["volumes"]])
+        poll("the scrub succeeds", 60, lambda: c.larder("scrub", "--no-wait").returncode == 0)
+        self.assertEqual(run(self, c, 0, "scrub", "--wait").count(victim.address + " is lost"), 1)
 
     def test_a_disk_is_down(self):
         c = self.new_cluster(volumes=1, subvolumes=2)

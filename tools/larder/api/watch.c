@@ -354,8 +354,11 @@ enum watch_end watch_repairs(struct client *client, uint64_t patience_ms)
     enum watch_end end = watch_wait(client, &job, &state);
     if (end != WATCH_DONE || !state.queue)
         return end;
-    say_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
-              state.queue);
+    if (state.queue == 1)
+        say_error("1 key still needs repair, but no intact replica of it is known");
+    else
+        say_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
+                  state.queue);
     (void)!watch_count(client, FEW_MS); /* so that the master's explanation includes them */
     return WATCH_STUCK;
 }

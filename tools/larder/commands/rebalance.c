@@ -213,7 +213,7 @@ static enum status go_through(struct rebalance *rebalance, struct client *client
     info_init(&info);
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = must_stop(rebalance) ? ST_CLOSED : keylist_next(list, &info))) {
-        bool wrong = info_is_misplaced(&info) || info.under_replicated ||
+        bool wrong = info_is_misplaced(&info) || (info.under_replicated && !rebalance->dry_run) ||
                      (rebalance->all && info_is_visible(&info.record));
         if (workers) {
             st = wrong ? workers_give_copy(workers, &info.key, sizeof info.key) : ST_OK;
@@ -374,8 +374,8 @@ static const char summary[] =
     "With\n"
     "--dry-run a line for each key that would be moved: KEY (percent-encoded), the volumes it is\n"
     "on, and those it should be on, both with commas between.\n"
-    "Exit status: 0 all stands right, 1 some could not be moved or remain under-replicated,\n"
-    "2 wrong usage, or the master cannot be reached.";
+    "Exit status: 0 every key is in place, or --dry-run has listed the moves, 1 some keys could\n"
+    "not be moved or remain under-replicated, 2 wrong usage, or the master cannot be reached.";
 
 int rebalance_run(int argc, char **argv)
 {

@@ -420,7 +420,8 @@ static const char summary[] =
     "\n"
     "Output: what was found, a line each; then keys whose copies differ or are damaged, and files\n"
     "that tell no key (the first 20 of either). Progress goes to standard error.\n"
-    "Exit status: 0 the new index is in place, 1 it is not, 2 wrong usage.";
+    "Exit status: 0 the new index is in place, 1 it is not, or it is but some files were\n"
+    "unreadable, 2 wrong usage.";
 
 int rebuild_run(int argc, char **argv)
 {

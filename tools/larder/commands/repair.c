@@ -41,6 +41,7 @@ struct healing {
     uint64_t damaged; /* values that volumes laid aside, and keys that lack a copy */
     uint64_t untold;  /* of those, values that no volume could tell its master of */
     bool incomplete;  /* a volume or disk was unavailable, so a scrub skipped it */
+    bool began;       /* lost volumes have been named */
 };
 
 /* POSTs are answered at once; from then on /admin/status says that it is running, so the first look
@@ -221,8 +222,11 @@ static void note_if_unavailable(void *arg, const char *disk, const struct json *
     const char *state = json_text(json_member(json, "state"));
     if (!is_unavailable(state) || json_bool(json_member(json, "given_up"), false))
         return;
-    say_error("%s%s%s is %s: it is not scrubbed", check->volume, *disk ? "/" : "", disk, state);
-    check->scrub->incomplete = true;
+    /* The master no longer counts on a lost volume, and recreates its replicas elsewhere. */
+    bool lost = !strcmp(state, "lost");
+    if (!lost || !check->scrub->began)
+        say_error("%s%s%s is %s: it is not scrubbed", check->volume, *disk ? "/" : "", disk, state);
+    check->scrub->incomplete = check->scrub->incomplete || !lost;
 }
 
 /* Names the volumes and disks that both parts of a scrub skip. Returns false if the master cannot
@@ -245,6 +249,7 @@ static bool note_unavailable(struct healing *scrub)
         else
             json_each(json_member(volume, "subvolumes"), note_if_unavailable, &check);
     }
+    scrub->began = true;
     json_free(json);
     return true;
 }
@@ -261,6 +266,8 @@ static bool begin_reading(struct healing *scrub, struct http_fetcher *fetcher,
     enum status st = ST_BAD_REQUEST;
     if (!*volume->kind || !*state) {
         return false; /* an older master's */
+    } else if (!strcmp(state, "lost")) {
+        return false; /* note_unavailable() has named it. */
     } else if (is_unavailable(state)) {
         if (!scrub->incomplete) /* Otherwise note_unavailable() has named it. */
             say_error("%s is %s: it is not scrubbed", name, state);
@@ -304,6 +311,13 @@ static void look(struct healing *scrub, struct http_fetcher *fetcher, struct rea
     enum status st = volume_scrub(fetcher, reading->volume->address, false, &json, why);
     if (!st && json) {
         take_figures(reading, json);
+        uint64_t skipped = watch_number(json, "skipped");
+        if (reading->over && skipped) {
+            say_error("%s could not verify %" PRIu64 " of its files; its log names them. Check "
+                      "that it can reach the master, and run the scrub again",
+                      reading->volume->name, skipped);
+            scrub->incomplete = true;
+        }
     } else if (loop_now_ms() - reading->silent_since >= SILENCE_MS || st == ST_NOT_FOUND) {
         say_error("%s: its scrub cannot be watched any more: %s", reading->volume->name,
                   st && st != ST_NOT_FOUND ? why : "its answer is not understood");
@@ -464,7 +478,7 @@ static enum watch_end scrub(struct healing *scrub)
         return WATCH_FAILED;
     if (end != WATCH_DONE || !scrub->incomplete)
         return end;
-    say_error("the scrub is incomplete, because it skips the volumes or disks named above");
+    say_error("the scrub is incomplete, because it skips the volumes, disks or files named above");
     return WATCH_FAILED;
 }
 

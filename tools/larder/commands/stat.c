@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/attr.h"
@@ -91,19 +92,42 @@ static bool print_copy(const struct looked *looked, const char *place, const cha
     return strcmp(verdict(looked, md5, size), "there") == 0;
 }
 
+static bool sizes_differ(const struct looked *all, size_t count)
+{
+    const struct volume_copy *previous = NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (!all[i].copy.there)
+            continue;
+        if (previous && previous->size != all[i].copy.size)
+            return true;
+        previous = &all[i].copy;
+    }
+    return false;
+}
+
 /* Places in the order of the record, which is that of placement. */
 static bool print_copies(struct http_fetcher *fetcher, const struct inventory *volumes,
                          const struct info *info, int64_t size)
 {
-    bool good = true;
+    const struct record *record = &info->record;
+    struct looked *all = calloc(record->place_count + 1, sizeof *all);
+    if (!all) {
+        say_error("%s", status_text(ST_NO_MEMORY));
+        return false;
+    }
     say("copies:     %zu%s\n", info->record.place_count,
         info->record.few_copies ? " (fewer than wanted)" : "");
-    for (size_t i = 0; i < info->record.place_count; i++) {
-        struct looked looked;
-        (void)fflush(stdout); /* The next volume may take seconds. */
-        look(fetcher, volumes, info, info->record.places[i], &looked);
-        good = print_copy(&looked, info->record.places[i], info->record.md5, size) && good;
-    }
+    (void)fflush(stdout); /* A volume may take seconds. */
+    for (size_t i = 0; i < record->place_count; i++)
+        look(fetcher, volumes, info, record->places[i], &all[i]);
+    /* The index cannot settle a difference, because it may have its size from the bad replica. */
+    bool differ = sizes_differ(all, record->place_count);
+    bool good = !differ;
+    for (size_t i = 0; i < record->place_count; i++)
+        good = print_copy(&all[i], record->places[i], record->md5, differ ? -1 : size) && good;
+    if (differ)
+        say("  The sizes differ; run 'larder verify --deep' to find the corrupt replica.\n");
+    free(all);
     return good;
 }
 

@@ -66,8 +66,8 @@ struct verify {
     pthread_mutex_t lock; /* over all below */
     enum status failed;   /* the first failure of a thread */
     uint64_t suspects, unchecked, repaired;
-    uint64_t told, untold; /* reports that the master has accepted, and that it has not */
-    uint64_t problems;     /* a key may have several */
+    uint64_t reports_accepted, reports_failed;
+    uint64_t problems; /* a key may have several */
     uint64_t of_problem[PROBLEM_COUNT];
 };
 
@@ -156,6 +156,8 @@ static void finish_text(const struct verify *verify, bool complete)
     buf_adds(&text, verify->deep ? "every copy was read; " : "");
     if (verify->found.strays)
         progress_counts(&text, "# files that tell no key; ", &verify->found.strays);
+    if (verify->found.unreadable)
+        progress_counts(&text, "# file~ could not be read; ", &verify->found.unreadable);
     if (verify->unchecked)
         progress_counts(&text, "# keys could not be looked at; ", &verify->unchecked);
     if (verify->repaired)
@@ -177,12 +179,12 @@ static void finish_text(const struct verify *verify, bool complete)
 static void finish_reports(struct verify *verify)
 {
     enum { COUNT_MS = 30 * 1000 };
-    if (verify->untold)
+    if (verify->reports_failed)
         say_error("the master did not accept all findings, so 'larder status' and 'larder repair' "
                   "may not know which replicas are intact. To repair bad replicas, run 'larder "
                   "verify%s --repair'",
                   verify->deep ? " --deep" : "");
-    if (verify->told && !watch_count(verify->client, COUNT_MS) && !interrupt_seen())
+    if (verify->reports_accepted && !watch_count(verify->client, COUNT_MS) && !interrupt_seen())
         say_error("'larder status' will show the findings when the master has finished counting "
                   "the replicas");
 }
@@ -262,41 +264,43 @@ static void check_first(void *state, void *item)
 }
 
 /* Sends the last findings to the master. After a few failures, it does not try any more. */
-static bool tell(struct checker *checker, const struct key *key, bool must_arrive)
+static bool send_findings(struct checker *checker, const struct key *key, bool must_arrive)
 {
     enum { FAILURES_MAX = 10 };
     struct verify *verify = checker->verify;
     (void)pthread_mutex_lock(&verify->lock);
-    uint64_t failures = verify->untold;
+    uint64_t failures = verify->reports_failed;
     (void)pthread_mutex_unlock(&verify->lock);
-    bool told =
+    bool accepted =
         failures < FAILURES_MAX &&
         examiner_report(checker->examiner, key, &checker->findings, must_arrive && !failures);
-    count(verify, told ? &verify->told : &verify->untold, told || must_arrive);
-    return told;
+    count(verify, accepted ? &verify->reports_accepted : &verify->reports_failed,
+          accepted || must_arrive);
+    return accepted;
 }
 
 /* The master may repair or move a replica between a check and its report. The key is therefore
  * checked again after each report, until the record agrees with the volumes. */
-static void tell_news(struct checker *checker, const struct key *key)
+static void update_record(struct checker *checker, const struct key *key)
 {
     enum { TRIES = 3 };
     for (int i = 0; i < TRIES && checker->findings.news; i++)
-        if (!tell(checker, key, true) || examiner_run(checker->examiner, key, &checker->findings))
+        if (!send_findings(checker, key, true) ||
+            examiner_run(checker->examiner, key, &checker->findings))
             return;
 }
 
 /* The master cannot see for itself that the content of a replica is corrupt, so it is told first.
  * The report afterwards makes it count the replicas again. */
-static bool mend(struct checker *checker, const struct key *key)
+static bool repair_key(struct checker *checker, const struct key *key)
 {
     if (checker->findings.bad.corrupt)
-        (void)tell(checker, key, false);
-    bool mended = examiner_mend(checker->examiner, key, &checker->findings) && look(checker, key) &&
-                  !checker->findings.count;
-    if (mended)
-        (void)tell(checker, key, false);
-    return mended;
+        (void)send_findings(checker, key, false);
+    bool repaired = examiner_mend(checker->examiner, key, &checker->findings) &&
+                    look(checker, key) && !checker->findings.count;
+    if (repaired)
+        (void)send_findings(checker, key, false);
+    return repaired;
 }
 
 /* The second: what is wrong now, is. What could not be repaired is a finding, not a failure of the
@@ -307,12 +311,12 @@ static void check_again(void *state, void *item)
     struct verify *verify = checker->verify;
     bool looked = look(checker, item);
     bool wrong = looked && checker->findings.count;
-    bool mended = wrong && verify->repair && mend(checker, item);
-    count(verify, &verify->repaired, mended);
-    if (wrong && !mended)
+    bool repaired = wrong && verify->repair && repair_key(checker, item);
+    count(verify, &verify->repaired, repaired);
+    if (wrong && !repaired)
         report_key(verify, item, &checker->findings);
     if (looked)
-        tell_news(checker, item);
+        update_record(checker, item);
     progress_add(verify->progress, 1);
     free(item);
 }
@@ -462,10 +466,11 @@ static int verify_all(struct verify *verify)
         say_error("writes stay refused until 'larder verify --repair' has come to its end; run it "
                   "again");
     bool complete = !st && !verify->unchecked;
+    bool readable = verify->reunion || !verify->found.unreadable;
     if (verify->reports)
-        (verify->json ? finish_json : finish_text)(verify, complete);
+        (verify->json ? finish_json : finish_text)(verify, complete && readable);
     finish_reports(verify);
-    well = well && !verify->problems && (verify->reunion || !verify->found.unreadable);
+    well = well && !verify->problems && readable;
     scan_discard(verify->scan);
     walk_result_free(&verify->found);
     inventory_free(verify->inventory);
@@ -484,7 +489,7 @@ static const char summary[] =
     "that 'larder status' shows them and 'larder repair' replaces them.\n"
     "\n"
     "With --repair, copies that are missing, damaged or too few are made anew, and what that has\n"
-    "mended is not reported. And an index that was restored from a backup is brought together "
+    "repaired is not reported. And an index that was restored from a backup is brought together "
     "with\n"
     "the volumes: what came, was overwritten, unlinked or deleted since goes into it. All volumes\n"
     "have to be in the list of the master for that; writes are refused until it is done. --adopt "

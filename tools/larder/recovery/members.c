@@ -176,7 +176,8 @@ static bool is_listed(const struct json *members, const struct inventory_volume 
     return false;
 }
 
-/* Its files are stale, and could bring deleted keys back. They are left alone. */
+/* The files on a removed volume are stale and could bring deleted keys back, so they are not read.
+ */
 static enum status remove_volume(struct client *client, const char *name)
 {
     say_error("the volume %s was removed from the store after this index was saved; removing it "
