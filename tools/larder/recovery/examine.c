@@ -132,23 +132,22 @@ static void check_copies(struct comparison *of)
         const char *place = record->places[i];
         uint64_t bit = record_place_bit(record, place);
         struct bad_replicas *bad = &of->findings->bad;
-        size_t before = of->findings->count;
         if (inventory_left_out(of->inventory, place)) {
             bad->missing |= record->bad.missing & bit;
             bad->corrupt |= record->bad.corrupt & bit;
             continue;
         }
         const struct scan_file *file = find_copy(of->group, record, place);
-        if (!file)
+        if (!file) {
             found(of, PROBLEM_MISSING, place, record->generation, "the copy is not there");
-        else if (check_alone(of, file)) {
-            if (sound)
-                check_beside(of, file, sound);
-            else
-                sound = file;
+            bad->missing |= bit;
+        } else if (!check_alone(of, file)) {
+            bad->corrupt |= bit;
+        } else if (sound) {
+            check_beside(of, file, sound); /* A difference does not show which one is corrupt. */
+        } else {
+            sound = file;
         }
-        if (of->findings->count > before)
-            *(file ? &bad->corrupt : &bad->missing) |= bit;
     }
     of->findings->generation = record->generation;
     if (record_fingerprint(record, of->findings->fingerprint))
@@ -284,11 +283,12 @@ static enum status look(struct examiner *examiner, struct scan_file *file, bool 
 /* Candidates are the files that the walk found, and the copies that readers are sent to. With
  * --deep these are read, and so is a copy that is known to be corrupt. What is no copy is only
  * asked for. */
-static enum status look_at_copies(struct examiner *examiner, const struct record *record)
+static enum status look_at_copies(struct examiner *examiner, const struct record *record, bool deep)
 {
     struct scan_group *fresh = &examiner->fresh;
     size_t there_count = 0;
     enum status st = ST_OK;
+    fresh->files.count = 0;
     for (size_t i = 0; i < examiner->scanned.files.count && !st; i++)
         st = scan_list_add(&fresh->files, &examiner->scanned.files.items[i]);
     for (size_t i = 0; i < record->place_count && !st; i++) {
@@ -303,14 +303,26 @@ static enum status look_at_copies(struct examiner *examiner, const struct record
         bool is_copy = is_version(&fresh->key, &file, record->generation, record->naming) &&
                        record_has_place(record, file.place);
         bool there = false;
-        bool reads =
-            examiner->options.deep || (record->bad.corrupt & record_place_bit(record, file.place));
+        bool reads = deep || (record->bad.corrupt & record_place_bit(record, file.place));
         st = look(examiner, &file, is_copy && reads, &there);
         if (there)
             fresh->files.items[there_count++] = file;
     }
     fresh->files.count = there_count;
     return st;
+}
+
+/* Returns true if replicas differ in size and the record's MD5 can tell which are intact. */
+static bool needs_reading(const struct scan_group *group, const struct record *record)
+{
+    const struct scan_file *previous = NULL;
+    for (size_t i = 0; i < record->place_count && record->md5[0]; i++) {
+        const struct scan_file *file = find_copy(group, record, record->places[i]);
+        if (file && previous && file->size != previous->size)
+            return true;
+        previous = file ? file : previous;
+    }
+    return false;
 }
 
 /* The tombstone that is looked for. */
@@ -372,7 +384,9 @@ static enum status examine_once(struct examiner *examiner, const struct key *key
     examiner->fresh.key = *key;
     enum status st = fetch(examiner, key, &before);
     if (!st)
-        st = look_at_copies(examiner, &before.record);
+        st = look_at_copies(examiner, &before.record, examiner->options.deep);
+    if (!st && !examiner->options.deep && needs_reading(&examiner->fresh, &before.record))
+        st = look_at_copies(examiner, &before.record, true);
     if (!st)
         st = look_at_tombstones(examiner, &before.record);
     if (!st)
