@@ -180,24 +180,12 @@ static bool has_copy(const struct spot *spot)
     return spot->stored || spot->seen || (spot->recorded && !spot->asked && spot->keeps);
 }
 
-/* Returns true if replicas differ and no MD5 says which one is right. The one that was reported may
- * then be the intact one, so nothing is copied or dropped unless its volume is gone. */
-static bool is_disputed(const struct place_copies *of)
-{
-    for (size_t i = 0; i < of->count && !of->rec->md5[0]; i++)
-        if (of->spots[i].corrupt && (of->spots[i].asked || of->spots[i].keeps))
-            return true;
-    return false;
-}
-
 /* Wanted places without a copy, as far as they can take one now. How many. A corrupt copy is
  * overwritten only if an intact one was `found`, and an MD5 can confirm that. */
 static size_t choose_targets(struct place_copies *of, bool found)
 {
     size_t count = 0;
     bool overwrites = found && of->rec->md5[0];
-    if (is_disputed(of))
-        return 0;
     for (size_t i = 0; i < of->count; i++) {
         struct spot *spot = &of->spots[i];
         spot->target = spot->wanted && !has_copy(spot) && (!spot->corrupt || overwrites) &&
@@ -271,7 +259,7 @@ static enum status note_result(struct place_copies *of)
         wanted += spot->wanted;
         count += spot->wanted && (spot->stored || spot->seen);
     }
-    bool complete = count == wanted && count >= config->replicas && !is_disputed(of);
+    bool complete = count == wanted && count >= config->replicas;
     count = 0;
     for (size_t i = 0; i < of->count; i++) {
         const struct spot *spot = &of->spots[i];

@@ -36,7 +36,7 @@ bool place_copies_would_help(struct worker *worker, const struct key *key,
                              const struct record *rec) MUST_CHECK;
 
 /* Returns true if only an operator can help: every replica is bad or on a volume that is gone, or
- * replicas differ and no MD5 says which one is right. Asks no volume. */
+ * a replica is corrupt and no MD5 can confirm the others. Asks no volume. */
 bool place_copies_is_hopeless(struct worker *worker, const struct record *rec) MUST_CHECK;
 
 #endif
