@@ -51,19 +51,25 @@ int http_sockets_open(struct http_sockets *sockets, int family, int type, int pr
         errno = ENOMEM;
         return -1;
     }
+    http_sockets_forget(sockets, fd); /* in case libcurl itself closed the previous socket */
     entry->ours = true;
     sockets->open_count++;
     return fd;
 }
 
-/* The watch is removed first, because another thread may reuse the descriptor at once. */
-int http_sockets_close(struct http_sockets *sockets, int fd)
+void http_sockets_forget(struct http_sockets *sockets, int fd)
 {
     struct http_socket *entry = sockets->table[fd];
     unwatch(entry);
+    sockets->open_count -= entry->ours;
     entry->ours = false;
     entry->user = NULL;
-    sockets->open_count--;
+}
+
+/* The watch is removed first, because another thread may reuse the descriptor at once. */
+int http_sockets_close(struct http_sockets *sockets, int fd)
+{
+    http_sockets_forget(sockets, fd);
     return close(fd);
 }
 

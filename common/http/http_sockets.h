@@ -27,6 +27,10 @@ struct http_sockets {
 /* Works like socket(2). The socket must be closed with http_sockets_close(). */
 int http_sockets_open(struct http_sockets *sockets, int family, int type, int protocol) MUST_CHECK;
 int http_sockets_close(struct http_sockets *sockets, int fd);
+/* Drops the watch of a socket that is closed in another way. libcurl 7.88 bypasses its close
+ * callback for a socket that is still connecting. The kernel then removes that socket from epoll,
+ * so a watch that stayed in place would never fire for the next socket with the same descriptor. */
+void http_sockets_forget(struct http_sockets *sockets, int fd);
 
 /* Sets the events for which `ready` is called; with neither, the socket is released. `fd` may also
  * be a descriptor that libcurl opened itself. Returns false if memory runs out. */

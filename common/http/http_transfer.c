@@ -49,6 +49,7 @@ enum {
     RESOLVE_TIMEOUT_MS = 10 * 1000, /* a resolver repeats its query after 5 seconds */
     CONNECT_TIMEOUT_MS = 1000,
     SETUP_TIMEOUT_MS = 10 * 1000, /* for a TLS handshake, or for a proxy to connect */
+    REPRIEVES = 1000, /* passes of the loop in which libcurl may catch up after a deadline */
     SPARE_TRANSFERS = 256
 };
 
@@ -72,6 +73,7 @@ struct progress {
     int socket_error;                   /* errno, if this process could not create a socket */
     bool evicted;                       /* an idle connection was already closed for this call */
     unsigned attempts;                  /* how often the request has begun to leave */
+    unsigned reprieves;                 /* how often a timeout was put off */
     uint64_t unread;                    /* bytes that `read` has yet to provide */
     size_t buffer_size;                 /* how much libcurl reads from the socket at once */
     curl_off_t sent;                    /* bytes of the body that had left at the last timeout */
@@ -147,21 +149,23 @@ static void set_running(struct http_transfers *all, unsigned running)
                             (long)all->max_idle + (running ? running - 1 : 0));
 }
 
+static bool has_socket(const struct http_transfer *transfer)
+{
+    return http_sockets_is_used_by(&transfer->all->sockets, transfer->now.fd, transfer);
+}
+
 /* Takes the handle away from libcurl, which closes the connection if the transfer is incomplete. */
 static void leave_libcurl(struct http_transfer *transfer)
 {
     assert(!transfer->all->in_libcurl);
     if (transfer->now.stage == RESOLVING)
         return;
+    if (transfer->now.stage == CONNECTING && has_socket(transfer))
+        http_sockets_forget(&transfer->all->sockets, transfer->now.fd);
     (void)curl_multi_remove_handle(transfer->all->multi, transfer->easy);
     set_running(transfer->all, transfer->all->running - 1);
     transfer->now.stage = RESOLVING;
     transfer->now.fd = -1;
-}
-
-static bool has_socket(const struct http_transfer *transfer)
-{
-    return http_sockets_is_used_by(&transfer->all->sockets, transfer->now.fd, transfer);
 }
 
 /* Makes the connection end with a TCP reset. After a normal close, the kernel would keep sending
@@ -384,7 +388,8 @@ static void timer_fired(void *arg)
         now->active_ms = loop_now_ms();
     now->sent = sent;
     uint64_t due = next_deadline(transfer);
-    if (!due || loop_now_ms() < due || has_unseen_progress(transfer))
+    if (!due || loop_now_ms() < due ||
+        (has_unseen_progress(transfer) && now->reprieves++ < REPRIEVES))
         set_timer(transfer);
     else
         ended(transfer, CURLE_OPERATION_TIMEDOUT);

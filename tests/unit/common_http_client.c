@@ -2,6 +2,7 @@
 #include "common/http/http_client.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -478,6 +479,42 @@ START_TEST(a_loop_that_stood_still)
 }
 END_TEST
 
+/* Makes room in a full backlog once libcurl's own timers for a new connection have run out. */
+static void *serve_after_a_while(void *arg)
+{
+    int full = *(int *)arg;
+    (void)usleep(400000);
+    (void)close(accept(full, NULL, NULL));
+    return serve((void *)(intptr_t)accept(full, NULL, NULL));
+}
+
+/* The second socket gets the descriptor of the first, and connects when its SYN is repeated. */
+START_TEST(a_slow_connection_after_one_that_timed_out)
+{
+    int full_port, full = listen_somewhere(&full_port), filler = socket(AF_INET, SOCK_STREAM, 0);
+    const struct sockaddr_in address = {.sin_family = AF_INET,
+                                        .sin_port = htons((uint16_t)full_port),
+                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct pollfd backlog = {.fd = full, .events = POLLIN};
+    ck_assert_int_eq(listen(full, 0), 0);
+    ck_assert_int_eq(connect(filler, (const struct sockaddr *)&address, sizeof address), 0);
+    ck_assert_int_eq(poll(&backlog, 1, 10000), 1);
+    char hello[64];
+    (void)snprintf(hello, sizeof hello, "http://127.0.0.1:%d/hello", full_port);
+    struct outcome first = {0}, second = {0};
+    run(&first, (struct http_call_spec){.method = "GET", .url = hello, .connect_timeout_ms = 100});
+    ck_assert_int_eq(first.st, ST_UNAVAILABLE);
+    pthread_t server;
+    ck_assert_int_eq(pthread_create(&server, NULL, serve_after_a_while, &full), 0);
+    (void)pthread_detach(server);
+    run(&second,
+        (struct http_call_spec){.method = "GET", .url = hello, .connect_timeout_ms = 15000});
+    ck_assert_int_eq(second.status, 200);
+    (void)close(filler);
+    (void)close(full);
+}
+END_TEST
+
 /* The other side has closed, or is about to: we find out by writing, or while it is idle. What
  * cannot be repeated looks first, and can only lose the race. */
 START_TEST(a_stale_connection_is_no_failure)
@@ -676,6 +713,7 @@ int main(void)
                                   a_post_is_never_repeated,
                                   proxy_variables_are_ignored,
                                   a_loop_that_stood_still,
+                                  a_slow_connection_after_one_that_timed_out,
                                   cancelled_calls_are_silent,
                                   what_is_given_up_is_not_sent_later,
                                   calls_start_others,
