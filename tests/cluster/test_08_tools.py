@@ -339,6 +339,12 @@ class VerifyTest(ToolTest):
         text = self.run_tool(c, 1, "verify").stdout.decode()  # sizes and attributes only
         self.assertIn("/verify/missing", text)
         self.assertNotIn("/verify/changed", text)
+        # The volume notices the wrong size too, and reports it, so the master repairs this one.
+        self.assertRegex(text, "/verify/cut.*" + places["cut"][1])
+        cut = self.path_at(c, places["cut"][1], "/verify/cut")
+        poll("the truncated replica is repaired", 60,
+             lambda: "event=reported" in c.master.log_text() and not c.work_left())
+        self.assertEqual(os.path.getsize(cut), 1000)
 
         report = self.verify(c, 1)
         found = {(f["problem"], f["key"], f["volume"]) for f in report["findings"]}
@@ -347,8 +353,6 @@ class VerifyTest(ToolTest):
         self.assertIn(("extra", "/verify/extra", places["missing"][1]), found)
         # The volume that is asked for it notices, too, and lays it aside.
         self.assertTrue({(p, "/verify/changed", places["changed"][2]) for p in ("md5", "missing")}
-                        & found, found)
-        self.assertTrue({(p, "/verify/cut", places["cut"][1]) for p in ("size", "missing", "md5")}
                         & found, found)
         self.assertNotIn("/verify/good", {key for _, key, _ in found})
 
