@@ -476,19 +476,29 @@ static void clear_temp(int fd, const char *own_prefix)
 }
 
 /* Values that were set aside as damaged: all but the notes on them (volume/scrub/quarantine.h). */
-static uint64_t count_quarantined(int fd)
+static uint64_t count_quarantined(int fd, uint64_t if_unreadable)
 {
     DIR *dir = disk_list(fd, ".larder/quarantine", 0);
+    if (!dir)
+        return errno == ENOENT ? 0 : if_unreadable;
     uint64_t count = 0;
     const struct dirent *entry;
-    while (dir && (entry = readdir(dir))) {
+    while ((entry = readdir(dir))) {
         const char *end = strrchr(entry->d_name, '.');
-        count +=
-            end != entry->d_name && !(end && (!strcmp(end, ".untold") || !strcmp(end, ".reason")));
+        count += entry->d_name[0] != '.' &&
+                 !(end && (!strcmp(end, ".untold") || !strcmp(end, ".reason")));
     }
-    if (dir)
-        (void)closedir(dir);
+    (void)closedir(dir);
     return count;
+}
+
+void subvolume_recount_quarantined(struct subvolume *sub, int root)
+{
+    uint64_t count = count_quarantined(root, UINT64_MAX);
+    (void)pthread_mutex_lock(&sub->lock);
+    if (count != UINT64_MAX)
+        sub->quarantined = count;
+    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 /* What follows from a disk that is not there, may not be used, or cannot be read. A directory that
@@ -574,7 +584,7 @@ static void look_at_disk(struct subvolume *sub)
         look.first = look.directory.st_dev != look.device || look.directory.st_ino != look.inode;
         if (look.first) {
             clear_temp(fd, sub->home->temp_prefix);
-            look.quarantined = count_quarantined(fd);
+            look.quarantined = count_quarantined(fd, 0);
             if (sub->home->sync && syncfs(fd))
                 (void)subvolume_sync_error(sub, "-", "syncfs", directory_name(sub), errno);
         }

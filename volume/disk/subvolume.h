@@ -154,6 +154,8 @@ void subvolume_note_written(struct subvolume *sub, uint64_t bytes);
 
 /* One more value is in quarantine now. */
 void subvolume_add_quarantined(struct subvolume *sub);
+/* Counts the quarantine again. `root` is the subvolume's directory. Blocks. */
+void subvolume_recount_quarantined(struct subvolume *sub, int root);
 
 /* For what reads a small file, decides, and replaces it. Not held over a sync. */
 void subvolume_lock(struct subvolume *sub);

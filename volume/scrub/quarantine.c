@@ -262,6 +262,17 @@ void quarantine_scan(const struct store_at *at,
     buf_free(&path);
 }
 
+void quarantine_recount(const struct store_at *at)
+{
+    struct subvolume *sub;
+    enum status st;
+    int root = store_enter(at, SUBVOLUME_READ, &sub, &st);
+    if (root < 0)
+        return;
+    subvolume_recount_quarantined(sub, root);
+    (void)subvolume_disk(sub)->close(root);
+}
+
 /* --- /admin/quarantine --- */
 
 struct quarantine_walk {

@@ -46,6 +46,10 @@ enum status quarantine_told(const struct store_at *at, const char *id) MUST_CHEC
 void quarantine_scan(const struct store_at *at,
                      void (*found)(void *arg, const char *id, const char *path), void *arg);
 
+/* Updates the subvolume's count of quarantined replicas, because an operator may have deleted some.
+ * It must not run at the same time as quarantine_take(). */
+void quarantine_recount(const struct store_at *at);
+
 /* All values in the quarantine of a subvolume, as the JSON of /admin/quarantine, in pieces. `at`
  * must outlive the walk. On any result but ST_OK there is nothing to free. */
 enum status quarantine_walk_begin(struct quarantine_walk **walk,

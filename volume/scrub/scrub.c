@@ -433,6 +433,7 @@ static bool tend(struct lane *lane, struct part *part, bool loaded)
     if (knows_master(scrub))
         quarantine_scan(&at, found_in_quarantine, lane);
     lane->part = reading;
+    quarantine_recount(&at);
     return true;
 }
 
@@ -830,6 +831,7 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
         if (!part || !part->present)
             continue;
         part->retry_at = 0;
+        part->lane->tend_at = 0; /* The quarantine is counted again. */
         if (part->loaded && part->position.running && part->position.forced) {
             part->position.rate = rate;
             continue;
