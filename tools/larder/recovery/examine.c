@@ -111,7 +111,7 @@ static bool check_alone(struct comparison *of, const struct scan_file *file)
     return false;
 }
 
-/* Against the first sound copy: all copies of a version are the same. */
+/* Against another sound copy: all copies of a version are the same. */
 static void check_beside(struct comparison *of, const struct scan_file *file,
                          const struct scan_file *other)
 {
@@ -124,10 +124,38 @@ static void check_beside(struct comparison *of, const struct scan_file *file,
               "its MD5 is %s, of the copy on %s it is %s", file->md5, other->place, other->md5);
 }
 
+static bool are_alike(const struct scan_file *a, const struct scan_file *b)
+{
+    return a->size == b->size && strcmp(a->md5, b->md5) == 0;
+}
+
+/* Returns the first of the replicas that agree with the most others. That is no proof that it is
+ * intact, but it makes the output name the replica that stands out. */
+static const struct scan_file *most_common(const struct scan_file *const *files, size_t count)
+{
+    const struct scan_file *best = NULL;
+    size_t most = 0;
+    for (size_t i = 0; i < count; i++) {
+        size_t alike = 0;
+        for (size_t j = 0; j < count; j++)
+            alike += are_alike(files[i], files[j]);
+        if (alike > most) {
+            most = alike;
+            best = files[i];
+        }
+    }
+    return best;
+}
+
 static void check_copies(struct comparison *of)
 {
     const struct record *record = of->record;
-    const struct scan_file *sound = NULL;
+    const struct scan_file **sound = calloc(record->place_count + 1, sizeof(struct scan_file *));
+    size_t sound_count = 0;
+    if (!sound) {
+        of->st = ST_NO_MEMORY;
+        return;
+    }
     for (size_t i = 0; i < record->place_count; i++) {
         const char *place = record->places[i];
         uint64_t bit = record_place_bit(record, place);
@@ -143,12 +171,15 @@ static void check_copies(struct comparison *of)
             bad->missing |= bit;
         } else if (!check_alone(of, file)) {
             bad->corrupt |= bit;
-        } else if (sound) {
-            check_beside(of, file, sound); /* A difference does not show which one is corrupt. */
         } else {
-            sound = file;
+            sound[sound_count++] = file;
         }
     }
+    /* A difference does not show which one is corrupt, so none is marked. */
+    const struct scan_file *reference = most_common(sound, sound_count);
+    for (size_t i = 0; i < sound_count; i++)
+        check_beside(of, sound[i], reference);
+    free(sound);
     of->findings->generation = record->generation;
     if (record_fingerprint(record, of->findings->fingerprint))
         of->findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
