@@ -8,6 +8,7 @@
 #include "common/base/loop.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/info.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/workers.h"
@@ -173,6 +174,23 @@ enum batch_result batch_explain(const struct batch_job *job, enum status st, con
     return st || http == 401 || http == 403 || http > 500 ? BATCH_TROUBLE : BATCH_FAILED;
 }
 
+enum batch_result batch_check_readable(const struct batch_job *job, const struct key *key)
+{
+    struct info info;
+    enum status st;
+    unsigned tries = 0;
+    bool found, readable;
+    do {
+        info_init(&info);
+        found = info_peek(job->client, key, &info, &st);
+        readable = !info.under_replicated || info.available > 0;
+        info_free(&info);
+    } while (client_again(job->client, st, &tries));
+    if (!found)
+        return batch_explain(job, st, "read the record of", key);
+    return readable ? BATCH_SAME : BATCH_DONE;
+}
+
 enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
                                    const struct key *key, const char *md5)
 {
@@ -182,8 +200,15 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
         !strstr(client_body(job->client, &len), status_text(ST_EXISTS)))
         return batch_explain(job, st, "store", key);
     bool known = *md5 && values_find(job->client, key, &there, &st) == VALUES_FOUND && *there.md5;
-    if (known && strcmp(there.md5, md5) == 0)
-        return BATCH_SAME;
+    if (known && strcmp(there.md5, md5) == 0) {
+        enum batch_result result = batch_check_readable(job, key);
+        if (result != BATCH_DONE)
+            return result;
+        return fail("store", key,
+                    "it exists but has no readable replica, and this master runs without "
+                    "--overwrite. If 'larder stat' shows that its replicas are lost, delete it "
+                    "with 'larder rm', and run the command again");
+    }
     if (interrupt_seen())
         return BATCH_FAILED;
     job->batch->met_other_value = true;

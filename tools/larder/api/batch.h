@@ -74,8 +74,12 @@ enum batch_result batch_fail(const struct batch_job *job, const char *doing, con
 /* Says why the last request of the job's client did not do. */
 enum batch_result batch_explain(const struct batch_job *job, enum status st, const char *doing,
                                 const struct key *key);
+/* For an object that has the wanted content according to the index. Returns BATCH_SAME if the
+ * master knows of a readable replica, and BATCH_DONE if the object has to be stored again. */
+enum batch_result batch_check_readable(const struct batch_job *job, const struct key *key);
 /* What has come of a PUT that did not get its 201. Where the key exists with this MD5, of an
- * earlier run or a try whose answer was lost, that is BATCH_SAME. */
+ * earlier run or a try whose answer was lost, that is BATCH_SAME, unless it has no readable
+ * replica. */
 enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
                                    const struct key *key, const char *md5);
 /* The job's key as a line of standard output. */

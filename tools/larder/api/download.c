@@ -36,6 +36,7 @@
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/info.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/control_filter.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -232,6 +233,7 @@ struct get {
     bool joined;              /* what is there is of several answers */
     char tag[TAG];            /* the entity tag of what is there; "": none */
     bool output_failed;       /* said; no other copy would do better */
+    bool lost;                /* all replicas are bad, so waiting for a volume cannot help */
     char why[600];            /* the last copy did not do */
 };
 
@@ -248,6 +250,21 @@ static bool forget(struct get *get)
     md5_free(get->md5);
     get->md5 = md5_new();
     return get->md5 && output_rewind(&get->output);
+}
+
+/* Returns true if the master knows that every replica is missing or corrupt. */
+static bool is_lost(struct get *get)
+{
+    struct info info;
+    enum status st;
+    info_init(&info);
+    const struct record *record = &info.record;
+    bool lost = info_peek(get->client, &get->key, &info, &st) && record->place_count > 0;
+    for (size_t i = 0; lost && i < record->place_count; i++)
+        lost = (record->bad.missing | record->bad.corrupt) &
+               record_place_bit(record, record->places[i]);
+    info_free(&info);
+    return lost;
 }
 
 /* A 302 without a Location is no answer of a master, and explained as such. */
@@ -272,6 +289,10 @@ static enum get_outcome get_locate(struct get *get)
         /* No copy is left to ask for; the reason why the last one did not do tells more. */
         if (http == 503 && get->why[0]) {
             buf_clear(&get->avoid);
+            get->lost = get->have && is_lost(get);
+            if (get->lost)
+                (void)snprintf(get->why, sizeof get->why,
+                               "no intact replica is available: all are missing or corrupt");
             return GET_AGAIN;
         }
         client_explain(get->client, st, "get", &get->key);
@@ -474,7 +495,7 @@ static enum get_outcome get_once(struct get *get)
 static bool get_all(struct get *get)
 {
     enum get_outcome outcome = GET_AGAIN;
-    for (int i = 0; i < TRIES && outcome == GET_AGAIN && !interrupt_seen(); i++) {
+    for (int i = 0; i < TRIES && outcome == GET_AGAIN && !get->lost && !interrupt_seen(); i++) {
         uint64_t before = get->have;
         if (i)
             interrupt_sleep(get->have ? (unsigned)PAUSE_MS << i

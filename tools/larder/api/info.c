@@ -170,6 +170,26 @@ enum status info_fetch(struct client *client, const struct key *key, struct info
     return st;
 }
 
+bool info_peek(struct client *client, const struct key *key, struct info *info, enum status *st)
+{
+    *st = client_key_request(client, "GET", key, "?record");
+    if (*st || client_status(client) != 200)
+        return false;
+    struct json *json = client_json(client);
+    *st = parse_info(json, info);
+    json_free(json);
+    return !*st;
+}
+
+bool info_confirm_empty(struct client *client, const char *doing)
+{
+    enum status st = client_request(client, "GET", "/admin/keys?limit=1");
+    if (!st && client_status(client) == 200)
+        return true;
+    client_explain(client, st, doing, NULL);
+    return false;
+}
+
 /* --- listing --- */
 
 enum { PAGE = 1000 }; /* records; some hundred bytes each */

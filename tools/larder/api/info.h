@@ -27,6 +27,14 @@ void info_free(struct info *info);
 /* Asks the master for the record of a key. ST_NOT_FOUND where it has none. For all else but ST_OK
  * it has said why. */
 enum status info_fetch(struct client *client, const struct key *key, struct info *info) MUST_CHECK;
+/* Like info_fetch(), but prints nothing. Returns true if it got the record. `*st` is the result of
+ * the request. */
+bool info_peek(struct client *client, const struct key *key, struct info *info,
+               enum status *st) MUST_CHECK;
+
+/* An index without keys may be the wrong one, and its master then refuses to list them. In that
+ * case, this prints "could not DOING" with the reason, and returns false. */
+bool info_confirm_empty(struct client *client, const char *doing) MUST_CHECK;
 
 /* True where the key has a version with copies, be it unlinked; false without a record. */
 static inline bool info_is_visible(const struct record *record)

@@ -37,6 +37,7 @@
 #include "common/checkpoint/checkpoint_load.h"
 #include "common/format/scheme.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/info.h"
 #include "tools/larder/recovery/newindex.h"
 #include "tools/larder/recovery/topology.h"
 #include "tools/larder/terminal/arguments.h"
@@ -319,6 +320,16 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
     return ST_SHARD;
 }
 
+/* The checkpoint of a wrong, empty index must not replace a good backup. */
+static enum status confirm_empty(const struct backup *backup, struct client *client)
+{
+    if (info_confirm_empty(client, "back up"))
+        return ST_OK;
+    if (backup->part)
+        (void)unlink(backup->part);
+    return ST_PEER;
+}
+
 /* A pipe or a terminal cannot be synced, and need not be. */
 static enum status backup_finish(struct backup *backup)
 {
@@ -363,6 +374,8 @@ static int back_up(struct client *client, const char *file)
     if (!st)
         st = backup.topology.map ? fetch_shards(&backup, client)
                                  : backup_fetch(&backup, client_masters(client));
+    if (!st && !backup.keys && !backup.topology.map)
+        st = confirm_empty(&backup, client);
     if (!st)
         st = backup_finish(&backup);
     progress_free(backup.progress);

@@ -185,6 +185,8 @@ static enum batch_result put_item(void *arg, struct batch_job *job)
         result = batch_fail(job, "store", "it is no file any more");
     else if (put->syncs)
         result = compare(job, &upload);
+    if (result == BATCH_SAME)
+        result = batch_check_readable(job, &job->value->key);
     if (result == BATCH_DONE && !put->dry_run)
         result = store(put, job, &upload);
     if (result == BATCH_DONE && put->syncs)

@@ -18,6 +18,7 @@
 #include "common/base/options.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/info.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/api/watch.h"
 #include "tools/larder/recovery/inventory.h"
@@ -165,6 +166,8 @@ static enum watch_end repair(struct healing *healing)
         end = wait_for_all_keys(healing, "/admin/repair", &sweep, &state);
         if (end != WATCH_DONE)
             break;
+        if (!state.sweep_keys && !info_confirm_empty(healing->client, "repair"))
+            return WATCH_STUCK;
         /* Keys with a replica on a disk that is down are not flagged, but they are counted. */
         uint64_t few = state.below > state.sweep_flagged ? state.below : state.sweep_flagged;
         progress_say("# keys, # of them with too few copies", (uint64_t[]){state.sweep_keys, few});
