@@ -190,8 +190,8 @@ class FoldersTest(Tool, ClusterTest):
 
     def test_mv_keeps_the_only_readable_value(self):
         p = self.stored({"a": b"same", "b": b"same"})
-        url = self.proxy(lambda _, path: 500 if path == p + "b?relay" else None)
-        self.assertIn("unreadable", self.tool("mv", "-m", url, p + "a", p + "b", status=1))
+        url = self.proxy(lambda *request: 500 if request == ("GET", p + "b?relay") else None)
+        self.assertIn("existing destination", self.tool("mv", "-m", url, p + "a", p + "b", status=1))
         self.expect(self.cluster.get(p + "a"), 200)
 
     def test_slips(self):
