@@ -147,7 +147,7 @@ static void write_status(struct master *master, const struct shard_answers *all,
                                       capacity.at_most ? STATUS_MOST : STATUS_SUM);
         status_sum_census(all, &census);
         status_add_problems(all, &verdict);
-        verdict_of_copies(&census, config->replicas, &verdict);
+        verdict_of_copies(master->volumes, &census, config->replicas, &verdict);
     }
     buf_addc(out, '{');
     verdict_json(&verdict, out);

@@ -520,7 +520,8 @@ static void judge_values(const struct tally *tally, struct verdict *verdict)
     if (tally->quarantined)
         verdict_add(verdict, VERDICT_CARE,
                     "The master replaces each one if an intact replica exists. Check the disk: it "
-                    "may be failing",
+                    "may be failing. To clear this warning, delete the files in .larder/quarantine "
+                    "on that disk once the objects are repaired",
                     "%" PRIu64 " damaged %s set aside (%s)", tally->quarantined,
                     tally->quarantined == 1 ? "value was" : "values were",
                     tally->quarantines.names);
@@ -599,15 +600,34 @@ static void look_at_volumes(struct master *master, struct verdict *verdict)
 
 /* --- all of it --- */
 
+/* Returns true if a volume or disk is down, and has not been given up. */
+static bool any_is_down(struct volumes *volumes)
+{
+    bool down = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volume->facts.removed)
+            continue;
+        down = down || volume->state == VOLUME_DOWN;
+        for (size_t j = 0; j < volume->subvolume_count; j++)
+            down = down || group_of(volume, &volume->subvolumes[j]) == VOLUME_DOWN;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return down;
+}
+
 static void judge_copies(const struct census_count *count, const char *what, unsigned wanted,
-                         struct verdict *verdict)
+                         bool down, struct verdict *verdict)
 {
     uint64_t below = census_below(count, wanted);
     uint64_t none = count->copies[0];
     if (none)
         verdict_add(
             verdict, VERDICT_SOME_READS,
-            count->doubtful
+            count->doubtful && down ? "Bring back the volumes or disks that are down. The replicas "
+                                      "on the others may be missing, outdated or corrupt"
+            : count->doubtful
                 ? "Their replicas are missing or corrupt. If this remains after 'larder verify' "
                   "and 'larder repair "
                   "--wait', the objects were lost with a disk or corrupted: put the old disk back, "
@@ -630,10 +650,12 @@ static void judge_copies(const struct census_count *count, const char *what, uns
 }
 
 /* A part of the keys tells as well how many copies are away as long as not all were counted. */
-void verdict_of_copies(const struct census_report *census, unsigned wanted, struct verdict *verdict)
+void verdict_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
+                       struct verdict *verdict)
 {
-    judge_copies(&census->count, "keys", wanted, verdict);
-    judge_copies(&census->own, "buckets and parts of uploads", wanted, verdict);
+    bool down = any_is_down(volumes);
+    judge_copies(&census->count, "keys", wanted, down, verdict);
+    judge_copies(&census->own, "buckets and parts of uploads", wanted, down, verdict);
 }
 
 void verdict_of_master(struct master *master, struct verdict *verdict)
@@ -656,7 +678,7 @@ void verdict_look(struct master *master, struct verdict *verdict)
     census_look(master->census, &census);
     verdict_of_master(master, verdict);
     look_at_other_shards(master, verdict);
-    verdict_of_copies(&census, master->config->replicas, verdict);
+    verdict_of_copies(master->volumes, &census, master->config->replicas, verdict);
 }
 
 const char *verdict_why(struct master *master, enum status st, char text[VERDICT_TEXT])

@@ -71,7 +71,7 @@ void verdict_add(struct verdict *verdict, enum verdict_effect effect, const char
 /* Adds whether volumes that are drained have no others to which their copies can go. */
 void verdict_of_draining(struct volumes *volumes, unsigned replicas, struct verdict *verdict);
 /* Adds how many keys lack copies. */
-void verdict_of_copies(const struct census_report *census, unsigned wanted,
+void verdict_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
                        struct verdict *verdict);
 /* Adds those of a shard's "problems" that are new. They concern only some keys. */
 void verdict_adopt(struct verdict *verdict, const struct json *problems, unsigned shard,
