@@ -3,9 +3,13 @@
  * object stays for a while beside the newer version, and that of an unlinked object stays for good.
  * A newer version of a key with a long or unusual name is in another directory, which is listed
  * first. A HEAD is only used for a server that does not list directories.
+ *
+ * Volumes cannot be asked for the tombstone of one key, so a disk's whole list is read. That is
+ * only done if some replicas are gone and others remain.
  */
 #include "master/copies/confirm.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,6 +20,7 @@
 #include "master/context.h"
 #include "master/copies/stored.h"
 #include "master/index/index.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/reach.h"
 
 enum { ANSWER_MS = 5000 };
@@ -32,8 +37,10 @@ struct confirmation {
     const char *place; /* the replica that is being checked */
     enum step step;
     uint64_t tried, asking, holding, unreadable; /* bits for the places of the record */
-    bool missing;                                /* a replica is gone */
-    bool changed;                                /* a replica was unlinked or replaced */
+    uint64_t emptied; /* places that lack the replica, and whose tombstones are still to be read */
+    bool restored;    /* the index was a restored one when the check began */
+    bool missing;     /* a replica is gone */
+    bool changed;     /* a replica was unlinked or replaced */
     confirm_done *done;
     void *arg;
 };
@@ -49,12 +56,13 @@ static void finish(struct confirmation *check, enum status st)
 }
 
 /* If only some replicas are missing, they may have been moved or lost, or the object may have been
- * deleted while the other volumes were offline. A restored index serves the object anyway, because
+ * deleted without leaving a tombstone there. A restored index serves the object anyway, because
  * the operator chose to restore it. An index that turned out to be outdated does not. */
 static enum status judge(const struct confirmation *check)
 {
-    if (check->changed ||
-        (check->missing && (!check->holding || index_outdated(check->worker->master->index))))
+    if (check->restored &&
+        (check->changed ||
+         (check->missing && (!check->holding || index_outdated(check->worker->master->index)))))
         return ST_LAGGING;
     return check->holding ? ST_OK : ST_UNAVAILABLE;
 }
@@ -91,6 +99,58 @@ static size_t directory_len(const struct buf *path)
     return (size_t)(strrchr(path->data, '/') + 1 - path->data);
 }
 
+static bool covers_object(struct confirmation *check, const struct json *tombstone)
+{
+    const char *path = json_text(json_member(tombstone, "path"));
+    struct key key;
+    uint64_t generation;
+    enum naming naming;
+    buf_clear(&check->path);
+    buf_addf(&check->path, "/%s", path ? path : "");
+    return !name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) &&
+           strcmp(key.bytes, check->object.key.bytes) == 0 &&
+           (uint64_t)json_int(json_member(tombstone, "generation"), 0) >=
+               check->object.rec.generation;
+}
+
+static void ask_for_tombstones(struct confirmation *check);
+
+static void tombstones_listed(void *arg, struct http_call *call, enum status st)
+{
+    struct confirmation *check = arg;
+    size_t len = 0;
+    const char *body = !st && http_call_status(call) == 200 ? http_call_body(call, &len) : NULL;
+    struct json *json = body ? json_parse_names(body, len, NULL) : NULL;
+    const struct json *list = json_member(json, "tombstones");
+    /* A list that cannot be read may hold the tombstone. */
+    check->changed = !list && (st || http_call_status(call) != 404);
+    for (size_t i = 0; i < json_count(list) && !check->changed; i++)
+        check->changed = covers_object(check, json_item(list, i)) || !buf_ok(&check->path);
+    json_free(json);
+    ask_for_tombstones(check);
+}
+
+static void ask_for_tombstones(struct confirmation *check)
+{
+    const struct http_call_spec spec = {
+        .method = "GET", .done = tombstones_listed, .arg = check, .timeout_ms = ANSWER_MS};
+    if (!check->restored || !check->emptied || judge(check)) {
+        finish(check, judge(check));
+        return;
+    }
+    const char *place = check->object.rec.places[__builtin_ctzll(check->emptied)];
+    check->emptied &= check->emptied - 1;
+    const char *disk = strrchr(place, '/');
+    if (!disk || !disks_number(disk + 1))
+        disk = place + strlen(place);
+    char volume[VOLUME_NAME_MAX + 1];
+    (void)snprintf(volume, sizeof volume, "%.*s", (int)(disk - place), place);
+    buf_clear(&check->path);
+    buf_addf(&check->path, "/admin/tombstones?place=%s", *disk ? disk : "/");
+    if (!buf_ok(&check->path) || !reach_call(check->worker, volume, buf_text(&check->path), &spec))
+        finish(check, ST_NO_MEMORY);
+}
+
 static void ask(struct confirmation *check, enum step step);
 
 static void ask_next(struct confirmation *check)
@@ -102,7 +162,7 @@ static void ask_next(struct confirmation *check)
     check->place = stored_next_place(check->worker, &check->object, false, &check->tried);
     check->asking = check->tried ^ before;
     if (!check->place)
-        finish(check, judge(check));
+        ask_for_tombstones(check);
     else
         ask(check, same ? LIST_OWN : LIST_NEWER);
 }
@@ -121,15 +181,18 @@ static void listed(void *arg, struct http_call *call, enum status st)
     json_free(listing);
     if (!buf_ok(&check->path)) {
         finish(check, ST_NO_MEMORY);
-    } else if (cannot_list && index_outdated(check->worker->master->index)) {
+    } else if (cannot_list && check->restored && index_outdated(check->worker->master->index)) {
         finish(check, ST_LAGGING);
     } else if (cannot_list) {
         ask(check, HEAD_OWN);
     } else if (known && check->step == LIST_NEWER) {
         ask(check, LIST_OWN);
     } else {
-        if (known && !((check->holding | check->unreadable) & check->asking))
+        if (known && !((check->holding | check->unreadable) & check->asking)) {
             check->missing = true;
+            if (volumes_kind(check->worker->master->volumes, check->place) == VOLUME_LARDER)
+                check->emptied |= check->asking;
+        }
         ask_next(check);
     }
 }
@@ -171,6 +234,7 @@ void confirm_start(struct worker *worker, const struct key *key, confirm_done *d
         return;
     }
     *check = (struct confirmation){.worker = worker, .object.key = *key, .done = done, .arg = arg};
+    check->restored = index_restored(worker->master->index);
     struct record *rec = &check->object.rec;
     enum status st = index_get(worker->master->index, key, rec);
     if (!st && rec->state != KEY_LIVE)

@@ -16,7 +16,10 @@ struct worker;
  * if the object has changed, and ST_UNAVAILABLE if none of its volumes responded. */
 typedef void confirm_done(void *arg, enum status st, uint64_t replicas);
 
-/* Calls `done` once, perhaps before it returns. The key is copied. */
+/* If the index is not a restored one, its record is right: a replica that differs is only left out,
+ * and the status is ST_UNAVAILABLE if none is left.
+ *
+ * Calls `done` once, perhaps before it returns. The key is copied. */
 void confirm_start(struct worker *worker, const struct key *key, confirm_done *done, void *arg);
 
 #endif

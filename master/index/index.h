@@ -78,6 +78,11 @@ void index_keep(struct index *index, const struct key *key, const struct record_
 /* The same as index_get() with the work: never ST_NOT_FOUND, but a record that is KEY_ABSENT. */
 enum status index_get_all(struct index *index, const struct key *key,
                           struct record *rec) MUST_CHECK;
+/* Returns false if no key is suspect or has bad replicas, so readers need not read the work. */
+bool index_may_have_suspects(const struct index *index);
+/* Lets that become false again if the work shows no such key. It scans, so it belongs on the pool.
+ */
+void index_recheck_suspects(struct index *index);
 /* The metadata of the version that `rec` has; it points into `text`, which is the caller's.
  * ST_NOT_FOUND: the index has none of it. */
 enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,

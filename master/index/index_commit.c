@@ -180,6 +180,8 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
             key_filter_add(index->key_filter, op.key, op.key_len);
         if (is_key && index->record_cache)
             record_cache_changing(index->record_cache, op.key, op.key_len);
+        if (!is_key && op.value)
+            index_note_suspect(index, op.key, op.key_len, op.value, op.value_len);
         if (op.value)
             ldb_batch_put(index->batch, op.key, op.key_len, op.value, op.value_len);
         else
@@ -235,6 +237,7 @@ static enum status reopen(struct index *index)
     index_drop_snapshots(index);
     ldb_close(index->db);
     index->reopenings++;
+    index->suspicions++;
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     /* What the failed write was to change may have changed with this, and not before. */
     if (index->record_cache)
@@ -271,6 +274,9 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
     struct changes *changes = index->options.changes;
     index_put_number(index, INDEX_SEQUENCE, sequence);
     enum status st = index_write(index, sync);
+    if (index->suspects_next)
+        index->suspicions++;
+    index->suspects_next = false;
     /* First: who is told of the change must not meet what was before it. */
     if (index->record_cache)
         record_cache_changed(index->record_cache);
@@ -463,6 +469,7 @@ enum status index_open_db(struct index *index)
     if (mkdir(index->path, 0755) == 0) /* LevelDB does not sync the one above it */
         (void)!swap_sync_parent(index->path);
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
+    index->suspicions++;
     if (!st)
         st = index_load(index);
     if (st)

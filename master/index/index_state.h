@@ -41,6 +41,10 @@ struct index {
     _Atomic bool restored;
     _Atomic bool requested; /* an operator made it count as restored; see index_outdated() */
 
+    /* The first rises when the database is opened, and after a write that makes a key suspect or
+     * marks a replica. The second is its value before the last scan that found no such key. */
+    _Atomic uint64_t suspicions, suspicions_cleared;
+
     pthread_rwlock_t db_lock; /* written only to open the database anew */
     struct ldb *db;
     struct record_cache *record_cache; /* NULL: nothing is kept. Its own locks */
@@ -84,6 +88,7 @@ struct index {
     bool broken;                    /* the last write failed */
     bool reopened;                  /* after that; watchers were not told yet */
     bool untold;                    /* options.shards is to be called */
+    bool suspects_next;             /* the batch raises `suspicions` */
     bool restored_next;             /* `restored`, once what is in the batch is written */
     _Atomic uint64_t room_until_ms; /* until then the disk has room, loop_now_ms() */
     struct ldb_batch *batch;        /* empty between two writes */
@@ -119,6 +124,9 @@ void index_note_end(struct index *index);
 
 /* --- others --- */
 
+/* index_suspects.c: notes an entry that is put into the batch. With write_lock held. */
+void index_note_suspect(struct index *index, const char *key, size_t key_len, const char *value,
+                        size_t value_len);
 /* index_log.c: a group of changes through the log of several masters. */
 enum status index_commit_to_log(struct index *index, const struct index_change *group,
                                 uint64_t term, uint32_t count) MUST_CHECK;

@@ -43,6 +43,7 @@ struct census {
     struct worker *worker;
     struct loop_timer *timer;
     struct key_walk walk;
+    bool rechecked;             /* this count has called index_recheck_suspects() */
     struct index_cursor metas;  /* goes along with the walk, and is open while that runs */
     struct index_cursor work;   /* the same for the janitor's work */
     struct buf sought;          /* among them */
@@ -110,6 +111,10 @@ static unsigned count_key(void *arg, const struct index_cursor *at)
 {
     struct census *census = arg;
     struct record_view view;
+    if (!census->rechecked) /* The first key of each count is an opportunity to do this on the pool.
+                             */
+        index_recheck_suspects(census->worker->master->index);
+    census->rechecked = true;
     if (record_look(&view, at->value, at->value_len))
         return KEY_WALK_DAMAGED;
     struct tally tally =
@@ -157,6 +162,7 @@ static void begin(struct census *census, uint64_t reach, uint64_t list)
     bool moved = reach != census->reach || list != census->list;
     census->walk.rest = list != census->list && census->began_ms ? REST_MOVED : REST;
     census->began_ms = loop_now_ms();
+    census->rechecked = false;
     census->findings_now = atomic_load(&census->findings);
     census->state = state_of(census->worker->master->index);
     (void)pthread_mutex_lock(&census->lock);

@@ -1,7 +1,7 @@
 /*
  * GET and HEAD /key: one read of the index, one answer. No request to a volume is made: which are
- * up is known from the health checks. Only a restored index asks them first. (List, record and
- * admin requests do not come here.)
+ * up is known from the health checks. They are only asked first if the index was restored, or if
+ * all available replicas are in doubt. (List, record and admin requests do not come here.)
  */
 #include <stdlib.h>
 #include <string.h>
@@ -170,11 +170,44 @@ static void look_up(struct worker *worker, struct http_request *req, const struc
         index_keep(worker->master->index, key, &found->view, &found->ticket);
 }
 
+static bool has_same_replicas(const struct record *rec, const struct record_view *view)
+{
+    bool same = rec->generation == view->generation && strcmp(rec->md5, view->md5) == 0 &&
+                rec->place_count == view->place_count;
+    for (size_t i = 0; same && i < rec->place_count; i++)
+        same = strcmp(rec->places[i], view->places[i]) == 0;
+    return same;
+}
+
+/* Returns a bit for each replica that may hold something other than the object. The disks were
+ * checked before the work is read, so a sweep that ends in between hides nothing. */
+static uint64_t doubtful_replicas(struct master *master, const struct key *key,
+                                  const struct found *found)
+{
+    uint64_t bits = 0;
+    for (size_t i = 0; i < found->view.place_count; i++)
+        bits |= (uint64_t)found->copies[i].unswept << i;
+    if (!index_may_have_suspects(master->index))
+        return bits;
+    struct record rec;
+    if (index_get_all(master->index, key, &rec) || !has_same_replicas(&rec, &found->view))
+        bits = UINT64_MAX;
+    bits |= record_bad_bits(&rec);
+    for (size_t i = 0; rec.suspect && i < rec.place_count; i++)
+        bits |=
+            (uint64_t)volumes_in_doubt(master->volumes, rec.places[i], rec.since ? rec.since : 1)
+            << i;
+    record_free(&rec);
+    return bits;
+}
+
+static void confirm_first(struct worker *worker, struct http_request *req, const struct key *key);
+
+/* `checked` is the record whose `replicas` the volumes have confirmed, or NULL. */
 static void serve(struct worker *worker, struct http_request *req, const struct key *key,
-                  uint64_t allowed)
+                  const struct record *checked, uint64_t replicas)
 {
     struct found found;
-    found.allowed = allowed;
     struct index *index = worker->master->index;
     enum status st = index_look(index, key, &worker->texts[0], &found.view, &found.ticket);
     if (st == ST_NOT_FOUND || (!st && found.view.state != KEY_LIVE)) {
@@ -191,7 +224,17 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
     }
     if (avoids_copy(&found)) /* a volume has sent this reader back: it lacks its copy */
         (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
-    reply_found(worker, req, key, &found);
+    uint64_t doubtful = checked ? 0 : doubtful_replicas(worker->master, key, &found);
+    bool must_confirm = checked && !has_same_replicas(checked, &found.view);
+    found.allowed = replicas & ~doubtful;
+    if (doubtful && !choose_copy(worker, &found)) {
+        found.allowed = doubtful;
+        must_confirm = choose_copy(worker, &found) != NULL;
+    }
+    if (must_confirm)
+        confirm_first(worker, req, key);
+    else
+        reply_found(worker, req, key, &found);
 }
 
 /* A request that waits for the volumes to confirm its object. */
@@ -199,32 +242,44 @@ struct pending {
     struct worker *worker;
     struct http_request *req;
     struct key key;
+    struct record rec; /* as it was when the check began */
 };
 
 static void confirmed(void *arg, enum status st, uint64_t replicas)
 {
     struct pending *get = arg;
     char why[SHARDS_WHY];
-    if (st == ST_LAGGING)
+    if (st == ST_LAGGING && !index_restored(get->worker->master->index))
+        serve(get->worker, get->req, &get->key, NULL, UINT64_MAX); /* The record has changed. */
+    else if (st == ST_LAGGING)
         http_reply_status(get->req, st, shards_why_untrusted(get->worker->master->shards, why));
     else if (st)
         http_reply_status(get->req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
     else
-        serve(get->worker, get->req, &get->key, replicas);
+        serve(get->worker, get->req, &get->key, &get->rec, replicas);
+    record_free(&get->rec);
     free(get);
 }
 
-void get_start(struct worker *worker, struct http_request *req, const struct key *key)
+static void confirm_first(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    if (!index_restored(worker->master->index)) {
-        serve(worker, req, key, UINT64_MAX);
-        return;
-    }
     struct pending *get = malloc(sizeof *get);
     if (!get) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *get = (struct pending){worker, req, *key};
-    confirm_start(worker, key, confirmed, get);
+    *get = (struct pending){.worker = worker, .req = req, .key = *key};
+    enum status st = index_get(worker->master->index, key, &get->rec);
+    if (st && st != ST_NOT_FOUND)
+        confirmed(get, st, 0);
+    else
+        confirm_start(worker, key, confirmed, get);
+}
+
+void get_start(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    if (index_restored(worker->master->index))
+        confirm_first(worker, req, key);
+    else
+        serve(worker, req, key, NULL, UINT64_MAX);
 }

@@ -140,6 +140,11 @@ bool disks_is_unswept(const struct volume *volume, size_t number)
     return volume->facts.local.disks[number].unswept || is_news(volume, &volume->facts, number);
 }
 
+bool disks_is_in_doubt(const struct volume *volume, const char *disk)
+{
+    return disks_is_unswept(volume, 0) || disks_is_unswept(volume, slot_of(disk));
+}
+
 uint64_t disks_stamp(const struct volume *volume)
 {
     uint64_t stamp = 0;
@@ -252,7 +257,7 @@ bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspe
         size_t slot = slot_of(disk);
         const struct disk_facts *disks = volume->facts.local.disks;
         doubt =
-            disks_is_unswept(volume, 0) || disks_is_unswept(volume, slot) ||
+            disks_is_in_doubt(volume, disk) ||
             (suspect_ms && (suspect_ms <= disks[0].swept_ms || suspect_ms <= disks[slot].swept_ms));
     }
     (void)pthread_rwlock_unlock(&volumes->lock);

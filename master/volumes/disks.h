@@ -64,6 +64,8 @@ bool disks_need_sweep(const struct volume *volume, const struct volume_facts *be
 /* Returns a number that changes whenever volumes_in_doubt() may give a different answer. */
 uint64_t disks_stamp(const struct volume *volume);
 bool disks_is_unswept(const struct volume *volume, size_t number);
+/* The same by the disk's name. It is also true if the whole volume is unswept. */
+bool disks_is_in_doubt(const struct volume *volume, const char *disk);
 /* Writes the name of a disk, which is empty for number 0, and returns it. */
 enum { DISK_NAME = 24 };
 const char *disks_name(size_t number, char name[DISK_NAME]);

@@ -260,6 +260,7 @@ void volumes_asked(struct volumes *volumes, size_t i);
 struct volume_copy {
     size_t at, len; /* of its place as it is reached, in the text of volumes_look() */
     enum volume_state state;
+    bool unswept; /* its disk was replaced or rolled back, and the sweep has not ended (disks.h) */
     bool hesitates; /* a health check of its volume has waited for an answer longer than they take:
                        too early to call it slow, but readers are better sent elsewhere, if there is
                        an elsewhere */

@@ -6,6 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
 /* A health check that is answered takes a millisecond or so. Where an overloaded machine makes all
@@ -30,6 +31,7 @@ static void look(const struct volumes *volumes, const char *place, struct buf *t
     volumes_write_address(volume, place, text);
     copy->len = text->len - copy->at;
     copy->state = volume ? volumes_state_of(volume, rest) : VOLUME_UNKNOWN;
+    copy->unswept = volume && disks_is_in_doubt(volume, rest);
     copy->hesitates = volume && hesitates(volume);
 }
 

@@ -51,6 +51,10 @@ bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
 
 static struct census *census;
 
+void index_recheck_suspects(struct index *index UNUSED)
+{
+}
+
 static void setup(void)
 {
     meta_of_all = "I1 0 7 1 \n";

@@ -29,7 +29,12 @@ bool flag_start(struct worker *worker UNUSED, const struct key *key UNUSED, enum
     return true;
 }
 
-/* Only a restored index needs it. */
+bool index_may_have_suspects(const struct index *index UNUSED)
+{
+    return false;
+}
+
+/* Only a restored index or a replica in doubt needs it. */
 void confirm_start(struct worker *worker UNUSED, const struct key *key UNUSED,
                    confirm_done *done UNUSED, void *arg UNUSED)
 {
