@@ -98,7 +98,8 @@ class ReplicasTest(AttributesTest):
     def test_a_verified_range_does_not_restore_the_attributes(self):
         _, (path, *_) = self.stripped(self.cluster, "partly", LARGE)
         flip_in_file(path, 2 * MIB)
-        self.expect(fetch("GET", url_of(self.cluster, path), None, {"Range": "bytes=0-99"}, follow=False), 206)
+        url = url_of(self.cluster, path)
+        self.expect(fetch("GET", url, None, {"Range": "bytes=0-99"}, follow=False), 206)
         self.assertEqual(attributes(path), {})
         flip_in_file(path, 2 * MIB)
 
