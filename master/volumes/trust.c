@@ -205,9 +205,10 @@ bool trust_note(struct trust *trust, size_t volume, enum vote vote)
         while (trust->count <= volume)
             more[trust->count++] = VOTE_UNASKED;
     }
-    /* A volume of another store remains one while it is offline. */
-    if (trust->votes[volume] == vote ||
-        (trust->votes[volume] == VOTE_OTHER_STORE && vote == VOTE_SILENT))
+    /* A volume of another store remains one while it is offline, and while the master tries to
+     * claim it, which succeeds only if it is empty. */
+    if (trust->votes[volume] == vote || (trust->votes[volume] == VOTE_OTHER_STORE &&
+                                         (vote == VOTE_SILENT || vote == VOTE_UNCLAIMED)))
         return false;
     bool had_quorum = trust->has_quorum;
     trust->votes[volume] = vote;
