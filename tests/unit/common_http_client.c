@@ -331,8 +331,10 @@ END_TEST
 static bool take(void *arg, const char *data, size_t len)
 {
     struct outcome *of = arg;
-    for (size_t i = 0; i < len; i++)
-        ck_assert_int_eq(data[i], 'b');
+    size_t right = 0; /* One assertion per byte would cost a system call each. */
+    while (right < len && data[right] == 'b')
+        right++;
+    ck_assert_uint_eq(right, len);
     ck_assert_int_eq(http_call_status(of->call), 200);
     of->taken += len;
     if (of->resume)
