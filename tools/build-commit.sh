@@ -1,12 +1,14 @@
 #!/bin/sh
 # Builds larder as of an earlier commit, once, and prints the directory of its programs.
-# Usage: build-commit.sh COMMIT   (exit status 2: this clone does not have it)
+# Usage: build-commit.sh COMMIT [quick]   (exit status 2: this clone does not have it)
+# A quick build is not optimized, so it suits tests but not benchmarks.
 root=$(cd "$(dirname "$0")/.." && pwd)
 commit=$(git -C "$root" rev-parse --verify "$1^{commit}") || exit 2
-tree=$root/build/base/$commit
+tree=$root/build/base/$commit${2:+-quick}
 if [ ! -e "$tree/built" ]; then
     # What a make above this one was given is not meant for that tree; nor are a later compiler's warnings.
     mkdir -p "$tree" && git -C "$root" archive "$commit" | tar -x -C "$tree" &&
-        MAKEFLAGS='' make -s -C "$tree" -j2 SAN= PLANTED= WARN= all >&2 && : >"$tree/built" || exit 1
+        MAKEFLAGS='' make -s -C "$tree" -j2 SAN= PLANTED= WARN= ${2:+OPT=-O0 HARDEN=-fPIE} all >&2 &&
+        : >"$tree/built" || exit 1
 fi
 echo "$tree/bin"

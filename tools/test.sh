@@ -96,8 +96,10 @@ setarch -R true 2>/dev/null && plain_addresses=(setarch -R)
 export ASAN_OPTIONS=detect_leaks=1:abort_on_error=0:${ASAN_OPTIONS:-}
 export UBSAN_OPTIONS=print_stacktrace=1:${UBSAN_OPTIONS:-}
 export TSAN_OPTIONS=halt_on_error=0:second_deadlock_stack=1:${TSAN_OPTIONS:-}
-sanitized=("${plain_addresses[@]}" make -j2 "SAN=address,undefined")
-threads=("${plain_addresses[@]}" make -j2 SAN=thread)
+# Their reports need only line numbers, which compile faster than full debug information.
+quick="OPT=-O1 -g1 -fno-omit-frame-pointer"
+sanitized=("${plain_addresses[@]}" make -j2 "SAN=address,undefined" "$quick")
+threads=("${plain_addresses[@]}" make -j2 SAN=thread "$quick")
 # Files with tests that do not go together with a sanitizer, and are skipped there.
 mapfile -t unsanitized < <(grep -lE 'skipIf\((SANITIZED|SMALL)' tests/cluster/test_*.py | xargs -n 1 basename -s .py)
 

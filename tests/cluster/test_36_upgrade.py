@@ -18,8 +18,8 @@ class UpgradeTest(ShardsTest):
 
     @classmethod
     def setUpClass(cls):
-        built = subprocess.run([ROOT + "/tools/build-commit.sh", cls.EARLIER], stdout=subprocess.PIPE,
-                               text=True)
+        built = subprocess.run([ROOT + "/tools/build-commit.sh", cls.EARLIER, "quick"],
+                               stdout=subprocess.PIPE, text=True)
         if built.returncode == 2:
             raise unittest.SkipTest("this clone does not have commit " + cls.EARLIER)
         built.check_returncode()
