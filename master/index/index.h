@@ -78,10 +78,9 @@ void index_keep(struct index *index, const struct key *key, const struct record_
 /* The same as index_get() with the work: never ST_NOT_FOUND, but a record that is KEY_ABSENT. */
 enum status index_get_all(struct index *index, const struct key *key,
                           struct record *rec) MUST_CHECK;
-/* Returns false if no key is suspect or has bad replicas, so readers need not read the work. */
-bool index_may_have_suspects(const struct index *index);
-/* Lets that become false again if the work shows no such key. It scans, so it belongs on the pool.
- */
+/* Returns false if the key is not suspect and has no bad replicas, so its work need not be read. */
+bool index_may_be_suspect(const struct index *index, const struct key *key);
+/* Scans the work, and forgets the keys that are no longer suspect. Blocks. */
 void index_recheck_suspects(struct index *index);
 /* The metadata of the version that `rec` has; it points into `text`, which is the caller's.
  * ST_NOT_FOUND: the index has none of it. */

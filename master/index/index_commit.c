@@ -237,7 +237,7 @@ static enum status reopen(struct index *index)
     index_drop_snapshots(index);
     ldb_close(index->db);
     index->reopenings++;
-    index->suspicions++;
+    index_suspect_all(index);
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     /* What the failed write was to change may have changed with this, and not before. */
     if (index->record_cache)
@@ -469,7 +469,7 @@ enum status index_open_db(struct index *index)
     if (mkdir(index->path, 0755) == 0) /* LevelDB does not sync the one above it */
         (void)!swap_sync_parent(index->path);
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
-    index->suspicions++;
+    index_suspect_all(index);
     if (!st)
         st = index_load(index);
     if (st)
@@ -545,6 +545,7 @@ enum status index_open(struct index **to, const struct index_options *options)
     enum status st = whole ? index_open_db(index) : ST_NO_MEMORY;
     if (!st) {
         index->key_filter = make_filter(index);
+        index_recheck_suspects(index);
         if (options->changes)
             changes_lose(options->changes, index->sequence); /* nothing was told yet */
         st = thread_start(&index->committer, committer, index) ? ST_OK : ST_NO_MEMORY;

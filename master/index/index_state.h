@@ -31,6 +31,8 @@
 
 enum { INDEX_DAMAGE_TOLD = 64 };
 
+enum { INDEX_SUSPECT_WORDS = 1024 };
+
 struct index {
     struct index_options options;
     char *path;
@@ -44,6 +46,7 @@ struct index {
     /* The first rises when the database is opened, and after a write that makes a key suspect or
      * marks a replica. The second is its value before the last scan that found no such key. */
     _Atomic uint64_t suspicions, suspicions_cleared;
+    _Atomic uint64_t suspects[INDEX_SUSPECT_WORDS]; /* a bitmap of the hashes of such keys */
 
     pthread_rwlock_t db_lock; /* written only to open the database anew */
     struct ldb *db;
@@ -127,6 +130,8 @@ void index_note_end(struct index *index);
 /* index_suspects.c: notes an entry that is put into the batch. With write_lock held. */
 void index_note_suspect(struct index *index, const char *key, size_t key_len, const char *value,
                         size_t value_len);
+/* Treats every key as suspect until the next index_recheck_suspects(). */
+void index_suspect_all(struct index *index);
 /* index_log.c: a group of changes through the log of several masters. */
 enum status index_commit_to_log(struct index *index, const struct index_change *group,
                                 uint64_t term, uint32_t count) MUST_CHECK;

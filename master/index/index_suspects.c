@@ -1,9 +1,11 @@
 /*
- * Tracks whether any key is suspect or has replicas that are marked as missing or corrupt. That is
- * stored in a key's work, which an ordinary GET should not have to read.
+ * Tracks which keys may be suspect or have replicas that are marked as missing or corrupt. That is
+ * stored in a key's work, which an ordinary GET should not have to read. A bitmap of key hashes
+ * rules out all other keys. A write sets bits, and a scan of the work clears them again.
  */
 #include <string.h>
 
+#include "common/base/table.h"
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
 
@@ -18,30 +20,62 @@ static bool shows_suspect(const char *work, size_t len)
     return false;
 }
 
+static uint64_t position_of(const char *key, size_t len)
+{
+    return hash_bytes(0, key, len) % ((uint64_t)INDEX_SUSPECT_WORDS * 64);
+}
+
 void index_note_suspect(struct index *index, const char *key, size_t key_len, const char *value,
                         size_t value_len)
 {
-    size_t len = strlen(INDEX_WORK);
-    if (value_len && key_len > len && !memcmp(key, INDEX_WORK, len) &&
-        shows_suspect(value, value_len))
-        index->suspects_next = true;
+    size_t skip = strlen(INDEX_WORK);
+    if (!value_len || key_len <= skip || memcmp(key, INDEX_WORK, skip) != 0 ||
+        !shows_suspect(value, value_len))
+        return;
+    uint64_t at = position_of(key + skip, key_len - skip);
+    index->suspects[at / 64] |= (uint64_t)1 << at % 64;
+    index->suspects_next = true;
 }
 
-bool index_may_have_suspects(const struct index *index)
+void index_suspect_all(struct index *index)
 {
-    return index->suspicions != index->suspicions_cleared;
+    for (size_t i = 0; i < INDEX_SUSPECT_WORDS; i++)
+        index->suspects[i] = UINT64_MAX;
+    index->suspicions++;
+}
+
+bool index_may_be_suspect(const struct index *index, const struct key *key)
+{
+    if (index->suspicions == index->suspicions_cleared)
+        return false;
+    uint64_t at = position_of(key->bytes, key->len);
+    return index->suspects[at / 64] >> at % 64 & 1;
 }
 
 void index_recheck_suspects(struct index *index)
 {
-    uint64_t before = index->suspicions;
-    struct index_cursor at;
+    size_t skip = strlen(INDEX_WORK);
+    uint64_t before = index->suspicions, words[INDEX_SUSPECT_WORDS] = {0};
+    struct index_cursor entry;
     bool found = false;
     if (before == index->suspicions_cleared)
         return;
-    index_cursor_begin(&at, index, INDEX_WORK, strlen(INDEX_WORK), NULL);
-    while (!found && index_cursor_next(&at))
-        found = shows_suspect(at.value, at.value_len);
-    if (!index_cursor_end(&at) && !found)
-        index->suspicions_cleared = before;
+    index_cursor_begin(&entry, index, INDEX_WORK, skip, NULL);
+    while (index_cursor_next(&entry)) {
+        if (!shows_suspect(entry.value, entry.value_len))
+            continue;
+        uint64_t at = position_of(entry.key + skip, entry.key_len - skip);
+        words[at / 64] |= (uint64_t)1 << at % 64;
+        found = true;
+    }
+    if (index_cursor_end(&entry))
+        return;
+    (void)pthread_mutex_lock(&index->write_lock);
+    if (index->suspicions == before) { /* Otherwise the scan may have missed a key. */
+        for (size_t i = 0; i < INDEX_SUSPECT_WORDS; i++)
+            index->suspects[i] = words[i];
+        if (!found)
+            index->suspicions_cleared = before;
+    }
+    (void)pthread_mutex_unlock(&index->write_lock);
 }

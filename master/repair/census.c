@@ -111,8 +111,7 @@ static unsigned count_key(void *arg, const struct index_cursor *at)
 {
     struct census *census = arg;
     struct record_view view;
-    if (!census->rechecked) /* The first key of each count is an opportunity to do this on the pool.
-                             */
+    if (!census->rechecked) /* once per count, since this runs on the pool */
         index_recheck_suspects(census->worker->master->index);
     census->rechecked = true;
     if (record_look(&view, at->value, at->value_len))

@@ -9,6 +9,7 @@
 #include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
+#include "common/base/loop.h"
 #include "common/format/name.h"
 #include "common/format/record.h"
 #include "common/format/scheme.h"
@@ -26,7 +27,7 @@
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
-enum { AVOID_MAX = 2048 };
+enum { AVOID_MAX = 2048, CONFIRMING_MAX_MS = 30000 };
 
 /* A key that is there, as of one moment. */
 struct found {
@@ -187,16 +188,18 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
     uint64_t bits = 0;
     for (size_t i = 0; i < found->view.place_count; i++)
         bits |= (uint64_t)found->copies[i].unswept << i;
-    if (!index_may_have_suspects(master->index))
+    if (!index_may_be_suspect(master->index, key))
         return bits;
     struct record rec;
-    if (index_get_all(master->index, key, &rec) || !has_same_replicas(&rec, &found->view))
+    if (index_get_all(master->index, key, &rec))
         bits = UINT64_MAX;
-    bits |= record_bad_bits(&rec);
-    for (size_t i = 0; rec.suspect && i < rec.place_count; i++)
-        bits |=
-            (uint64_t)volumes_in_doubt(master->volumes, rec.places[i], rec.since ? rec.since : 1)
-            << i;
+    /* The record may have changed since it was first read, so replicas are matched by name. */
+    for (size_t i = 0; i < found->view.place_count; i++) {
+        const char *place = found->view.places[i];
+        if ((record_bad_bits(&rec) & record_place_bit(&rec, place)) ||
+            (rec.suspect && volumes_in_doubt(master->volumes, place, rec.since ? rec.since : 1)))
+            bits |= (uint64_t)1 << i;
+    }
     record_free(&rec);
     return bits;
 }
@@ -224,9 +227,10 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
     }
     if (avoids_copy(&found)) /* a volume has sent this reader back: it lacks its copy */
         (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
-    uint64_t doubtful = checked ? 0 : doubtful_replicas(worker->master, key, &found);
-    bool must_confirm = checked && !has_same_replicas(checked, &found.view);
-    found.allowed = replicas & ~doubtful;
+    bool changed = checked && !has_same_replicas(checked, &found.view);
+    bool must_confirm = changed && index_restored(index);
+    uint64_t doubtful = checked && !changed ? 0 : doubtful_replicas(worker->master, key, &found);
+    found.allowed = (changed ? UINT64_MAX : replicas) & ~doubtful;
     if (doubtful && !choose_copy(worker, &found)) {
         found.allowed = doubtful;
         must_confirm = choose_copy(worker, &found) != NULL;
@@ -245,12 +249,24 @@ struct pending {
     struct record rec; /* as it was when the check began */
 };
 
+static bool has_changed(const struct pending *get)
+{
+    struct record_view view;
+    struct record_cache_ticket ticket;
+    struct worker *worker = get->worker;
+    enum status st =
+        index_look(worker->master->index, &get->key, &worker->texts[0], &view, &ticket);
+    return st == ST_NOT_FOUND ||
+           (!st && (view.state != KEY_LIVE || !has_same_replicas(&get->rec, &view)));
+}
+
 static void confirmed(void *arg, enum status st, uint64_t replicas)
 {
     struct pending *get = arg;
     char why[SHARDS_WHY];
-    if (st == ST_LAGGING && !index_restored(get->worker->master->index))
-        serve(get->worker, get->req, &get->key, NULL, UINT64_MAX); /* The record has changed. */
+    if (!index_restored(get->worker->master->index) &&
+        (st == ST_LAGGING || (st == ST_UNAVAILABLE && has_changed(get))))
+        serve(get->worker, get->req, &get->key, NULL, UINT64_MAX);
     else if (st == ST_LAGGING)
         http_reply_status(get->req, st, shards_why_untrusted(get->worker->master->shards, why));
     else if (st)
@@ -263,6 +279,12 @@ static void confirmed(void *arg, enum status st, uint64_t replicas)
 
 static void confirm_first(struct worker *worker, struct http_request *req, const struct key *key)
 {
+    if (loop_now_ms() - http_request_started_ms(req) > CONFIRMING_MAX_MS) {
+        http_reply_status(
+            req, ST_UNAVAILABLE,
+            "the object kept changing while its replicas were being checked. Try again");
+        return;
+    }
     struct pending *get = malloc(sizeof *get);
     if (!get) {
         http_reply_status(req, ST_NO_MEMORY, NULL);

@@ -29,7 +29,12 @@ bool flag_start(struct worker *worker UNUSED, const struct key *key UNUSED, enum
     return true;
 }
 
-bool index_may_have_suspects(const struct index *index UNUSED)
+uint64_t http_request_started_ms(const struct http_request *req UNUSED)
+{
+    return loop_now_ms();
+}
+
+bool index_may_be_suspect(const struct index *index UNUSED, const struct key *key UNUSED)
 {
     return false;
 }
