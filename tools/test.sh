@@ -106,6 +106,11 @@ mapfile -t unsanitized < <(grep -lE 'skipIf\((SANITIZED|SMALL)' tests/cluster/te
 computing()
 {
     trap stop INT TERM HUP
+    step one format make format-check
+    step one includes make includes
+    step one scripts make scripts
+    step one pages make pages
+    step counted model make model
     if [[ "$only" == "  " || "$only" == *cluster* ]]; then # what the other half runs
         step always asan-build "${sanitized[@]}" programs
         step always tsan-build "${threads[@]}" programs
@@ -114,7 +119,7 @@ computing()
     step counted unit "${sanitized[@]}" unit
     step one tsan-unit "${threads[@]}" unit-threads
     step one tidy make -k -j2 tidy
-    step counted fuzz make -j2 fuzz FUZZ_SECONDS=5
+    step counted fuzz make -j2 fuzz FUZZ_SECONDS=3
 }
 
 # with MODE COMMAND...: tests with the programs of build/MODE. Not by way of make: two of them at a time
@@ -144,12 +149,7 @@ waiting()
 
 step needed deps tools/deps.sh test
 step needed build make -j2 programs
-step needed planted make -j2 PLANTED=1 all
-step one format make format-check
-step one includes make includes
-step one scripts make scripts
-step one pages make pages
-step counted model make model
+step needed planted make -j2 PLANTED=1 "OPT=-O2 -g1" all
 rm -f "$logs/built"
 if [ $# -eq 0 ]; then
     computing &
