@@ -87,6 +87,14 @@ void etcd_note_emptied(bool is_emptied)
     (void)pthread_mutex_unlock(&trouble_lock);
 }
 
+bool etcd_is_emptied(void)
+{
+    (void)pthread_mutex_lock(&trouble_lock);
+    bool is_emptied = emptied && !*away;
+    (void)pthread_mutex_unlock(&trouble_lock);
+    return is_emptied;
+}
+
 bool etcd_trouble(char text[ETCD_TROUBLE_MAX])
 {
     (void)pthread_mutex_lock(&trouble_lock);

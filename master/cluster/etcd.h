@@ -36,6 +36,8 @@ bool etcd_trouble(char text[ETCD_TROUBLE_MAX]);
 #define ETCD_EMPTIED_ADVICE                                                                        \
     "Start a new log from the most recent index, as larder-cluster(7) describes"
 void etcd_note_emptied(bool emptied);
+/* Returns true if etcd responds but has lost that log. */
+bool etcd_is_emptied(void);
 
 /*
  * All requests take `ms` milliseconds at most, and return

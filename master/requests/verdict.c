@@ -208,7 +208,7 @@ static void look_at_cluster(struct master *master, struct verdict *verdict)
     enum verdict_effect unusable = master->config->stale_reads ? VERDICT_WRITES : VERDICT_ALL;
     if (empty)
         verdict_add(verdict, VERDICT_ALL, "Ask another master", "%s", empty);
-    else if (etcd_trouble(trouble) && !strcmp(trouble, ETCD_EMPTIED))
+    else if (etcd_is_emptied())
         verdict_add(verdict, unusable, ETCD_EMPTIED_ADVICE, ETCD_EMPTIED);
     else if (silent)
         verdict_add(verdict, unusable,

@@ -50,6 +50,11 @@ bool cluster_hears_etcd(struct cluster *cluster UNUSED)
     return true;
 }
 
+bool etcd_is_emptied(void)
+{
+    return false;
+}
+
 bool etcd_trouble(char text[ETCD_TROUBLE_MAX] UNUSED)
 {
     return false;
