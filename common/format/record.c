@@ -243,6 +243,13 @@ uint64_t record_bad_bits(const struct record *rec)
     return rec->bad.missing | rec->bad.corrupt;
 }
 
+uint64_t record_suspect_since(const struct record *rec)
+{
+    if (!rec->suspect)
+        return 0;
+    return rec->since ? rec->since : 1;
+}
+
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b)
 {
     return a.missing == b.missing && a.corrupt == b.corrupt;

@@ -158,6 +158,8 @@ enum status record_add_maybe(struct record *rec, const char *place) MUST_CHECK;
 uint64_t record_place_bit(const struct record *rec, const char *place);
 /* Returns the bits of all replicas that are missing or corrupt. */
 uint64_t record_bad_bits(const struct record *rec);
+/* Returns the unix time in milliseconds since which the key has been suspect, or 0 if it is not. */
+uint64_t record_suspect_since(const struct record *rec);
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
 /* Identifies the replicas that such bits refer to: the MD5 of the object's MD5 and of its places,
  * each followed by a newline. Returns ST_OK, ST_NO_MEMORY or ST_INTERNAL. */

@@ -7,7 +7,7 @@ struct replica_tally tally_replicas(struct volumes *volumes, const char *const *
                                     size_t count, const struct record *work)
 {
     struct replica_tally tally = {0};
-    uint64_t suspect_ms = !work->suspect ? 0 : work->since ? work->since : 1;
+    uint64_t suspect_ms = record_suspect_since(work);
     uint64_t bad = record_bad_bits(work);
     for (size_t i = 0; i < count; i++) {
         if (!volume_readable(volumes_state(volumes, places[i])))

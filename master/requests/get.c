@@ -197,7 +197,7 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
     for (size_t i = 0; i < found->view.place_count; i++) {
         const char *place = found->view.places[i];
         if ((record_bad_bits(&rec) & record_place_bit(&rec, place)) ||
-            (rec.suspect && volumes_in_doubt(master->volumes, place, rec.since ? rec.since : 1)))
+            (rec.suspect && volumes_in_doubt(master->volumes, place, record_suspect_since(&rec))))
             bits |= (uint64_t)1 << i;
     }
     record_free(&rec);

@@ -261,8 +261,7 @@ static bool is_lost(struct get *get)
     const struct record *record = &info.record;
     bool lost = info_peek(get->client, &get->key, &info, &st) && record->place_count > 0;
     for (size_t i = 0; lost && i < record->place_count; i++)
-        lost = (record->bad.missing | record->bad.corrupt) &
-               record_place_bit(record, record->places[i]);
+        lost = record_bad_bits(record) & record_place_bit(record, record->places[i]);
     info_free(&info);
     return lost;
 }
