@@ -1,6 +1,6 @@
 #!/bin/sh
 # Measures larder beside its limits, in one run and in turns; `make bench` builds what it needs first.
-# Usage: bench.sh [ROW]...   (a row's name or the beginning of it; larder-bench(1) lists them)
+# Usage: bench.sh [ROW]...   (a row's name or the beginning of it; the report of a whole run lists them)
 #   FULL=1           the large rows, too: half an hour, and 25 GB of disk
 #   BASE=COMMIT      instead: beside larder as of that commit (or in that directory), in nine turns
 #   PEER=URL         another server of this API (minikeyvalue, say), measured in the same turns

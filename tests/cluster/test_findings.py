@@ -76,15 +76,15 @@ class VerifyTest(Checks, ClusterTest):
 
     def test_findings_go_away_when_they_are_no_longer_true(self):
         c = self.c
-        mended = self.file(0)
-        flip(mended)
+        restored = self.file(0)
+        flip(restored)
         self.file(1).unlink()
         flip(self.file(2))
         self.run_tool(c, 1, "verify", "--deep")
         self.assertEqual(self.below(c), 3)
         self.run_tool(c, 0, "verify", "--without", c.volumes[0].address)
         self.assertEqual(self.below(c), 3)
-        flip(mended)
+        flip(restored)
         self.expect(c.delete("/object/1"), 204)
         del self.objects["/object/1"]
         self.run_tool(c, 1, "verify")

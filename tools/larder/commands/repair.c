@@ -257,8 +257,8 @@ static bool note_unavailable(struct healing *scrub)
     return true;
 }
 
-/* True where it is at work now; else it is said why not. A server that has no scrub at all does not
- * make the scrub incomplete. */
+/* Starts the volume's scrub. If that is not possible, it prints the reason and returns false. A
+ * server that has no scrub at all does not make the scrub incomplete. */
 static bool begin_reading(struct healing *scrub, struct http_fetcher *fetcher,
                           const struct inventory_volume *volume)
 {

@@ -258,7 +258,7 @@ static bool look(struct checker *checker, const struct key *key)
 static void check_first(void *state, void *item)
 {
     struct checker *checker = state;
-    if (look(checker, item) && (checker->findings.count || checker->findings.news))
+    if (look(checker, item) && (checker->findings.count || checker->findings.differs_from_record))
         (void)failure(checker->verify, add_suspect(checker->verify, item));
     free(item);
 }
@@ -284,7 +284,7 @@ static bool send_findings(struct checker *checker, const struct key *key, bool m
 static void update_record(struct checker *checker, const struct key *key)
 {
     enum { TRIES = 3 };
-    for (int i = 0; i < TRIES && checker->findings.news; i++)
+    for (int i = 0; i < TRIES && checker->findings.differs_from_record; i++)
         if (!send_findings(checker, key, true) ||
             examiner_run(checker->examiner, key, &checker->findings))
             return;
@@ -334,7 +334,7 @@ static enum status compare_all(struct verify *verify, struct merge *merge, struc
     while (!st && !(st = failure(verify, ST_OK)) && !(st = merge_next(merge, &info, &group))) {
         bool visible = info && info_is_visible(&info->record);
         st = examine_compare(verify->inventory, info, group, &findings);
-        if (!st && (findings.count || findings.news))
+        if (!st && (findings.count || findings.differs_from_record))
             st = add_suspect(verify, &group->key);
         else if (!st && workers && visible)
             st = workers_give_copy(workers, &group->key, sizeof group->key);

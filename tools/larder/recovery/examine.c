@@ -183,7 +183,7 @@ static void check_copies(struct comparison *of)
     of->findings->generation = record->generation;
     if (record_fingerprint(record, of->findings->fingerprint))
         of->findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
-    of->findings->news = !bad_replicas_equal(of->findings->bad, record->bad);
+    of->findings->differs_from_record = !bad_replicas_equal(of->findings->bad, record->bad);
     if (record->few_copies)
         found(of, PROBLEM_FEW, "", record->generation, "%zu copies, fewer than wanted",
               record->place_count);

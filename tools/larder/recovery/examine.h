@@ -52,7 +52,7 @@ struct findings {
     uint64_t generation;
     char fingerprint[MD5_HEX + 1]; /* see record_fingerprint() */
     struct bad_replicas bad;
-    bool news; /* It says something else. */
+    bool differs_from_record;
 };
 
 /* Fills `findings` with what is wrong, of places that were not left out. `info` NULL: the index has
