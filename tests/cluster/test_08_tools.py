@@ -2,6 +2,7 @@
 import json
 import os
 import signal
+import socket
 import subprocess
 import threading
 import unittest
@@ -321,7 +322,12 @@ class RebalanceTest(ToolTest):
 
 class VerifyTest(ToolTest):
     def test_planted_damage_is_found(self):
-        c = self.new_cluster(volumes=4, replicas=3, volume_options=["--scrub-days", "0"])
+        # The volumes report to a closed port, so that no repair removes what verify should find.
+        closed = socket.socket()
+        self.addCleanup(closed.close)
+        closed.bind(("127.0.0.1", 0))
+        c = self.new_cluster(volumes=4, replicas=3, volume_options=[
+            "--scrub-days", "0", "--master", "127.0.0.1:%d" % closed.getsockname()[1]])
         for name in ("good", "missing", "cut", "changed"):
             self.expect(c.put("/verify/" + name, "x" * 1000), 201)
         self.assertTrue(self.verify(c)["ok"])
@@ -339,12 +345,7 @@ class VerifyTest(ToolTest):
         text = self.run_tool(c, 1, "verify").stdout.decode()  # sizes and attributes only
         self.assertIn("/verify/missing", text)
         self.assertNotIn("/verify/changed", text)
-        # The volume notices the wrong size too, and reports it, so the master repairs this one.
         self.assertRegex(text, "/verify/cut.*" + places["cut"][1])
-        cut = self.path_at(c, places["cut"][1], "/verify/cut")
-        poll("the truncated replica is repaired", 60,
-             lambda: "event=reported" in c.master.log_text() and not c.work_left())
-        self.assertEqual(os.path.getsize(cut), 1000)
 
         report = self.verify(c, 1)
         found = {(f["problem"], f["key"], f["volume"]) for f in report["findings"]}
@@ -354,7 +355,19 @@ class VerifyTest(ToolTest):
         # The volume that is asked for it notices, too, and lays it aside.
         self.assertTrue({(p, "/verify/changed", places["changed"][2]) for p in ("md5", "missing")}
                         & found, found)
+        self.assertTrue({(p, "/verify/cut", places["cut"][1]) for p in ("size", "missing", "md5")}
+                        & found, found)
         self.assertNotIn("/verify/good", {key for _, key, _ in found})
+
+    def test_a_truncated_replica_that_verify_touches_is_repaired(self):
+        c = self.new_cluster(volumes=3, volume_options=["--scrub-days", "0"])
+        self.expect(c.put("/cut", "x" * 1000), 201)
+        cut = self.path_at(c, placement("/cut", c.names())[1], "/cut")
+        os.truncate(cut, 500)
+        c.larder("verify", "--settle", "0s")  # The repair may finish before verify does.
+        poll("the truncated replica is repaired", 60,
+             lambda: "event=reported" in c.master.log_text() and not c.work_left())
+        self.assertEqual(os.path.getsize(cut), 1000)
 
     def test_volume_that_is_down(self):
         c = self.new_cluster(volumes=2)
