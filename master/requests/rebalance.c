@@ -49,7 +49,9 @@ static void rebalance_placed(void *arg, enum status st, uint64_t moved)
 {
     struct rebalance *reb = arg;
     reb->moved = moved;
-    if (st == ST_NOT_FOUND) /* every copy is away or lost: the key itself is known, so no 404 */
+    /* The key itself is known, so this is not a 404. Corruption gets the same response whether
+     * the source volume notices it first or the destination does. */
+    if (st == ST_NOT_FOUND || (st == ST_CORRUPT && reb->edit.rec.bad.corrupt))
         edit_end(&reb->edit, ST_UNAVAILABLE, STORED_OUT_OF_REACH);
     else if (st)
         edit_end(&reb->edit, st, NULL);

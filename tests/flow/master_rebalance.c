@@ -344,6 +344,17 @@ START_TEST(a_step_fails)
 }
 END_TEST
 
+/* The destination notices the corruption, because the source volume has not checked the file. */
+START_TEST(a_corrupt_source_is_unavailable)
+{
+    start("HASH" MD5 "v1:1,v2:1,v4:1", "");
+    volumes_all_answer("200");
+    index_commits();
+    copying_ends(ST_CORRUPT, "F");
+    ck_assert_int_eq(client.status, 503);
+}
+END_TEST
+
 /* --- place_copies_would_help --- */
 
 static bool would_help(const char *value)
@@ -458,6 +469,7 @@ int main(void)
                                    {a_suspect_on_a_drained_volume, 1},
                                    {no_copy_can_be_found, 2},
                                    {a_step_fails, 6},
+                                   {a_corrupt_source_is_unavailable, 1},
                                    {knows_when_it_would_help, 1},
                                    {memory_may_run_out_anywhere, 1},
                                    {a_failed_spread_leaves_a_good_record, 1},
