@@ -526,8 +526,8 @@ START_TEST(a_stale_connection_is_no_failure)
     struct outcome last = {0};
     run(&last, (struct http_call_spec){.method = "GET", .url = url("/last")});
     struct loop_timer *idle = loop_timer_new(loop, stop_loop, NULL);
-    if (_i >= 10)
-        (void)usleep(20000);
+    while (_i >= 5 && !atomic_load(&closed_connections)) /* The test's timeout is the deadline. */
+        (void)usleep(1000);
     if (_i >= 5 && _i < 10) {
         loop_timer_set(idle, 20);
         loop_run(loop);

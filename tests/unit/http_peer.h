@@ -24,7 +24,7 @@ enum { BIG = 1024 * 1024, REQUEST_MAX = 4 * BIG };
 
 static int listener;
 static int port;
-static atomic_int connections;
+static atomic_int connections, closed_connections;
 static pthread_barrier_t five;
 static char last_request[REQUEST_MAX]; /* written before its answer, read after it */
 static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER; /* of several connections' threads */
@@ -172,6 +172,7 @@ static inline void *serve(void *arg)
     }
     free(text);
     close(fd);
+    atomic_fetch_add(&closed_connections, 1);
     return NULL;
 }
 
