@@ -32,8 +32,8 @@ rooms()
         }'
 }
 found=$(
-    rooms master "s3 requests shards cluster repair copies volumes shards/map index"
-    rooms volume "requests scrub masters values disk"
+    rooms master "s3 admin api http objects shards cluster repair copies volumes shards/map index"
+    rooms volume "requests scrub masters objects disk"
     rooms tools/larder "commands console recovery bench api terminal files"
     rooms common "checkpoint access http format base"
 )

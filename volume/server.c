@@ -31,13 +31,13 @@
 #include "volume/masters/register.h"
 #include "volume/masters/shard_list.h"
 #include "volume/masters/store_name.h"
+#include "volume/objects/backfill.h"
+#include "volume/objects/memory_budget.h"
+#include "volume/objects/verified_cache.h"
 #include "volume/requests/metrics.h"
 #include "volume/requests/requests.h"
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
-#include "volume/values/backfill.h"
-#include "volume/values/memory_budget.h"
-#include "volume/values/verified_cache.h"
 
 enum {
     DRAIN_LOOK_MS = 10,

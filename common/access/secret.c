@@ -16,8 +16,8 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
-#include "common/format/kept_fields.h"
 #include "common/format/key.h"
+#include "common/format/stored_headers.h"
 #include "common/http/http_head.h"
 #include "common/http/http_signing.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/format/kept_fields.h"
+#include "common/format/stored_headers.h"
 
 enum { MD5_DIGITS = 8 }; /* enough to tell a version from the one before it */
 

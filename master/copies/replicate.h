@@ -29,7 +29,7 @@ struct replicate_spec {
     size_t minimum;     /* fewer: it fails */
     int64_t length;     /* of the value, -1: not known */
     const char *type;   /* Content-Type to keep, or NULL */
-    const char *fields; /* others to keep, as lines (kept_fields.h); or NULL */
+    const char *fields; /* others to keep, as lines (stored_headers.h); or NULL */
     /* If not NULL, replicate_end() replaces `fields` with these, unless they were sent already.
      * `type` must then stay valid until that call. */
     const char *const *last_fields;

@@ -28,7 +28,7 @@ enum changes_event {
     CHANGES_DELETE,
     CHANGES_UNLINK,
     CHANGES_MARK, /* keys have come or left; for every watcher. Its key is a text: see
-                     shards/follow.h */
+                     shards/merged_watch.h */
     CHANGES_RESET /* more has changed than events could tell: watchers begin anew */
 };
 

@@ -114,7 +114,7 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
 /* Opens the database at index->path, and reads what it says of itself. */
 enum status index_open_db(struct index *index) MUST_CHECK;
 
-/* --- index_own.c: what the index says of itself --- */
+/* --- index_identity.c: what the index says of itself --- */
 
 /* Adds one of these values to the batch. */
 void index_put_text(struct index *index, const char *key, const char *text);

@@ -2,13 +2,13 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/access/kept_checksum.h"
+#include "common/access/stored_checksum.h"
 #include "common/http/conditions.h"
-#include "master/copies/stored.h"
-#include "master/requests/input.h"
+#include "master/http/input.h"
+#include "master/objects/stored.h"
 #include "master/s3/checksums.h"
-#include "master/s3/joined.h"
 #include "master/s3/operations.h"
+#include "master/s3/part_sizes.h"
 #include "master/s3/s3.h"
 
 enum { LISTED_MAX = 1000 };

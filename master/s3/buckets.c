@@ -12,11 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "master/api/shard_rpc.h"
 #include "master/context.h"
-#include "master/copies/stored.h"
-#include "master/requests/anywhere.h"
-#include "master/requests/catalog.h"
-#include "master/requests/put.h"
+#include "master/objects/catalog.h"
+#include "master/objects/put.h"
+#include "master/objects/stored.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
 #include "master/s3/host.h"

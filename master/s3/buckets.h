@@ -2,7 +2,7 @@
 #ifndef LARDER_MASTER_S3_BUCKETS_H
 #define LARDER_MASTER_S3_BUCKETS_H
 
-#include "master/requests/edit.h"
+#include "master/objects/edit.h"
 
 struct s3;
 

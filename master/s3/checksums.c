@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "common/access/payload.h"
-#include "master/requests/reader.h"
+#include "master/objects/reader.h"
 #include "master/s3/s3.h"
 
 /* --- Requests --- */

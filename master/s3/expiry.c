@@ -17,9 +17,9 @@
 
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/stored.h"
 #include "master/index/index.h"
-#include "master/requests/catalog.h"
+#include "master/objects/catalog.h"
+#include "master/objects/stored.h"
 #include "master/s3/names.h"
 #include "master/s3/removal.h"
 #include "master/shards/map/shards.h"

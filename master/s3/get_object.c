@@ -1,19 +1,19 @@
-/* GetObject and HeadObject: S3's side of a relayed read (requests/relay.h). */
+/* GetObject and HeadObject: S3's side of a relayed read (http/relay.h). */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#include "common/access/kept_checksum.h"
-#include "common/format/kept_fields.h"
+#include "common/access/stored_checksum.h"
+#include "common/format/stored_headers.h"
 #include "common/http/conditions.h"
 #include "master/context.h"
-#include "master/copies/stored.h"
-#include "master/requests/cors.h"
-#include "master/requests/input.h"
-#include "master/requests/relay.h"
+#include "master/http/cors.h"
+#include "master/http/input.h"
+#include "master/http/relay.h"
+#include "master/objects/stored.h"
 #include "master/s3/checksums.h"
-#include "master/s3/joined.h"
 #include "master/s3/operations.h"
+#include "master/s3/part_sizes.h"
 #include "master/s3/s3.h"
 
 /* Parameters that say what a field of the answer is to be. */

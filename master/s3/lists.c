@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/base/text.h"
-#include "master/requests/catalog.h"
-#include "master/requests/input.h"
+#include "master/http/input.h"
+#include "master/objects/catalog.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "master/requests/edit.h"
+#include "master/objects/edit.h"
 
 struct s3;
 

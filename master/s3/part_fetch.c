@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "master/context.h"
-#include "master/copies/stored.h"
+#include "master/objects/stored.h"
 #include "master/s3/names.h"
 
 enum { AT_ONCE = 16 };

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/requests/anywhere.h"
+#include "master/api/shard_rpc.h"
 
 enum { AT_ONCE = 32 };
 

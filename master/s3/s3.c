@@ -7,7 +7,7 @@
 #include "common/access/payload.h"
 #include "common/base/text.h"
 #include "master/context.h"
-#include "master/requests/input.h"
+#include "master/http/input.h"
 
 enum { SILENCE_MS = 10000 }; /* boto3 bears 60 s */
 

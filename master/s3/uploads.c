@@ -1,11 +1,11 @@
 /* An upload in parts while it is open: whether it is, ListParts, AbortMultipartUpload. */
 #include <stdlib.h>
 
-#include "common/access/kept_checksum.h"
+#include "common/access/stored_checksum.h"
 #include "master/context.h"
-#include "master/copies/stored.h"
-#include "master/requests/catalog.h"
-#include "master/requests/input.h"
+#include "master/http/input.h"
+#include "master/objects/catalog.h"
+#include "master/objects/stored.h"
 #include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
 #include "master/s3/names.h"

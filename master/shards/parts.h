@@ -46,7 +46,7 @@ struct hearing {
 };
 void report_hear(struct worker *worker, struct hearing *hearing);
 
-/* --- roll.c: all shards have the volumes of the first --- */
+/* --- volume_list.c: all shards have the volumes of the first --- */
 
 uint64_t roll_digest(struct volumes *volumes);
 /* Appends ,"volumes":[…] */
@@ -60,7 +60,8 @@ void roll_take(struct worker *worker, const struct json *list,
 /* For a `decide`: what follows from the peers' news: a move ends, a restored index is placed. */
 enum status members_go_on(struct shards *shards, struct shard_map *map) MUST_CHECK;
 
-/* --- greet.c and give.c: at work on the first loop. Freed when the loops have ended. --- */
+/* --- heartbeat.c and send_keys.c: at work on the first loop. Freed when the loops have ended. ---
+ */
 
 struct greeter *greeter_new(struct worker *worker) MUST_CHECK;
 void greeter_stop(struct greeter *greeter);

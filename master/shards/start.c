@@ -1,6 +1,6 @@
 /*
  * --join counts where the index has no list yet. The store is asked before anything is started,
- * since its settings shape the master's parts; the joining itself is greet.c's.
+ * since its settings shape the master's parts; the joining itself is heartbeat.c's.
  */
 #include "master/shards/start.h"
 

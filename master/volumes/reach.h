@@ -5,7 +5,7 @@
 #include <stddef.h>
 
 #include "common/base/attr.h"
-#include "common/format/kept_fields.h"
+#include "common/format/stored_headers.h"
 #include "master/context.h"
 #include "master/volumes/volumes.h"
 

@@ -1,5 +1,5 @@
-/* What volumes_table.c (the table), volumes_look.c (its copies, for readers), volumes_facts.c (what
- * is lasting of it) and volumes_page.c (its pages) share; nobody else's business. */
+/* What volumes_table.c (the table), volumes_lookup.c (its copies, for readers), volumes_facts.c
+ * (what is lasting of it) and volumes_report.c (its pages) share; nobody else's business. */
 #ifndef LARDER_MASTER_VOLUMES_STATE_H
 #define LARDER_MASTER_VOLUMES_STATE_H
 

@@ -4,8 +4,8 @@
 
 #include <check.h>
 
-#include "master/shards/follow.h"
 #include "master/shards/merge.h"
+#include "master/shards/merged_watch.h"
 #include "tests/flow/fake_route.h"
 
 void merge_start(struct merge *merge UNUSED, struct worker *worker UNUSED, struct buf *path UNUSED)

@@ -3,7 +3,7 @@
 #define LARDER_TESTS_FLOW_FAKE_VERDICT_H
 
 #include "common/base/attr.h"
-#include "master/requests/verdict.h"
+#include "master/objects/health.h"
 
 const char *verdict_why(struct master *master UNUSED, enum status st UNUSED,
                         char text[VERDICT_TEXT] UNUSED)

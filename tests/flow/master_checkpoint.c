@@ -1,10 +1,10 @@
 /* Checkpoints, over fakes: whole streams, clients that go away and come back, snapshots that are
  * held and let go, an index that fails. The table of snapshots is the real one. */
 #include "common/checkpoint/checkpoint.h"
+#include "master/admin/snapshots.h"
+#include "master/api/flows.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
-#include "master/requests/flows.h"
-#include "master/requests/snapshots.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"

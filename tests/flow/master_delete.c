@@ -1,6 +1,6 @@
 /* DELETE, over fakes: the tombstone is durable before any volume is asked for anything. */
-#include "master/requests/edit.h"
-#include "master/requests/flows.h"
+#include "master/api/flows.h"
+#include "master/objects/edit.h"
 #include "tests/flow/fake_ask.h"
 #include "tests/flow/fake_bury.h"
 #include "tests/flow/fake_http.h"

@@ -1,5 +1,5 @@
 /* Who may change a key, over fakes: what passes by itself is waited for, and conditions hold. */
-#include "master/requests/edit.h"
+#include "master/objects/edit.h"
 
 #include "tests/flow/fake_ask.h"
 #include "tests/flow/fake_http.h"

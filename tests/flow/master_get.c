@@ -1,7 +1,7 @@
 /* GET, over fakes: where a reader is sent, and what he is told where he cannot be sent anywhere. */
-#include "master/copies/confirm.h"
+#include "master/api/flows.h"
+#include "master/objects/confirm.h"
 #include "master/repair/flag.h"
-#include "master/requests/flows.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_loop.h"

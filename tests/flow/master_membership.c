@@ -1,6 +1,6 @@
 /* Volumes are drained and removed, over fakes; what is added goes on in join.c. */
-#include "master/requests/flows.h"
-#include "master/shards/ask.h"
+#include "master/api/flows.h"
+#include "master/shards/broadcast.h"
 #include "master/shards/members.h"
 #include "master/shards/route.h"
 #include "tests/flow/fake_http.h"

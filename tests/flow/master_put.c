@@ -2,9 +2,9 @@
  * PUT, over fakes: every step fails once, and what the index holds then is what recovery needs.
  */
 #include "common/base/md5.h"
-#include "master/requests/edit.h"
-#include "master/requests/flows.h"
-#include "master/requests/reader.h"
+#include "master/api/flows.h"
+#include "master/objects/edit.h"
+#include "master/objects/reader.h"
 #include "tests/flow/fake_ask.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"

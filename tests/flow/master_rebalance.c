@@ -3,10 +3,10 @@
  * copied, the new places before anything is deleted.
  */
 #include "common/base/md5.h"
+#include "master/api/flows.h"
 #include "master/copies/copy.h"
 #include "master/copies/place_copies.h"
-#include "master/requests/edit.h"
-#include "master/requests/flows.h"
+#include "master/objects/edit.h"
 #include "tests/flow/fake_ask.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"

@@ -1,6 +1,6 @@
 /* Who may bring a restored index and the volumes together, over fakes: one at a time. */
+#include "master/api/flows.h"
 #include "master/repair/janitor.h"
-#include "master/requests/flows.h"
 #include "master/shards/members.h"
 #include "master/shards/restored.h"
 #include "master/volumes/volumes.h"

@@ -1,6 +1,6 @@
 /* UNLINK, over fakes. */
-#include "master/requests/edit.h"
-#include "master/requests/flows.h"
+#include "master/api/flows.h"
+#include "master/objects/edit.h"
 #include "tests/flow/fake_ask.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"

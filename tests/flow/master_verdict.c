@@ -1,6 +1,6 @@
 /* What the states of volumes and disks mean for a PUT, in words. Three copies, two of which
  * suffice; three subvolumes each. */
-#include "master/requests/verdict.h"
+#include "master/objects/health.h"
 
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"

@@ -1,6 +1,6 @@
 /* Watches, over a fake client and the real ring: where they begin, what is sent, who is cut off. */
+#include "master/api/flows.h"
 #include "master/index/changes.h"
-#include "master/requests/flows.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"

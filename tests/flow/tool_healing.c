@@ -1,7 +1,7 @@
 /* larder drain, remove-volume, add-volume --replace, repair, scrub: what they make of the answers,
  * and when they stop waiting. */
 #include "tests/flow/tool_fixture.h"
-#include "tools/larder/api/watch.h"
+#include "tools/larder/api/wait.h"
 #include "tools/larder/terminal/commands.h"
 
 #define VOLUME_KEYS "http://m:1/admin/volume-keys?volume=a%3A1"

@@ -1,6 +1,6 @@
 /* Answers to our own requests: pieces give what the whole gives, a sink gets what is kept without
  * one, and what is accepted is framed. */
-#include "tools/larder/bench/http_answer.h"
+#include "tools/larder/bench/response_parser.h"
 
 #include <string.h>
 

@@ -1,9 +1,9 @@
 /* A stored checksum that can be read can be written again, and is then read as the same. */
 #include <string.h>
 
-#include "common/access/kept_checksum.h"
+#include "common/access/stored_checksum.h"
 #include "common/base/buf.h"
-#include "common/format/kept_fields.h"
+#include "common/format/stored_headers.h"
 #include "common/http/http_head.h"
 #include "tests/fuzz/fuzz.h"
 

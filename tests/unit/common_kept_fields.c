@@ -1,5 +1,5 @@
 /* Fields that stay with a value: their lines, the limit on them, and back. */
-#include "common/format/kept_fields.h"
+#include "common/format/stored_headers.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Answers to our own requests, read in whatever pieces they come. */
-#include "tools/larder/bench/http_answer.h"
+#include "tools/larder/bench/response_parser.h"
 
 #include <string.h>
 

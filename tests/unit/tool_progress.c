@@ -1,5 +1,5 @@
 /* The figures of progress, and how long a throttle waits. */
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 #include "common/base/buf.h"
 #include "tests/unit/suite.h"

@@ -1,5 +1,5 @@
 /* Block checksums, for random sizes and random ways of cutting an object into pieces. */
-#include "volume/values/checksums.h"
+#include "volume/objects/checksums.h"
 
 #include <string.h>
 

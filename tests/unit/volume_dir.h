@@ -16,8 +16,8 @@
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
-#include "volume/values/store.h"
-#include "volume/values/writing.h"
+#include "volume/objects/store.h"
+#include "volume/objects/writing.h"
 
 static char dir[64];
 static struct disk_queues *queues;

@@ -1,5 +1,5 @@
 /* Values on the disk. */
-#include "volume/values/store.h"
+#include "volume/objects/store.h"
 
 #include <fcntl.h>
 #include <sys/xattr.h>

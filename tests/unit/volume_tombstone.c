@@ -1,5 +1,5 @@
 /* Tombstones, and going through all of them. */
-#include "volume/values/tombstone.h"
+#include "volume/objects/tombstone.h"
 
 #include <errno.h>
 #include <linux/filter.h>

@@ -5,9 +5,9 @@
 
 #include "common/base/attr.h"
 #include "tests/unit/suite.h"
-#include "volume/values/memory_budget.h"
-#include "volume/values/store.h"
-#include "volume/values/verified_cache.h"
+#include "volume/objects/memory_budget.h"
+#include "volume/objects/store.h"
+#include "volume/objects/verified_cache.h"
 
 static struct trusted *table;
 

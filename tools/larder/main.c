@@ -10,7 +10,7 @@
 #include "common/base/options.h"
 #include "common/base/version.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 /* A row of the help, and what is called. */
 struct command {

@@ -10,7 +10,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/pool.h"
-#include "volume/values/store.h"
+#include "volume/objects/store.h"
 
 struct access_list;
 struct lookups;

@@ -10,9 +10,9 @@
 
 #include "common/format/key.h"
 #include "common/http/http_server.h"
+#include "volume/objects/tombstone.h"
 #include "volume/requests/flow.h"
 #include "volume/service.h"
-#include "volume/values/tombstone.h"
 
 struct delete
 {

@@ -31,15 +31,15 @@
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/lookup.h"
-#include "volume/requests/answer.h"
+#include "volume/objects/block_reader.h"
+#include "volume/objects/check.h"
+#include "volume/objects/checksums.h"
+#include "volume/objects/memory_budget.h"
+#include "volume/objects/verified_cache.h"
 #include "volume/requests/flow.h"
+#include "volume/requests/response.h"
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
-#include "volume/values/block_reader.h"
-#include "volume/values/check.h"
-#include "volume/values/checksums.h"
-#include "volume/values/memory_budget.h"
-#include "volume/values/verified_cache.h"
 
 enum {
     COPY_MAX = 8 * 1024, /* up to this size, copying is faster than sendfile */

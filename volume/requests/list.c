@@ -14,11 +14,11 @@
 #include "common/base/buf.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
+#include "volume/objects/tombstone.h"
 #include "volume/requests/flow.h"
 #include "volume/requests/listing.h"
 #include "volume/scrub/quarantine.h"
 #include "volume/service.h"
-#include "volume/values/tombstone.h"
 
 enum list_kind { LIST_DIRECTORY, LIST_TOMBSTONES, LIST_QUARANTINE };
 

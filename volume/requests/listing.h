@@ -9,7 +9,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
-#include "volume/values/store.h"
+#include "volume/objects/store.h"
 
 struct buf;
 struct listing;

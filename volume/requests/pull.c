@@ -23,20 +23,20 @@
 #include "common/access/secret.h"
 #include "common/base/log.h"
 #include "common/base/md5.h"
-#include "common/format/kept_fields.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
+#include "common/format/stored_headers.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
 #include "volume/config.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/masters/access_list.h"
+#include "volume/objects/join.h"
+#include "volume/objects/writing.h"
 #include "volume/requests/flow.h"
 #include "volume/requests/requests.h"
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
-#include "volume/values/join.h"
-#include "volume/values/writing.h"
 
 enum {
     /* Of each disk. A copy's cost is a core's share of hashing and writing, and one fsync's wait,

@@ -26,17 +26,17 @@
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
-#include "common/format/kept_fields.h"
+#include "common/format/stored_headers.h"
 #include "common/http/http_server.h"
 #include "volume/config.h"
 #include "volume/disk/buffer_pool.h"
 #include "volume/disk/disk_queue.h"
+#include "volume/objects/checksums.h"
+#include "volume/objects/verified_cache.h"
+#include "volume/objects/writing.h"
 #include "volume/requests/flow.h"
 #include "volume/requests/requests.h"
 #include "volume/service.h"
-#include "volume/values/checksums.h"
-#include "volume/values/verified_cache.h"
-#include "volume/values/writing.h"
 
 /* From DIRECT_MIN on a value passes by the page cache: copying it there costs more of a processor
  * than hashing it, and it would drive out what readers ask for. Such writes wait for the disk, so

@@ -23,8 +23,8 @@
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/lookup.h"
-#include "volume/values/checksum_file.h"
-#include "volume/values/checksums.h"
+#include "volume/objects/checksum_file.h"
+#include "volume/objects/checksums.h"
 
 /* What one pass over an object computes. */
 struct pass {

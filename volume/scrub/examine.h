@@ -11,7 +11,7 @@
 #include <sys/types.h>
 
 #include "common/base/attr.h"
-#include "volume/values/store.h"
+#include "volume/objects/store.h"
 
 struct lookups;
 

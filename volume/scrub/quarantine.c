@@ -25,8 +25,8 @@
 #include "volume/disk/owner.h"
 #include "volume/disk/parents.h"
 #include "volume/disk/subvolume.h"
+#include "volume/objects/checksum_file.h"
 #include "volume/scrub/examine.h"
-#include "volume/values/checksum_file.h"
 
 #define DIRECTORY ".larder/quarantine" /* below the subvolume */
 #define UNTOLD    ".untold"

@@ -40,13 +40,13 @@
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
+#include "volume/objects/checksum_file.h"
 #include "volume/scrub/examine.h"
 #include "volume/scrub/quarantine.h"
 #include "volume/scrub/report_damage.h"
 #include "volume/scrub/scrub_pace.h"
 #include "volume/scrub/scrub_position.h"
 #include "volume/service.h"
-#include "volume/values/checksum_file.h"
 
 enum {
     LANES = 64,                /* threads at most: disks beyond share them */

@@ -11,7 +11,7 @@
 #include "common/base/log.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolume.h"
-#include "volume/values/store.h"
+#include "volume/objects/store.h"
 
 /* From beginning to beginning, since a round takes most of a period. A clock that was set back must
  * not put it off by years. */

@@ -7,8 +7,8 @@
 #define LARDER_TOOLS_BATCH_H
 
 #include "common/base/options.h"
-#include "tools/larder/api/values.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/api/object_list.h"
+#include "tools/larder/terminal/output.h"
 
 struct batch;
 struct http_fetcher;

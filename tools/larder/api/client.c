@@ -34,8 +34,8 @@
 #include "common/http/http_fetch.h"
 #include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
-#include "tools/larder/terminal/say.h"
 
 /* ANSWER_MS: counting or sweeping an index takes minutes. A master that hangs for longer is one
  * that does not answer. */

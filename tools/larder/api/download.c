@@ -40,8 +40,8 @@
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/control_filter.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
-#include "tools/larder/terminal/say.h"
 
 /* --- where it is written to; what fails is said --- */
 

@@ -7,7 +7,7 @@
 #define LARDER_TOOLS_UPLOAD_H
 
 #include "common/base/md5.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 struct client;
 struct key;

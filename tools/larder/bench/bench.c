@@ -41,8 +41,8 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
-#include "tools/larder/terminal/say.h"
 
 /* A client takes a port for each server that it meets, and one address has about 28,000 of them
  * (ip_local_port_range): more clients would measure this machine's ports. EVENTS: of one

@@ -41,7 +41,7 @@
 #include "common/http/http_signing.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/bench/benchreport.h"
-#include "tools/larder/bench/http_answer.h"
+#include "tools/larder/bench/response_parser.h"
 
 enum {
     HOPS_MAX = 50, /* as curl: shards send a key to and fro until both know of a move */

@@ -15,7 +15,7 @@
 #include "common/base/json.h"
 #include "common/format/scheme.h"
 #include "tools/larder/bench/benchplan.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 static const char *const ops[] = {
 #define OP_TEXT(name, text, method) text,

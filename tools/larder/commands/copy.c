@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/format/kept_fields.h"
+#include "common/format/stored_headers.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "tools/larder/api/client.h"
-#include "tools/larder/api/values.h"
+#include "tools/larder/api/object_list.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 struct du {
     char *master;

@@ -16,10 +16,10 @@
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
-#include "tools/larder/api/values.h"
+#include "tools/larder/api/object_list.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 struct ls {
     char *master;

@@ -22,7 +22,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 enum { MEMBERS_MAX = 16, PATIENCE_MS = 60000, PAUSE_US = 100000, NAMED_MAX = 20, PAGE = 1000 };
 

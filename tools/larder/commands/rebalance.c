@@ -22,12 +22,12 @@
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
-#include "tools/larder/api/watch.h"
+#include "tools/larder/api/wait.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/workers.h"
 
 enum {

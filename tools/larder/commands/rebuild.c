@@ -35,7 +35,7 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 enum { NOTES_KEPT = 20 }; /* keys named in the report; all are counted */
 

@@ -11,7 +11,7 @@
 #include "common/base/durable.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 /* SIGHUP terminates most programs, so a mistyped process ID must not receive it. */
 static bool is_server(long pid)

@@ -20,12 +20,12 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/volume.h"
-#include "tools/larder/api/watch.h"
+#include "tools/larder/api/wait.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 enum {
     AGAIN_MS = 500,   /* for all shards to hear of the end of a move */

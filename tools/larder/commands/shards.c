@@ -11,11 +11,11 @@
 #include "common/base/json.h"
 #include "common/format/shard_map.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/api/watch.h"
+#include "tools/larder/api/wait.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 enum { PAUSE_MS = 300, WHY = 1024 };
 

@@ -17,12 +17,12 @@
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
-#include "tools/larder/api/values.h"
+#include "tools/larder/api/object_list.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 /* What is known of one of the copies. */
 struct looked {

@@ -11,7 +11,7 @@
  *
  * So a value that is written, moved or deleted in the meantime is not taken for a fault. With
  * --repair, where the index was restored from a backup, what the volumes tell goes into it after
- * the walk (reunite.h), and that is all.
+ * the walk (reconcile.h), and that is all.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -25,19 +25,19 @@
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
-#include "tools/larder/api/watch.h"
+#include "tools/larder/api/wait.h"
 #include "tools/larder/recovery/examine.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/members.h"
 #include "tools/larder/recovery/merge.h"
-#include "tools/larder/recovery/reunite.h"
+#include "tools/larder/recovery/reconcile.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/topology.h"
 #include "tools/larder/recovery/walk.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/workers.h"
 
 struct verify {

@@ -18,11 +18,11 @@
 #include "common/format/key.h"
 #include "common/format/placement.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/api/watch.h"
+#include "tools/larder/api/wait.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 enum {
     SETTLE_MS = 30 * 1000, /* for old copies, which stay a while for their readers */

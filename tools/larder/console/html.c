@@ -9,7 +9,7 @@
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "common/format/key.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 /* U+202A to U+202E and U+2066 to U+2069, by which "gpj.exe" reads "exe.jpg". */
 static bool turns_direction(const unsigned char c[3])

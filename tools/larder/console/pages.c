@@ -9,7 +9,7 @@
 
 #include "common/base/json.h"
 #include "common/format/key.h"
-#include "tools/larder/api/watch.h"
+#include "tools/larder/api/wait.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/store.h"
 

@@ -29,7 +29,7 @@
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/tombstones.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/workers.h"
 
 const char *problem_word(enum problem problem)

@@ -32,8 +32,8 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
-#include "tools/larder/terminal/say.h"
 
 struct name {
     char text[VOLUME_NAME_MAX + 1];

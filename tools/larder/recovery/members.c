@@ -12,7 +12,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 enum {
     ANSWER_MS = 5000,

@@ -40,7 +40,7 @@
 #include "common/format/shard_map.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 /* Of keys of an index (master/index/index_state.h): a volume, work to do, a turn. */
 #define VOLUME_PREFIX "!v"

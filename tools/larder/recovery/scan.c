@@ -19,7 +19,7 @@
 #include "common/base/table.h"
 #include "common/format/ldb.h"
 #include "common/format/placement.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 enum {
     BATCH_ENTRIES = 1000, /* of a write; some hundred KiB */

@@ -13,8 +13,8 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
-#include "tools/larder/terminal/say.h"
 
 enum {
     ANSWER_MS = 5000,

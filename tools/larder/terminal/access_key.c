@@ -13,7 +13,7 @@
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/http/http_signing.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 enum { WORD_SIZE = 1024 };
 

@@ -19,8 +19,8 @@
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
-#include "tools/larder/terminal/say.h"
 
 /* The name of the command is put before the message without "larder ", which say_error() adds. */
 bool arguments_fit(const char *command, int count, int min, int max)

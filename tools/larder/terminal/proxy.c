@@ -14,7 +14,7 @@
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/terminal/failure.h"
-#include "tools/larder/terminal/say.h"
+#include "tools/larder/terminal/output.h"
 
 enum { DEFAULT_PORT = 1080 }; /* libcurl's, for every kind of proxy */
 

@@ -1,0 +1,93 @@
+#include "common/access/stored_checksum.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/format/stored_headers.h"
+
+static size_t word_length(const char *text)
+{
+    return strcspn(text, " \n");
+}
+
+static struct kept_checksum in_old_format(const char *lines)
+{
+    struct kept_checksum kept = {.parts = ""};
+    for (enum checksum_algorithm i = CHECKSUM_CRC32; i < CHECKSUM_ALGORITHMS; i++) {
+        size_t len;
+        const char *text = kept_fields_find(lines, checksum_header(i), &len);
+        if (text && checksum_parse(&kept.value, i, text, len))
+            kept.type = CHECKSUM_FULL_OBJECT;
+    }
+    return kept;
+}
+
+struct kept_checksum kept_checksum_of(const char *lines)
+{
+    size_t len;
+    const char *at = kept_fields_find(lines, KEPT_CHECKSUM, &len);
+    if (!at)
+        return in_old_format(lines);
+    struct kept_checksum kept = {.value.algorithm = checksum_named(at, word_length(at)),
+                                 .parts = ""};
+    at += word_length(at);
+    if (*at++ != ' ')
+        return kept;
+    len = word_length(at);
+    if (checksum_parse(&kept.value, kept.value.algorithm, at, len)) {
+        kept.type = kept.value.parts ? CHECKSUM_COMPOSITE : CHECKSUM_FULL_OBJECT;
+        kept.parts = at + len;
+    } else {
+        kept.type = checksum_type_named(at, len);
+    }
+    return kept;
+}
+
+bool kept_checksum_next_part(struct kept_checksum *kept, struct checksum_value *part)
+{
+    if (*kept->parts != ' ')
+        return false;
+    const char *at = kept->parts + 1;
+    kept->parts = at + word_length(at);
+    return checksum_parse(part, kept->value.algorithm, at, word_length(at));
+}
+
+bool kept_checksum_is_line(const char *name)
+{
+    return !strcmp(name, KEPT_CHECKSUM) ||
+           !strncmp(name, CHECKSUM_HEADERS, strlen(CHECKSUM_HEADERS));
+}
+
+void kept_checksum_add(struct buf *lines, const struct checksum_value *value, const char *parts)
+{
+    char text[KEPT_FIELDS_MAX], formatted[CHECKSUM_TEXT];
+    if (!value->base64[0])
+        return;
+    int len = snprintf(text, sizeof text, "%s %s", checksum_name(value->algorithm),
+                       checksum_format(value, formatted));
+    if (parts && (size_t)len + strlen(parts) < sizeof text) {
+        memcpy(text + len, parts, strlen(parts) + 1);
+        if (!kept_fields_add(lines, KEPT_CHECKSUM, text))
+            return;
+        text[len] = 0;
+    }
+    (void)kept_fields_add(lines, KEPT_CHECKSUM, text);
+}
+
+void kept_checksum_add_to_index(struct buf *lines, const struct checksum_value *value)
+{
+    char formatted[CHECKSUM_TEXT];
+    size_t len;
+    if (value->base64[0] && !kept_fields_find(buf_text(lines), KEPT_CHECKSUM, &len))
+        buf_addf(lines, KEPT_CHECKSUM ": %s %s\n", checksum_name(value->algorithm),
+                 checksum_format(value, formatted));
+}
+
+enum status kept_checksum_add_choice(struct buf *lines, enum checksum_algorithm algorithm,
+                                     enum checksum_type type)
+{
+    char text[32];
+    (void)snprintf(text, sizeof text, "%s%s%s", checksum_name(algorithm), type ? " " : "",
+                   type ? checksum_type_name(type) : "");
+    return algorithm ? kept_fields_add(lines, KEPT_CHECKSUM, text) : ST_OK;
+}

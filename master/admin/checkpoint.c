@@ -1,0 +1,252 @@
+/*
+ * GET /admin/checkpoint: the whole index at one sequence number, as a stream of blocks; the rest of
+ * one with id=, after=, entries=, bytes= and chain=. The path:
+ *   checkpoint_start         what is asked for
+ *   checkpoint_read          on the pool: the snapshot is taken or found again, a block is read
+ *   checkpoint_block_read    … and sent
+ *   checkpoint_block_sent    it has left
+ *   checkpoint_due           after a pause, the next one; or the block has not left in all that
+ * time checkpoint_finish        the snapshot is given up, or held for who comes back
+ *
+ * One block is in memory at a time: the client that reads it sets the pace, and the pause between
+ * two is as long as the last one took, so that clients who write get their share of the processors.
+ * A client that goes away leaves the snapshot held for a while. One that takes next to nothing
+ * would have it held for ever, since how old it is is asked for each block: it is cut off.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/log.h"
+#include "common/base/loop.h"
+#include "common/base/pool.h"
+#include "common/base/text.h"
+#include "common/checkpoint/checkpoint.h"
+#include "common/format/key.h"
+#include "common/http/http_server.h"
+#include "master/admin/snapshots.h"
+#include "master/api/flows.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/index_cursor.h"
+#include "master/shards/map/shards.h"
+
+enum { BLOCK_MS = 60 * 1000 }; /* for a block to leave: about 4 KiB a second */
+
+struct checkpoint {
+    struct worker *worker;
+    struct http_request *req;
+    struct pool_job job;
+    struct loop_timer *timer;
+    bool leaving;               /* the block is on its way: else the timer is that of the pause */
+    uint64_t began_ms;          /* of the block at hand */
+    char id[IDENTITY_SIZE + 1]; /* of the snapshot that is wanted; "": a new one */
+    struct snapshot *snapshot;
+    struct checkpoint_point point;
+    struct buf after;   /* the last key that was read */
+    struct buf entries; /* of the block at hand */
+    uint64_t count;     /* of them */
+    struct buf block;
+    bool with_disks; /* include the INDEX_DISKS entries */
+    bool started;    /* the answer has begun */
+    bool last;       /* the block at hand ends it */
+    enum status st;
+};
+
+static void checkpoint_read(void *arg);
+static void checkpoint_block_read(void *arg);
+static void checkpoint_block_sent(void *arg, bool alive);
+static void checkpoint_due(void *arg);
+static void checkpoint_finish(struct checkpoint *checkpoint, bool whole);
+
+/* --- what is asked for --- */
+
+/* What it takes to go on with one that broke off. */
+static enum status parse(struct checkpoint *checkpoint)
+{
+    const struct http_request *req = checkpoint->req;
+    size_t len;
+    const char *query = http_request_query(req, &len);
+    char chain[2 * MD5_SIZE + 1];
+    checkpoint->with_disks = http_request_has(req, "disks");
+    long n = key_query(query, len, "id", checkpoint->id, sizeof checkpoint->id);
+    if (n == -1)
+        return ST_OK;
+    if (n != IDENTITY_SIZE || !input_number(req, "entries", &checkpoint->point.entries) ||
+        !input_number(req, "bytes", &checkpoint->point.bytes) ||
+        key_query(query, len, "chain", chain, sizeof chain) != sizeof chain - 1)
+        return ST_BAD_REQUEST;
+    for (size_t i = 0; i < MD5_SIZE; i++) {
+        int high = hex_value(chain[2 * i]);
+        int low = hex_value(chain[2 * i + 1]);
+        if (high < 0 || low < 0)
+            return ST_BAD_REQUEST;
+        checkpoint->point.chain[i] = (unsigned char)(high << 4 | low);
+    }
+    return input_text(req, "after", &checkpoint->after);
+}
+
+void checkpoint_start(struct worker *worker, struct http_request *req)
+{
+    if (shards_active(worker->master->shards) && !http_request_has(req, "own") &&
+        !http_request_has(req, "id")) {
+        http_reply_status(req, ST_CONFLICT,
+                          "the store has shards: 'larder backup' of the master's version takes "
+                          "them all, ?own this one alone");
+        return;
+    }
+    struct checkpoint *checkpoint = calloc(1, sizeof *checkpoint);
+    if (!checkpoint) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    checkpoint->worker = worker;
+    checkpoint->req = req;
+    checkpoint->timer = loop_timer_new(worker->loop, checkpoint_due, checkpoint);
+    checkpoint->job = (struct pool_job){.run = checkpoint_read,
+                                        .done = checkpoint_block_read,
+                                        .arg = checkpoint,
+                                        .loop = worker->loop};
+    checkpoint->began_ms = loop_now_ms();
+    enum status st = checkpoint->timer ? parse(checkpoint) : ST_NO_MEMORY;
+    if (!st && pool_submit(worker->master->pool, &checkpoint->job))
+        return; /* it is the pool's from here on */
+    checkpoint->st = st ? st : ST_BUSY;
+    checkpoint_finish(checkpoint, false);
+}
+
+/* --- on the pool --- */
+
+static enum status open_snapshot(struct checkpoint *checkpoint)
+{
+    struct snapshots *snapshots = checkpoint->worker->master->snapshots;
+    if (checkpoint->id[0])
+        return snapshots_resume(snapshots, checkpoint->id, &checkpoint->snapshot);
+    enum status st = snapshots_take(snapshots, &checkpoint->snapshot);
+    if (!st)
+        st = checkpoint_begin(&checkpoint->block, &checkpoint->snapshot->head, &checkpoint->point);
+    return st;
+}
+
+static bool take_entry(void *arg, const char *key, size_t key_len, const char *value,
+                       size_t value_len)
+{
+    struct checkpoint *checkpoint = arg;
+    /* These entries change without a commit, and two checkpoints with the same sequence number must
+     * be equal. */
+    if (!checkpoint->with_disks && key_len >= strlen(INDEX_DISKS) &&
+        memcmp(key, INDEX_DISKS, strlen(INDEX_DISKS)) == 0)
+        return true;
+    if (checkpoint->entries.len >= CHECKPOINT_BLOCK) {
+        checkpoint->last = false;
+        return false;
+    }
+    checkpoint_add(&checkpoint->entries, key, key_len, value, value_len);
+    checkpoint->count++;
+    buf_clear(&checkpoint->after);
+    buf_add(&checkpoint->after, key, key_len);
+    return true;
+}
+
+static enum status read_block(struct checkpoint *checkpoint)
+{
+    buf_clear(&checkpoint->entries);
+    checkpoint->count = 0;
+    checkpoint->last = true;
+    if (snapshots_expired(checkpoint->snapshot))
+        return ST_GONE;
+    struct buf after = BUF_INIT; /* that of the checkpoint moves while the scan goes on */
+    buf_add(&after, checkpoint->after.data, checkpoint->after.len);
+    enum status st = buf_ok(&after) ? ST_OK : ST_NO_MEMORY;
+    if (!st)
+        st = index_snapshot_scan(checkpoint->snapshot->index, &after, take_entry, checkpoint);
+    buf_free(&after);
+    if (!st && !buf_ok(&checkpoint->after))
+        st = ST_NO_MEMORY;
+    if (!st && checkpoint->count)
+        st = checkpoint_block(&checkpoint->block, &checkpoint->entries, checkpoint->count,
+                              &checkpoint->point);
+    if (!st && checkpoint->last)
+        st = checkpoint_end(&checkpoint->block, &checkpoint->point);
+    return st;
+}
+
+static void checkpoint_read(void *arg)
+{
+    struct checkpoint *checkpoint = arg;
+    buf_clear(&checkpoint->block);
+    checkpoint->st = checkpoint->snapshot ? ST_OK : open_snapshot(checkpoint);
+    if (!checkpoint->st)
+        checkpoint->st = read_block(checkpoint);
+}
+
+/* --- on the loop --- */
+
+static void checkpoint_block_read(void *arg)
+{
+    struct checkpoint *checkpoint = arg;
+    if (checkpoint->st) {
+        checkpoint_finish(checkpoint, false);
+        return;
+    }
+    if (!checkpoint->started) {
+        const struct checkpoint_head *head = &checkpoint->snapshot->head;
+        http_reply_field(checkpoint->req, "Content-Type", "application/octet-stream");
+        http_reply_field(checkpoint->req, "Larder-Checkpoint", head->id);
+        http_reply_fieldf(checkpoint->req, "Larder-Sequence", "%" PRIu64, head->sequence);
+        http_reply_start(checkpoint->req, 200);
+        checkpoint->started = true;
+    }
+    checkpoint->leaving = true;
+    loop_timer_set(checkpoint->timer, BLOCK_MS);
+    http_reply_piece(checkpoint->req, checkpoint->block.data, checkpoint->block.len,
+                     checkpoint_block_sent, checkpoint);
+}
+
+static void checkpoint_block_sent(void *arg, bool alive)
+{
+    struct checkpoint *checkpoint = arg;
+    checkpoint->leaving = false;
+    if (!alive || checkpoint->last || snapshots_stopped(checkpoint->worker->master->snapshots))
+        checkpoint_finish(checkpoint, alive && checkpoint->last);
+    else
+        loop_timer_set(checkpoint->timer, loop_now_ms() - checkpoint->began_ms + 1);
+}
+
+static void checkpoint_due(void *arg)
+{
+    struct checkpoint *checkpoint = arg;
+    if (checkpoint->leaving) {
+        log_event(LOG_WARN, "checkpoint",
+                  "request=%s error=\"its reader is too slow, and cut off\"",
+                  http_request_id(checkpoint->req));
+        checkpoint_finish(checkpoint, false);
+        return;
+    }
+    checkpoint->began_ms = loop_now_ms();
+    pool_continue(checkpoint->worker->master->pool, &checkpoint->job);
+}
+
+/* `whole`: all of it has left. */
+static void checkpoint_finish(struct checkpoint *checkpoint, bool whole)
+{
+    enum status st = checkpoint->st;
+    if (checkpoint->started)
+        http_reply_end(checkpoint->req, whole);
+    else
+        http_reply_status(checkpoint->req, st,
+                          st == ST_GONE ? "this checkpoint is not held any more; begin anew"
+                          : st == ST_BUSY
+                              ? "as many checkpoints or scans as may be are being read; "
+                                "try again later"
+                              : NULL);
+    if (checkpoint->snapshot)
+        snapshots_release(checkpoint->worker->master->snapshots, checkpoint->snapshot,
+                          !whole && st != ST_GONE);
+    loop_timer_free(checkpoint->timer);
+    buf_free(&checkpoint->after);
+    buf_free(&checkpoint->entries);
+    buf_free(&checkpoint->block);
+    free(checkpoint);
+}

@@ -1,0 +1,54 @@
+/*
+ * POST /admin/findings?key=K&generation=N&fingerprint=HEX&missing=BITS&corrupt=BITS: `larder
+ * verify` reports which replicas of a key are bad. The report replaces what the record said before.
+ * It starts no repair; the janitor acts on it when an operator asks for one.
+ */
+#include "common/base/buf.h"
+#include "common/http/http_server.h"
+#include "master/api/flows.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/index.h"
+#include "master/repair/flag.h"
+#include "master/shards/route.h"
+
+static void findings_stored(void *req, enum status st)
+{
+    if (st)
+        http_reply_status(req, st, NULL);
+    else
+        http_reply(req, 204, NULL, 0);
+}
+
+static void findings_store(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    uint64_t generation = 0;
+    struct bad_replicas bad = {0};
+    struct buf text = BUF_INIT;
+    char fingerprint[MD5_HEX + 1];
+    if (!input_number(req, "generation", &generation) ||
+        !input_number(req, "missing", &bad.missing) || !input_number(req, "corrupt", &bad.corrupt))
+        http_reply_status(req, ST_BAD_REQUEST, "generation, missing and corrupt must be numbers");
+    else if (input_text(req, "fingerprint", &text) || md5_parse(buf_text(&text), fingerprint))
+        http_reply_status(req, ST_BAD_REQUEST, "fingerprint must be 32 hexadecimal digits");
+    else if (!flag_bad_replicas(worker, key, generation, fingerprint, &bad, findings_stored, req))
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+    buf_free(&text);
+}
+
+void findings_start(struct worker *worker, struct http_request *req)
+{
+    struct buf text = BUF_INIT;
+    struct key key;
+    enum status st = input_text(req, "key", &text);
+    if (!st)
+        st = key_from_bytes(&key, buf_text(&text), text.len);
+    buf_free(&text);
+    if (st)
+        http_reply_status(req, st, st == ST_BAD_REQUEST ? "key= must name a key" : NULL);
+    else if (index_restored(worker->master->index))
+        http_reply_status(req, ST_READ_ONLY,
+                          "the index accepts no changes until 'larder verify --repair' has run");
+    else
+        route_by_key(worker, req, &key, findings_store);
+}

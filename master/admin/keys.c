@@ -1,0 +1,342 @@
+/*
+ * GET /admin/keys and GET /KEY?record: whole records for the tools, without loss: keys are
+ * percent-encoded. A page is read on the pool, and sent when it is complete. The path:
+ *   keys_start → keys_read (pool) → keys_page_read → keys_send
+ * With shards keys_merge stands for keys_read, but for ?own.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/pool.h"
+#include "common/format/key.h"
+#include "common/format/record.h"
+#include "common/http/http_server.h"
+#include "common/http/http_text.h"
+#include "master/api/flows.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/index.h"
+#include "master/repair/tally.h"
+#include "master/shards/merge.h"
+#include "master/shards/route.h"
+#include "master/volumes/volumes.h"
+
+enum { LIMIT = 1000, LIMIT_MAX = 10000 }; /* records of a page; it is held in memory */
+
+/* One request; the pool's from pool_submit() to keys_page_read(). */
+struct keys {
+    struct worker *worker;
+    struct http_request *req;
+    struct pool_job job;
+    struct merge merge;
+    bool own, rows; /* of this shard alone; for the merge of another master */
+    bool only_work;
+    uint64_t limit;
+    uint64_t count;   /* of names */
+    struct buf names; /* the keys of the page, each with a NUL behind it, which no key has */
+    struct buf start; /* where the page begins */
+    struct buf next;  /* where the next one begins; empty: there is none */
+    struct buf text;  /* the records, with commas between them, or as rows */
+    enum status st;
+};
+
+static void keys_send(void *arg, enum status st, const char *why);
+
+/* --- a record as JSON --- */
+
+static void add_encoded(struct buf *out, const char *key, size_t len)
+{
+    buf_addc(out, '"');
+    key_encode(out, key, len);
+    buf_addc(out, '"');
+}
+
+/* Places are printable and hold no quotes (record.c refuses others). */
+static void add_strings(struct buf *out, const char *name, char *const *list, size_t count)
+{
+    buf_addf(out, ",\"%s\":[", name);
+    for (size_t i = 0; i < count; i++)
+        buf_addf(out, "%s\"%s\"", i ? "," : "", list[i]);
+    buf_addc(out, ']');
+}
+
+/* Where placement would have the copies now: the tools compare it with where they are. */
+static void add_wanted(struct worker *worker, struct buf *out, const struct key *key)
+{
+    struct ranked *ranked;
+    size_t count;
+    if (volumes_wanted(worker->master->volumes, key, worker->master->config->replicas, &ranked,
+                       &count)) {
+        out->failed = true; /* no answer is better than one without it */
+        return;
+    }
+    buf_adds(out, ",\"wanted\":[");
+    for (size_t i = 0; i < count; i++)
+        buf_addf(out, "%s\"%s\"", i ? "," : "", ranked[i].place);
+    buf_addc(out, ']');
+    free(ranked);
+}
+
+/* Without the time at which each is due: that is the janitor's. */
+static void add_garbage(struct buf *out, const struct copies *garbage)
+{
+    buf_adds(out, ",\"garbage\":[");
+    for (size_t i = 0; i < garbage->count; i++) {
+        const struct copy *copy = &garbage->list[i];
+        buf_addf(out, "%s{\"generation\":%" PRIu64 ",\"naming\":\"%s\",\"volume\":\"%s\"}",
+                 i ? "," : "", copy->generation, copy->naming == NAMING_MKV ? "mkv" : "larder",
+                 copy->place);
+    }
+    buf_addc(out, ']');
+}
+
+/* Lists the places whose bits are set, if there are any. */
+static void add_bad(struct buf *out, const char *name, const struct record *rec, uint64_t bits)
+{
+    char *places[RECORD_COPIES_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < rec->place_count && i < RECORD_COPIES_MAX; i++)
+        if (bits >> i & 1)
+            places[count++] = rec->places[i];
+    if (count)
+        add_strings(out, name, places, count);
+}
+
+/* Says how many replicas can be read, if `larder status` counts the key as under-replicated. */
+static void add_available(const struct master *master, struct buf *out, const struct record *rec)
+{
+    size_t available =
+        tally_replicas(master->volumes, (const char *const *)rec->places, rec->place_count, rec)
+            .intact;
+    if (rec->state == KEY_LIVE && available < master->config->replicas)
+        buf_addf(out, ",\"available\":%zu", available);
+}
+
+/* Members that say nothing are left out, but for those that every record has (larder-protocol(7)).
+ */
+static void add_record(struct worker *worker, struct buf *out, const struct key *key,
+                       const struct record *rec)
+{
+    buf_adds(out, "{\"key\":");
+    add_encoded(out, key->bytes, key->len);
+    buf_addf(out, ",\"state\":\"%s\",\"generation\":%" PRIu64 ",\"naming\":\"%s\",\"md5\":\"%s\"",
+             key_state_text(rec->state), rec->generation,
+             rec->naming == NAMING_MKV ? "mkv" : "larder", rec->md5);
+    add_strings(out, "volumes", rec->places, rec->place_count);
+    add_wanted(worker, out, key);
+    add_available(worker->master, out, rec);
+    if (rec->few_copies)
+        buf_adds(out, ",\"few\":true");
+    if (rec->suspect)
+        buf_adds(out, ",\"suspect\":true");
+    add_bad(out, "missing", rec, rec->bad.missing);
+    add_bad(out, "corrupt", rec, rec->bad.corrupt);
+    if (rec->has_tombstone)
+        buf_addf(out, ",\"tombstone\":%" PRIu64, rec->tombstone);
+    if (rec->garbage.count)
+        add_garbage(out, &rec->garbage);
+    if (rec->holder_count)
+        add_strings(out, "holders", rec->holders, rec->holder_count);
+    if (rec->maybe_count)
+        add_strings(out, "maybes", rec->maybes, rec->maybe_count);
+    buf_addc(out, '}');
+}
+
+/* --- a page --- */
+
+/* The key behind the page's last one is where the next page begins, so no key comes twice. */
+static bool take_key(void *arg, const char *bytes, size_t len, const struct record *rec UNUSED)
+{
+    struct keys *keys = arg;
+    struct key key;
+    if (keys->count == keys->limit) {
+        buf_add(&keys->next, bytes, len);
+        return false;
+    }
+    if (key_from_bytes(&key, bytes, len))
+        return true; /* no key of a client's */
+    buf_add(&keys->names, key.bytes, len + 1);
+    keys->count++;
+    return true;
+}
+
+/* A report from `larder verify` is not work: it stays until somebody requests a repair. */
+static bool take_work(void *arg, const char *bytes, size_t len, const struct record *rec)
+{
+    bool only_report = record_bad_bits(rec) && !rec->few_copies && !rec->suspect &&
+                       !rec->has_tombstone && !rec->garbage.count && !rec->holder_count &&
+                       !rec->maybe_count;
+    return only_report || take_key(arg, bytes, len, rec);
+}
+
+static void add_row(struct keys *keys, const struct entry_op *row)
+{
+    if (keys->rows) {
+        entry_add_op(&keys->text, "", row->key, row->key_len, row->value, row->value_len);
+    } else {
+        buf_adds(&keys->text, keys->text.len ? ",\n" : "\n");
+        buf_add(&keys->text, row->value, row->value_len);
+    }
+}
+
+static bool take_row(void *arg, const struct entry_op *row)
+{
+    struct keys *keys = arg;
+    bool fits = keys->count++ < keys->limit;
+    if (fits)
+        add_row(keys, row);
+    else
+        buf_add(&keys->next, row->key, row->key_len);
+    return fits;
+}
+
+static enum status add_records(struct keys *keys)
+{
+    struct index *index = keys->worker->master->index;
+    const char *end = buf_text(&keys->names) + keys->names.len;
+    struct buf json = BUF_INIT;
+    enum status st = ST_OK;
+    for (const char *at = buf_text(&keys->names); at < end && !st; at += strlen(at) + 1) {
+        struct key key;
+        struct record rec;
+        st = key_from_bytes(&key, at, strlen(at));
+        if (st || (st = index_get_all(index, &key, &rec)))
+            continue;
+        if (rec.state != KEY_ABSENT) { /* it may have gone meanwhile */
+            buf_clear(&json);
+            add_record(keys->worker, &json, &key, &rec);
+            add_row(keys, &(struct entry_op){key.bytes, key.len, buf_text(&json), json.len});
+            st = buf_ok(&json) ? ST_OK : ST_NO_MEMORY;
+        }
+        record_free(&rec);
+    }
+    buf_free(&json);
+    return st;
+}
+
+/* Two passes, the scan for the keys and then a read for each: the scan holds the index's lock,
+ * which is not to be taken twice. A record may change in between; it is whole all the same. */
+static void keys_read(void *arg)
+{
+    struct keys *keys = arg;
+    struct index *index = keys->worker->master->index;
+    struct buf all = BUF_INIT;
+    keys->st = keys->only_work ? index_scan_work(index, &keys->start, take_work, keys)
+                               : index_scan(index, &all, &keys->start, take_key, keys);
+    if (!keys->st)
+        keys->st = buf_ok(&keys->names) ? add_records(keys) : ST_NO_MEMORY;
+}
+
+/* False where this index alone answers. */
+static bool keys_merge(struct keys *keys)
+{
+    struct buf path = BUF_INIT;
+    if (keys->own || !shards_active(keys->worker->master->shards))
+        return false;
+    buf_adds(&path, keys->only_work ? "/admin/keys?work" : "/admin/keys?all");
+    buf_clear(&keys->text);
+    buf_clear(&keys->next);
+    keys->count = 0;
+    keys->merge = (struct merge){.start = &keys->start,
+                                 .expected = keys->limit,
+                                 .take = take_row,
+                                 .done = keys_send,
+                                 .arg = keys};
+    merge_start(&keys->merge, keys->worker, &path);
+    return true;
+}
+
+/* The store may have got its second shard meanwhile. */
+static void keys_page_read(void *arg)
+{
+    struct keys *keys = arg;
+    if (!keys_merge(keys))
+        keys_send(keys, keys->st, NULL);
+}
+
+/* An empty ?start= is the beginning; one with a broken escape is refused, as it could skip keys. */
+static enum status parse(struct keys *keys)
+{
+    keys->limit = LIMIT;
+    keys->only_work = http_request_has(keys->req, "work");
+    keys->own = http_request_has(keys->req, "own");
+    keys->rows = keys->own && http_request_has(keys->req, "rows");
+    if (!input_number(keys->req, "limit", &keys->limit) || keys->limit < 1 ||
+        keys->limit > LIMIT_MAX)
+        return ST_BAD_REQUEST;
+    return input_text(keys->req, "start", &keys->start);
+}
+
+void keys_start(struct worker *worker, struct http_request *req)
+{
+    struct keys *keys = calloc(1, sizeof *keys);
+    if (!keys) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    keys->worker = worker;
+    keys->req = req;
+    keys->job = (struct pool_job){
+        .run = keys_read, .done = keys_page_read, .arg = keys, .loop = worker->loop};
+    enum status st = parse(keys);
+    bool as_it_is = keys->own && http_request_has(req, "restored"); /* it is read to be repaired */
+    if (!st && as_it_is && !pool_submit(worker->master->pool, &keys->job))
+        st = ST_BUSY;
+    if (st)
+        keys_send(keys, st, NULL);
+    else if (!as_it_is && !keys_merge(keys))
+        shards_submit(worker, &keys->job, keys_send);
+}
+
+static void keys_send(void *arg, enum status st, const char *why)
+{
+    struct keys *keys = arg;
+    if (st || !buf_ok(&keys->text) || !buf_ok(&keys->next)) {
+        http_reply_status(keys->req, st ? st : ST_NO_MEMORY, why);
+    } else if (keys->rows) {
+        merge_end_rows(&keys->text, &keys->next);
+        http_text_reply(keys->req, 200, MERGE_ROWS, &keys->text);
+    } else {
+        struct buf page = BUF_INIT;
+        buf_adds(&page, "{\"next\":");
+        add_encoded(&page, buf_text(&keys->next), keys->next.len);
+        buf_adds(&page, ",\"records\":[");
+        buf_add(&page, buf_text(&keys->text), keys->text.len);
+        buf_adds(&page, "]}\n");
+        http_text_reply(keys->req, 200, HTTP_TEXT_JSON, &page);
+        buf_free(&page);
+    }
+    buf_free(&keys->names);
+    buf_free(&keys->start);
+    buf_free(&keys->next);
+    buf_free(&keys->text);
+    free(keys);
+}
+
+/* One key, read on the loop as a GET is: two point reads. */
+void keys_record(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    struct record rec;
+    struct buf text = BUF_INIT;
+    enum status st = index_get_all(worker->master->index, key, &rec);
+    if (route_if_gone(worker, req, key)) {
+        record_free(&rec);
+        return;
+    }
+    if (!st && rec.state == KEY_ABSENT)
+        st = ST_NOT_FOUND;
+    if (!st) {
+        add_record(worker, &text, key, &rec);
+        buf_addc(&text, '\n');
+    }
+    if (st)
+        http_reply_status(req, st, NULL);
+    else
+        http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
+    buf_free(&text);
+    record_free(&rec);
+}

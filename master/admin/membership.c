@@ -1,0 +1,473 @@
+/*
+ * POST /admin/add-volume, /admin/drain, /admin/remove-volume; GET /admin/volume-keys. The path:
+ *   member_named      the body is read; a volume that is to be added goes on in join.c
+ *   member_start
+ * For a removal:
+ *   member_flushed    a write that had chosen the volume before it began to be drained is in the
+ *                     index
+ *   member_counted    on the pool; neither writes nor keys need the volume
+ * For all:
+ *   member_recorded   index and table have it
+ *   member_finish
+ *
+ * With shards the first one makes all changes. Each flushes and counts for itself, when it is asked
+ * for volume-keys?own[&work]: count_everywhere → member_summed → member_counted.
+ */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/log.h"
+#include "common/base/pool.h"
+#include "common/format/key.h"
+#include "common/format/placement.h"
+#include "common/format/record.h"
+#include "common/http/http_server.h"
+#include "common/http/http_text.h"
+#include "master/api/flows.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/index.h"
+#include "master/objects/health.h"
+#include "master/repair/flush_loops.h"
+#include "master/repair/janitor.h"
+#include "master/shards/broadcast.h"
+#include "master/shards/members.h"
+#include "master/shards/route.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/registry.h"
+#include "master/volumes/volumes.h"
+
+#define NO_SUCH_VOLUME "the store has no such volume"
+
+enum { COUNT_MS = 280 * 1000 }; /* for a shard to look through its index */
+
+enum wish {
+    WISH_ADD,
+    WISH_DRAIN,
+    WISH_KEEP,
+    WISH_REMOVE,
+    WISH_REMOVE_LOST,
+    WISH_GIVE_UP_DISK,
+    WISH_COUNT
+};
+
+/* One request, on its loop but for the count on the pool. */
+struct member {
+    struct worker *worker;
+    struct http_request *req;
+    enum wish wish;
+    char name[VOLUME_NAME_MAX + 1];
+    size_t disk;    /* the number of the disk to give up */
+    bool with_work; /* that is counted too, after a flush */
+    bool draining;  /* when the removal was asked for */
+    unsigned turns; /* of its facts, then */
+    struct flush_loops flush;
+    struct pool_job job;
+    uint64_t keys; /* visible keys with a copy there */
+    uint64_t work; /* keys of which a write or a removal concerns it */
+    enum status st;
+    struct registry_change change;
+};
+
+static void member_flushed(void *arg, enum status st);
+static void member_counted(struct member *member);
+static void count_everywhere(struct member *member);
+static void member_recorded(void *arg, enum status st);
+static void member_finish(struct member *member, enum status st, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+
+/* --- what is changed --- */
+
+/* What is asked of the facts as they are when its turn has come: what was counted for a removal is
+ * of a moment ago. */
+static enum status decide(void *arg, bool known, struct volume_facts *facts)
+{
+    struct member *member = arg;
+    if (!known || facts->removed)
+        return ST_NOT_FOUND;
+    if (member->wish == WISH_GIVE_UP_DISK) {
+        facts->given_up[member->disk] = true;
+        return ST_OK;
+    }
+    if (member->wish == WISH_REMOVE && (!facts->draining || facts->turns != member->turns))
+        return ST_CONFLICT;
+    facts->draining = member->wish == WISH_DRAIN;
+    facts->removed = member->wish == WISH_REMOVE || member->wish == WISH_REMOVE_LOST;
+    if (facts->removed) /* what comes to that address later is no business of it */
+        memcpy(facts->address, member->name, sizeof facts->address);
+    return ST_OK;
+}
+
+static void submit(struct member *member)
+{
+    struct registry_change *change = &member->change;
+    memcpy(change->name, member->name, sizeof change->name);
+    change->decide = decide;
+    change->done = member_recorded;
+    change->arg = member;
+    change->loop = member->worker->loop;
+    registry_submit(member->worker->master->registry, change);
+}
+
+/* --- counting the keys of a volume, on the pool: of a large index it takes seconds to minutes ---
+ */
+
+/* The volume's own places: its name, or its name and a subvolume. */
+static bool is_on(const char *place, const char *volume)
+{
+    size_t len = strlen(volume);
+    return strncmp(place, volume, len) == 0 && (place[len] == 0 || place[len] == '/');
+}
+
+static bool any_is_on(char *const *places, size_t count, const char *volume)
+{
+    for (size_t i = 0; i < count; i++)
+        if (is_on(places[i], volume))
+            return true;
+    return false;
+}
+
+static bool count_key(void *arg, const char *key UNUSED, size_t len UNUSED,
+                      const struct record *rec)
+{
+    struct member *member = arg;
+    member->keys += any_is_on(rec->places, rec->place_count, member->name);
+    return true;
+}
+
+/* Copies that are being written, or are still to be removed, and tombstones. */
+static bool count_work(void *arg, const char *key UNUSED, size_t len UNUSED,
+                       const struct record *rec)
+{
+    struct member *member = arg;
+    bool concerns = any_is_on(rec->holders, rec->holder_count, member->name) ||
+                    any_is_on(rec->maybes, rec->maybe_count, member->name);
+    for (size_t i = 0; i < rec->garbage.count; i++)
+        concerns = concerns || is_on(rec->garbage.list[i].place, member->name);
+    member->work += concerns;
+    return true;
+}
+
+/* The work first: a write that ends meanwhile goes from there to the keys, none the other way. */
+static void count_keys(void *arg)
+{
+    struct member *member = arg;
+    struct index *index = member->worker->master->index;
+    struct buf all = BUF_INIT;
+    if (member->with_work)
+        member->st = index_scan_work(index, &all, count_work, member);
+    if (!member->st)
+        member->st = index_scan_naming(index, member->name, count_key, member);
+}
+
+static bool is_for_all_shards(const struct member *member)
+{
+    return shards_active(member->worker->master->shards) &&
+           (member->wish == WISH_REMOVE || !http_request_has(member->req, "own"));
+}
+
+/* A shard that has joined meanwhile may have taken keys before they were counted. */
+static void counted_here(void *arg)
+{
+    struct member *member = arg;
+    if (is_for_all_shards(member)) {
+        member->keys = member->work = 0;
+        count_everywhere(member);
+    } else {
+        member_counted(member);
+    }
+}
+
+static void member_flushed(void *arg, enum status st)
+{
+    struct member *member = arg;
+    member->job = (struct pool_job){
+        .run = count_keys, .done = counted_here, .arg = member, .loop = member->worker->loop};
+    if (!st && !pool_submit(member->worker->master->pool, &member->job))
+        st = ST_BUSY;
+    if (st)
+        member_finish(member, st, NULL);
+}
+
+static void reply_count(struct member *member)
+{
+    struct buf text = BUF_INIT;
+    buf_addf(&text, "{\"keys\":%" PRIu64, member->keys);
+    if (member->with_work)
+        buf_addf(&text, ",\"work\":%" PRIu64 ",\"draining\":%s", member->work,
+                 member->draining ? "true" : "false");
+    buf_adds(&text, "}\n");
+    http_text_reply(member->req, 200, HTTP_TEXT_JSON, &text);
+    buf_free(&text);
+    flush_loops_free(&member->flush);
+    free(member);
+}
+
+static void member_counted(struct member *member)
+{
+    if (member->st)
+        member_finish(member, member->st, NULL);
+    else if (member->wish == WISH_COUNT)
+        reply_count(member);
+    else if (member->keys)
+        member_finish(member, ST_CONFLICT,
+                      "%" PRIu64 " keys still have a copy there: drain it first, or remove it with "
+                      "?lost",
+                      member->keys);
+    else if (!member->draining)
+        member_finish(member, ST_CONFLICT,
+                      "new values may come there: drain it first, or remove it with ?lost");
+    else if (member->work)
+        member_finish(member, ST_CONFLICT,
+                      "of %" PRIu64 " keys copies are still being written or removed there: try "
+                      "again in a few seconds, or remove it with ?lost",
+                      member->work);
+    else
+        submit(member);
+}
+
+/* --- the same of all shards --- */
+
+static void member_summed(void *arg, const struct shard_answers *all)
+{
+    struct member *member = arg;
+    if (!all || all->why[0]) {
+        member_finish(member, all ? ST_SHARD : ST_NO_MEMORY, "%s",
+                      all ? all->why : status_text(ST_NO_MEMORY));
+        return;
+    }
+    for (size_t i = 0; i < all->map->count; i++) {
+        const struct json *count = all->list[i].json;
+        if (!count)
+            member->st = ST_PEER;
+        member->keys += (uint64_t)json_int(json_member(count, "keys"), 0);
+        member->work += (uint64_t)json_int(json_member(count, "work"), 0);
+        member->draining &= json_bool(json_member(count, "draining"), false);
+    }
+    if (!all->agree || (member->with_work && shard_map_moves(all->map)))
+        member_finish(
+            member, ST_SHARD,
+            "keys are moving between shards; try again when 'larder status' shows the end");
+    else
+        member_counted(member);
+}
+
+static void count_everywhere(struct member *member)
+{
+    struct shards *shards = member->worker->master->shards;
+    unsigned unaware = member->wish == WISH_REMOVE ? shards_unaware(shards, true) : 0;
+    char why[SHARDS_WHY];
+    struct buf path = BUF_INIT;
+    buf_addf(&path, "/admin/volume-keys?own%s&volume=", member->with_work ? "&work" : "");
+    key_encode(&path, member->name, strlen(member->name));
+    if (unaware)
+        member_finish(member, ST_SHARD, "all shards must know of the draining, and %s",
+                      shards_why(shards, unaware, why));
+    else if (buf_ok(&path))
+        shards_ask_all(member->worker, "GET", buf_text(&path), COUNT_MS, member_summed, member);
+    else
+        member_finish(member, ST_NO_MEMORY, NULL);
+    buf_free(&path);
+}
+
+/* A removal is never judged by one shard, nor by an index that is out of date. */
+static void member_count(struct member *member)
+{
+    struct worker *worker = member->worker;
+    struct master *master = worker->master;
+    bool sharded = shards_active(master->shards);
+    member->with_work = member->wish == WISH_REMOVE || http_request_has(member->req, "work");
+    if (is_for_all_shards(member))
+        count_everywhere(member);
+    else if (sharded && index_restored(master->index))
+        member_finish(member, ST_SHARD, "its index is out of date: run 'larder verify --repair'");
+    else if (sharded && member->with_work && !master_may_write(master))
+        member_finish(member, ST_NOT_WRITER, NULL);
+    else if (member->with_work)
+        flush_loops_start(&member->flush, master, worker->loop, member_flushed, member);
+    else
+        member_flushed(member, ST_OK);
+}
+
+/* --- the way of a request --- */
+
+/* Only a disk that is down can be given up, because a disk that works is taken back at once. */
+static void give_up_disk(struct member *member)
+{
+    char disk[DISK_NAME], place[VOLUME_NAME_MAX + DISK_NAME + 1];
+    struct volumes *volumes = member->worker->master->volumes;
+    (void)snprintf(place, sizeof place, "%s/%s", member->name, disks_name(member->disk, disk));
+    if (member->wish != WISH_REMOVE_LOST) {
+        member_finish(member, ST_BAD_REQUEST,
+                      "%s is one disk of a volume, and cannot be drained or removed on its own. If "
+                      "it has failed, give it up with 'larder remove-volume --lost %s'",
+                      place, place);
+    } else if (!disks_is_down(volumes, member->name, member->disk)) {
+        member_finish(member, ST_CONFLICT,
+                      "its volume does not report the disk %s as down. Check the name in 'larder "
+                      "status'; to give up a disk that still works, unmount it first",
+                      disk);
+    } else {
+        member->wish = WISH_GIVE_UP_DISK;
+        submit(member);
+    }
+}
+
+/* Only a count is also of a volume that is not in the store (any more): it may have keys, too. A
+ * write chooses its volumes and hands its intent to the index in one turn of its loop. */
+static void member_start(struct worker *worker, struct http_request *req, enum wish wish,
+                         const char *name)
+{
+    struct volumes *volumes = worker->master->volumes;
+    struct volume_facts facts;
+    struct member *member = calloc(1, sizeof *member);
+    if (!member) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    member->worker = worker;
+    member->req = req;
+    member->wish = wish;
+    bool known = volumes_find(volumes, name, member->name);
+    if (!known && wish != WISH_COUNT && (member->disk = disks_find(volumes, name, member->name))) {
+        give_up_disk(member);
+        return;
+    }
+    if (!known)
+        memcpy(member->name, name, strlen(name) + 1);
+    (void)volumes_facts(volumes, member->name, &facts);
+    member->draining = facts.draining;
+    member->turns = facts.turns;
+    if (!known && wish != WISH_COUNT)
+        member_finish(member, ST_NOT_FOUND, NO_SUCH_VOLUME);
+    else if (wish == WISH_REMOVE || wish == WISH_COUNT)
+        member_count(member);
+    else
+        submit(member);
+}
+
+/* White space around the name, as `curl -d "$(cat file)"` may leave it, is no part of it. */
+static void member_named(struct worker *worker, struct http_request *req, enum status st,
+                         const struct buf *body, int wish)
+{
+    char name[VOLUME_NAME_MAX + 1];
+    const char *text = buf_text(body);
+    const char *end = text + body->len;
+    while (end > text && strchr(" \t\r\n", end[-1]))
+        end--;
+    while (text < end && strchr(" \t\r\n", *text))
+        text++;
+    if (!st)
+        st = placement_volume_name(text, (size_t)(end - text), name);
+    if (st == ST_BAD_REQUEST || st == ST_TOO_LARGE)
+        http_reply_status(req, ST_BAD_REQUEST,
+                          "that is no base URL of a volume: http://host:port[/path]");
+    else if (st)
+        http_reply_status(req, st, NULL);
+    else if (route_to_first(worker, req))
+        return;
+    else if (wish == WISH_ADD)
+        join_start(worker, req, name);
+    else
+        member_start(worker, req, (enum wish)wish, name);
+}
+
+static void read_name(struct worker *worker, struct http_request *req, enum wish wish)
+{
+    input_body(worker, req, VOLUME_NAME_MAX + 64, member_named, (int)wish,
+               "send the volume's base URL as the body, e.g. http://host:3001");
+}
+
+void membership_add(struct worker *worker, struct http_request *req)
+{
+    read_name(worker, req, WISH_ADD);
+}
+
+void membership_drain(struct worker *worker, struct http_request *req)
+{
+    read_name(worker, req, http_request_has(req, "stop") ? WISH_KEEP : WISH_DRAIN);
+}
+
+void membership_remove(struct worker *worker, struct http_request *req)
+{
+    read_name(worker, req, http_request_has(req, "lost") ? WISH_REMOVE_LOST : WISH_REMOVE);
+}
+
+void membership_count(struct worker *worker, struct http_request *req)
+{
+    char text[VOLUME_NAME_MAX + 64];
+    char name[VOLUME_NAME_MAX + 1];
+    size_t query_len;
+    const char *query = http_request_query(req, &query_len);
+    long len = key_query(query, query_len, "volume", text, sizeof text);
+    if (len <= 0 || placement_volume_name(text, (size_t)len, name))
+        http_reply_status(req, ST_BAD_REQUEST, "name a volume: ?volume=host:port");
+    else
+        member_start(worker, req, WISH_COUNT, name);
+}
+
+/* Copies that have nowhere to go are an operator's to know, but no reason to refuse the draining:
+ * the volume that they need may be on its way. */
+static void member_recorded(void *arg, enum status st)
+{
+    static const struct {
+        const char *event, *text;
+    } done[] = {
+        [WISH_DRAIN] = {"drains", "the volume's copies are moved to others from now on"},
+        [WISH_KEEP] = {"kept", "the volume stays"},
+        [WISH_REMOVE] = {"removed", "the volume is removed"},
+        [WISH_REMOVE_LOST] = {"removed-as-lost",
+                              "the volume is removed; what it held is copied from other volumes"},
+        [WISH_GIVE_UP_DISK] = {"disk-given-up",
+                               "the disk is given up; what it held is copied to other volumes"}};
+    struct member *member = arg;
+    struct master *master = member->worker->master;
+    struct verdict verdict = {.count = 0};
+    if (st) {
+        member_finish(member, st,
+                      st == ST_CONFLICT    ? "it is not drained any more: drain it first"
+                      : st == ST_NOT_FOUND ? NO_SUCH_VOLUME
+                                           : NULL);
+        return;
+    }
+    janitor_wake(master->janitor);
+    char disk[DISK_NAME];
+    log_event(LOG_INFO, "volumes", "volume=%s%s%s event=%s", member->name,
+              member->disk ? " disk=" : "", disks_name(member->disk, disk),
+              done[member->wish].event);
+    if (member->wish == WISH_DRAIN)
+        verdict_of_draining(master->volumes, master->config->replicas, &verdict);
+    if (member->disk && volumes_keeping(master->volumes) <= master->config->replicas)
+        member_finish(member, ST_OK,
+                      "the disk is given up, but every other volume already has a replica of its "
+                      "objects. Replace the disk as larder-volume(8) describes, or add a volume");
+    else if (verdict.count)
+        member_finish(member, ST_OK, "%s\nBut %s. %s", done[member->wish].text,
+                      verdict.list[0].what, verdict.list[0].advice);
+    else
+        member_finish(member, ST_OK, "%s", done[member->wish].text);
+}
+
+/* `format`: the text of the answer; NULL: that of the status. */
+static void member_finish(struct member *member, enum status st, const char *format, ...)
+{
+    char text[VERDICT_TEXT + 128];
+    va_list values;
+    va_start(values, format);
+    if (format)
+        (void)vsnprintf(text, sizeof text, format, values);
+    va_end(values);
+    if (st || !format)
+        http_reply_status(member->req, st, format ? text : NULL);
+    else
+        shards_reply_when_known(member->worker, member->req, text);
+    registry_change_free(&member->change);
+    flush_loops_free(&member->flush);
+    free(member);
+}

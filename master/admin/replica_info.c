@@ -1,0 +1,138 @@
+/*
+ * A volume server asks about a file that has no MD5 attribute (larder-protocol(7), 'Missing
+ * attributes'). It quarantines a file that does not match the response, so the master responds only
+ * from an index that it trusts, and only if the record names that very file.
+ *
+ * The request changes nothing. It is a PUT so that it reaches the leader: a follower may still have
+ * the record of an earlier object with the same file name.
+ */
+#include "master/admin/replica_info.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/name.h"
+#include "common/http/http_server.h"
+#include "common/http/http_text.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/index.h"
+#include "master/shards/route.h"
+#include "master/volumes/volumes.h"
+
+#define EXPECTED "expected {\"id\":\"IDENTITY\",\"place\":\"/svXX\",\"path\":\"aa/bb/NAME\"}"
+
+enum { BODY_MAX = 4096, DISK_MAX = 8 };
+
+struct replica {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+    uint64_t generation;
+    enum naming naming;
+    char place[VOLUME_NAME_MAX + DISK_MAX + 1];
+};
+
+static bool is_in(const struct replica *replica, const struct record *rec)
+{
+    return rec->generation == replica->generation && record_has_place(rec, replica->place) &&
+           (rec->naming == replica->naming || name_same(&replica->key));
+}
+
+/* Appends the MD5 and, if the index has it, the metadata. */
+static enum status add_description(struct buf *out, struct index *index, const struct key *key,
+                                   const struct record *rec)
+{
+    struct buf text = BUF_INIT;
+    struct meta meta;
+    enum status st = index_get_meta(index, key, rec, &text, &meta);
+    buf_addf(out, "%s\n", rec->md5);
+    if (!st)
+        meta_encode(out, &meta, rec->generation, rec->md5);
+    buf_free(&text);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+static void describe(const struct replica *replica)
+{
+    const struct master *master = replica->worker->master;
+    const struct key *key = &replica->key;
+    struct http_request *req = replica->req;
+    struct buf text = BUF_INIT;
+    struct record rec;
+    if (index_restored(master->index) || shards_miss(master->shards) != ST_NOT_FOUND) {
+        http_reply_status(req, ST_UNAVAILABLE, "the index may be outdated. Try again later");
+        return;
+    }
+    enum status st = index_get(master->index, key, &rec);
+    if (!st && rec.md5[0] && is_in(replica, &rec))
+        st = add_description(&text, master->index, key, &rec);
+    else if (!st)
+        st = ST_NOT_FOUND;
+    record_free(&rec);
+    if (!route_if_gone(replica->worker, req, key)) {
+        if (st == ST_NOT_FOUND)
+            http_reply(req, 204, NULL, 0);
+        else if (st)
+            http_reply_status(req, st, NULL);
+        else
+            http_text_reply(req, 200, "text/plain", &text);
+    }
+    buf_free(&text);
+}
+
+static void located(void *arg, enum status st, unsigned shard)
+{
+    struct replica *replica = arg;
+    if (st && st != ST_SHARD)
+        http_reply_status(replica->req, st, NULL);
+    else if (st || shard)
+        route_to_shard(replica->worker, replica->req, shard);
+    else
+        describe(replica);
+    free(replica);
+}
+
+static enum status parse(struct replica *replica, struct volumes *volumes, const struct json *json)
+{
+    char name[VOLUME_NAME_MAX + 1];
+    const char *id = json_text(json_member(json, "id"));
+    const char *disk = json_text(json_member(json, "place"));
+    const char *path = json_text(json_member(json, "path"));
+    if (!id || !id[0] || !disk || strlen(disk) > DISK_MAX || !path ||
+        name_parse(path, strlen(path), &replica->key, &replica->generation, &replica->naming))
+        return ST_BAD_REQUEST;
+    if (!volumes_with_id(volumes, id, name))
+        return ST_UNAVAILABLE;
+    (void)snprintf(replica->place, sizeof replica->place, "%s%s", name, disk);
+    return ST_OK;
+}
+
+static void body_read(struct worker *worker, struct http_request *req, enum status st,
+                      const struct buf *text, int what UNUSED)
+{
+    struct replica *replica = malloc(sizeof *replica);
+    struct json *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
+    if (!st)
+        st = replica ? parse(replica, worker->master->volumes, json) : ST_NO_MEMORY;
+    json_free(json);
+    if (st) {
+        http_reply_status(req, st,
+                          st == ST_UNAVAILABLE   ? "no volume server has this identity"
+                          : st == ST_BAD_REQUEST ? EXPECTED
+                                                 : NULL);
+        free(replica);
+        return;
+    }
+    replica->worker = worker;
+    replica->req = req;
+    shards_locate(worker, &replica->key, located, replica);
+}
+
+void replica_info_start(struct worker *worker, struct http_request *req)
+{
+    input_body(worker, req, BODY_MAX, body_read, 0, EXPECTED);
+}

@@ -1,0 +1,181 @@
+#include "master/admin/snapshots.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/loop.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/index/index_cursor.h"
+
+enum { TICK_MS = 5000 };
+
+struct snapshots {
+    struct index *index;
+    struct loop_timer *timer;
+    _Atomic bool stopped;
+    pthread_mutex_t lock; /* over the table and what is the table's of each */
+    struct snapshot *table[SNAPSHOTS_MAX];
+};
+
+static void snapshot_free(struct snapshot *snapshot)
+{
+    if (snapshot)
+        index_snapshot_free(snapshot->index);
+    free(snapshot);
+}
+
+bool snapshots_expired(const struct snapshot *snapshot)
+{
+    return loop_now_ms() - snapshot->taken_ms >= SNAPSHOTS_AGE_MS;
+}
+
+/* Lets go of those that are due. */
+static void snapshots_tick(void *arg)
+{
+    struct snapshots *snapshots = arg;
+    struct snapshot *due[SNAPSHOTS_MAX] = {NULL};
+    (void)pthread_mutex_lock(&snapshots->lock);
+    for (size_t i = 0; i < SNAPSHOTS_MAX; i++) {
+        struct snapshot *snapshot = snapshots->table[i];
+        if (!snapshot || snapshot->readers)
+            continue;
+        if (snapshots_expired(snapshot) || loop_now_ms() - snapshot->idle_ms >= SNAPSHOTS_HELD_MS) {
+            due[i] = snapshot;
+            snapshots->table[i] = NULL;
+        }
+    }
+    (void)pthread_mutex_unlock(&snapshots->lock);
+    for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
+        snapshot_free(due[i]);
+    loop_timer_set(snapshots->timer, TICK_MS);
+}
+
+struct snapshots *snapshots_new(struct worker *worker)
+{
+    struct snapshots *snapshots = calloc(1, sizeof *snapshots);
+    if (snapshots)
+        snapshots->timer = loop_timer_new(worker->loop, snapshots_tick, snapshots);
+    if (!snapshots || !snapshots->timer) {
+        free(snapshots);
+        return NULL;
+    }
+    snapshots->index = worker->master->index;
+    (void)pthread_mutex_init(&snapshots->lock, NULL);
+    loop_timer_set(snapshots->timer, TICK_MS);
+    return snapshots;
+}
+
+void snapshots_stop(struct snapshots *snapshots)
+{
+    atomic_store(&snapshots->stopped, true);
+    loop_timer_clear(snapshots->timer);
+}
+
+bool snapshots_stopped(const struct snapshots *snapshots)
+{
+    return atomic_load(&snapshots->stopped);
+}
+
+void snapshots_free(struct snapshots *snapshots)
+{
+    if (!snapshots)
+        return;
+    for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
+        snapshot_free(snapshots->table[i]);
+    loop_timer_free(snapshots->timer);
+    (void)pthread_mutex_destroy(&snapshots->lock);
+    free(snapshots);
+}
+
+/* With the lock held, as what follows. */
+static bool has_room(const struct snapshots *snapshots)
+{
+    unsigned readers = 0;
+    for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
+        readers += snapshots->table[i] ? snapshots->table[i]->readers : 0;
+    return readers < SNAPSHOTS_MAX;
+}
+
+/* The place for a new one: a free one, else that of the one which nobody has read for longest; its
+ * reader may come back, but this one is here. Where has_room() there is one. */
+static struct snapshot **find_place(struct snapshots *snapshots)
+{
+    struct snapshot **best = NULL;
+    for (size_t i = 0; i < SNAPSHOTS_MAX; i++) {
+        struct snapshot **at = &snapshots->table[i];
+        if (!*at)
+            return at;
+        if (!(*at)->readers && (!best || (*at)->idle_ms < (*best)->idle_ms))
+            best = at;
+    }
+    return best;
+}
+
+/* Its place is taken first: the index is asked without the lock. */
+enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
+{
+    struct snapshot *evicted = NULL;
+    struct snapshot *snapshot = calloc(1, sizeof *snapshot);
+    enum status st = snapshot ? durable_new_identity(snapshot->head.id) : ST_NO_MEMORY;
+    if (!st) {
+        snapshot->taken_ms = loop_now_ms();
+        snapshot->readers = 1;
+        (void)pthread_mutex_lock(&snapshots->lock);
+        struct snapshot **place = has_room(snapshots) ? find_place(snapshots) : NULL;
+        if (place) {
+            evicted = *place;
+            *place = snapshot;
+        }
+        (void)pthread_mutex_unlock(&snapshots->lock);
+        st = place ? ST_OK : ST_BUSY;
+    }
+    snapshot_free(evicted);
+    if (st) {
+        free(snapshot);
+        return st;
+    }
+    st = index_snapshot_take(snapshots->index, &snapshot->index, &snapshot->head.sequence);
+    index_id(snapshots->index, snapshot->head.store);
+    snapshot->head.made_ms = loop_wall_ms();
+    if (st)
+        snapshots_release(snapshots, snapshot, false);
+    else
+        *taken = snapshot;
+    return st;
+}
+
+enum status snapshots_resume(struct snapshots *snapshots, const char *id, struct snapshot **taken)
+{
+    enum status st = ST_GONE;
+    (void)pthread_mutex_lock(&snapshots->lock);
+    for (size_t i = 0; i < SNAPSHOTS_MAX && st == ST_GONE; i++) {
+        struct snapshot *snapshot = snapshots->table[i];
+        if (!snapshot || snapshot->over || strcmp(snapshot->head.id, id) != 0 ||
+            snapshots_expired(snapshot))
+            continue;
+        st = has_room(snapshots) ? ST_OK : ST_BUSY;
+        if (!st) {
+            snapshot->readers++;
+            *taken = snapshot;
+        }
+    }
+    (void)pthread_mutex_unlock(&snapshots->lock);
+    return st;
+}
+
+void snapshots_release(struct snapshots *snapshots, struct snapshot *snapshot, bool keep)
+{
+    (void)pthread_mutex_lock(&snapshots->lock);
+    snapshot->over = snapshot->over || !keep;
+    snapshot->idle_ms = loop_now_ms();
+    bool goes = --snapshot->readers == 0 && snapshot->over;
+    for (size_t i = 0; i < SNAPSHOTS_MAX && goes; i++)
+        if (snapshots->table[i] == snapshot)
+            snapshots->table[i] = NULL;
+    (void)pthread_mutex_unlock(&snapshots->lock);
+    if (goes)
+        snapshot_free(snapshot);
+}

@@ -1,0 +1,189 @@
+#include "master/admin/status_shards.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "master/context.h"
+#include "master/objects/health.h"
+#include "master/repair/census.h"
+#include "master/shards/view.h"
+
+void status_write_part(struct master *master, const struct census_report *census, struct buf *out)
+{
+    struct shard_view view;
+    (void)shards_view(master->shards, &view);
+    /* Keys to be looked at in this move; as exact as the last count. */
+    uint64_t total = census->keys + census->count.unlinked + census->own.keys + census->given;
+    if (!view.gives || total < view.passed)
+        total = view.passed;
+    buf_addf(out,
+             "\"part\":{\"writes\":%d,\"serves\":%d,\"awaited\":%u,\"passed\":%" PRIu64
+             ",\"total\":%" PRIu64 ",\"moved\":%" PRIu64 ",\"own_unreadable\":%" PRIu64 "},\n",
+             master_may_write(master), view.serves, view.awaited, view.passed, total, view.moved,
+             census->own.copies[0]);
+}
+
+/* --- numbers --- */
+
+static uint64_t number_of(const struct json *page, const char *group, const char *name)
+{
+    const struct json *value = json_member(group ? json_member(page, group) : page, name);
+    return (uint64_t)json_int(value, json_bool(value, false));
+}
+
+uint64_t status_fold(const struct shard_answers *all, const char *group, const char *name,
+                     enum status_fold fold)
+{
+    uint64_t result = 0;
+    for (size_t i = 0, seen = 0; i < all->map->count; i++) {
+        if (!all->list[i].json)
+            continue;
+        uint64_t number = number_of(all->list[i].json, group, name);
+        if (fold == STATUS_SUM)
+            result += number;
+        else if (seen++ == 0 || (number > result) == (fold == STATUS_MOST))
+            result = number;
+    }
+    return result;
+}
+
+static bool is_partial(const struct shard_answers *all)
+{
+    return all->why[0] || !status_fold(all, "part", "writes", STATUS_LEAST) ||
+           !status_fold(all, "part", "serves", STATUS_LEAST);
+}
+
+/* Of the store's own keys only so much is known: how many have no copy, and how many too few. */
+void status_sum_census(const struct shard_answers *all, struct census_report *census)
+{
+    bool steady = all->agree && !is_partial(all) && !shard_map_moves(all->map);
+    uint64_t unreadable = status_fold(all, "part", "own_unreadable", STATUS_SUM);
+    *census = (struct census_report){
+        .count = {.keys = status_fold(all, "census", "counted", STATUS_SUM),
+                  .unlinked = status_fold(all, "census", "unlinked", STATUS_SUM),
+                  .doubtful = status_fold(all, "census", "doubtful", STATUS_SUM),
+                  .reported = status_fold(all, "census", "reported", STATUS_SUM)},
+        .own = {.keys = status_fold(all, "census", "own", STATUS_SUM),
+                .doubtful = status_fold(all, "census", "own_doubtful", STATUS_SUM),
+                .reported = status_fold(all, "census", "own_reported", STATUS_SUM),
+                .copies = {unreadable,
+                           status_fold(all, "census", "own_below", STATUS_SUM) - unreadable}},
+        .whole = steady && status_fold(all, "census", "whole", STATUS_LEAST),
+        .keys = status_fold(all, "census", "keys", STATUS_SUM),
+        .age_ms = status_fold(all, "census", "age_seconds", STATUS_MOST) * 1000};
+    census->exact = census->whole && status_fold(all, "room", "exact", STATUS_LEAST);
+    for (size_t i = 0; i < all->map->count; i++) {
+        const struct json *copies = json_member(json_member(all->list[i].json, "census"), "copies");
+        for (size_t n = 0; n <= CENSUS_COPIES; n++)
+            census->count.copies[n] += (uint64_t)json_int(json_item(copies, n), 0);
+    }
+}
+
+/* As janitor_json() has them. */
+static void write_upkeep(const struct shard_answers *all, struct buf *out)
+{
+    static const struct {
+        const char *group, *name;
+        enum status_fold fold;
+        bool flag;
+    } rows[] = {
+        {"repair", "queue", STATUS_SUM, false},
+        {"repair", "unrepairable", STATUS_SUM, false},
+        {"repair", "oldest_seconds", STATUS_MOST, false},
+        {"repair", "rounds", STATUS_LEAST, false},
+        {"sweep", "running", STATUS_MOST, true},
+        {"sweep", "keys", STATUS_SUM, false},
+        {"sweep", "flagged", STATUS_SUM, false},
+        {"sweep", "finished", STATUS_LEAST, false},
+        {"audit", "running", STATUS_MOST, true},
+        {"audit", "forced", STATUS_MOST, true},
+        {"audit", "keys", STATUS_SUM, false},
+        {"audit", "suspects", STATUS_SUM, false},
+        {"audit", "files", STATUS_SUM, false},
+        {"audit", "orphans", STATUS_SUM, false},
+        {"audit", "rounds", STATUS_LEAST, false},
+        {"audit", "finished", STATUS_LEAST, false},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        uint64_t number = status_fold(all, rows[i].group, rows[i].name, rows[i].fold);
+        if (i && !strcmp(rows[i].group, rows[i - 1].group))
+            buf_addc(out, ',');
+        else
+            buf_addf(out, "%s\"%s\":{", i ? "},\n" : "", rows[i].group);
+        if (rows[i].flag)
+            buf_addf(out, "\"%s\":%s", rows[i].name, number ? "true" : "false");
+        else
+            buf_addf(out, "\"%s\":%" PRIu64, rows[i].name, number);
+    }
+    buf_adds(out, "},\n");
+}
+
+/* --- each shard --- */
+
+void status_add_problems(const struct shard_answers *all, struct verdict *verdict)
+{
+    for (size_t i = 0; i < all->map->count; i++) {
+        const struct shard_answer *answer = &all->list[i];
+        unsigned name = all->map->shards[i].name;
+        if (answer->json)
+            verdict_adopt(verdict, json_member(answer->json, "problems"), name, answer->address);
+        else
+            verdict_add(verdict, VERDICT_SOME_KEYS,
+                        "Start its master; if it runs, look at its --advertise and --db. For a "
+                        "lost index see larder-recovery(7)",
+                        "shard %u (%s) does not answer: its keys and all lists are out of reach, "
+                        "and counts are partial",
+                        name, answer->address);
+    }
+}
+
+static const char *state_of(const struct shard_map *map, unsigned name, const struct json *page)
+{
+    if (!number_of(page, "part", "writes"))
+        return "down";
+    if (!number_of(page, "part", "serves"))
+        return "restored";
+    return name == map->joins ? "joining" : name == map->leaves ? "leaving" : "up";
+}
+
+static void write_shard(const struct shard_map *map, const struct shard *shard,
+                        const struct shard_answer *answer, struct buf *out)
+{
+    char address[SHARD_ADDRESS];
+    buf_addf(out, "{\"name\":%u,\"state\":\"%s\",\"masters\":[", shard->name,
+             state_of(map, shard->name, answer->json));
+    json_add_string(out, answer->address, strlen(answer->address));
+    for (size_t i = 0; shard_master(shard, i, address); i++)
+        if (strcmp(address, answer->address) != 0) {
+            buf_addc(out, ',');
+            json_add_string(out, address, strlen(address));
+        }
+    buf_addc(out, ']');
+    if (answer->json)
+        buf_addf(out, ",\"keys\":%" PRIu64 ",\"list\":%" PRIu64 ",\"rounds\":%" PRIu64,
+                 number_of(answer->json, "census", "keys"), answer->number,
+                 number_of(answer->json, "repair", "rounds"));
+    buf_addc(out, '}');
+}
+
+void status_write_shards(const struct shard_answers *all, struct buf *out)
+{
+    const struct shard_map *map = all->map;
+    write_upkeep(all, out);
+    buf_addf(out, "\"partial\":%s,\"shards\":[", is_partial(all) ? "true" : "false");
+    for (size_t i = 0; i < map->count; i++) {
+        buf_adds(out, i ? ",\n" : "\n");
+        write_shard(map, &map->shards[i], &all->list[i], out);
+    }
+    buf_adds(out, "],\n");
+    if (shard_map_moves(map))
+        buf_addf(out,
+                 "\"move\":{\"joins\":%u,\"leaves\":%u,\"passed\":%" PRIu64 ",\"total\":%" PRIu64
+                 ",\"moved\":%" PRIu64 ",\"awaited\":%" PRIu64 "},\n",
+                 map->joins, map->leaves, status_fold(all, "part", "passed", STATUS_SUM),
+                 status_fold(all, "part", "total", STATUS_SUM),
+                 status_fold(all, "part", "moved", STATUS_SUM),
+                 status_fold(all, "part", "awaited", STATUS_MOST));
+}

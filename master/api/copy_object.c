@@ -1,0 +1,151 @@
+/*
+ * The path: duplicate_start → duplicate_found: the original is known → a PUT that reads it →
+ * duplicate_stored.
+ */
+#include "master/api/copy_object.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/stored_checksum.h"
+#include "common/format/stored_headers.h"
+#include "common/http/http_request.h"
+#include "master/api/flows.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/objects/edit.h"
+#include "master/objects/put.h"
+#include "master/objects/reader.h"
+#include "master/objects/stored.h"
+#include "master/shards/map/shards.h"
+#include "master/shards/route.h"
+
+enum status duplicate_fields(struct put_order *put, const struct stored *of,
+                             const struct checksum_value *checksum, struct buf *text)
+{
+    size_t len = 0;
+    const char *type = kept_fields_find(of->meta.fields, "Content-Type", &len);
+    char *lines = strdup(of->meta.fields);
+    char *at = lines;
+    buf_clear(text);
+    for (const char *name, *value; kept_fields_next(&at, &name, &value);)
+        if (!kept_fields_is_internal(name)) /* the copy comes in one piece */
+            kept_fields_collect(text, name, value);
+    if (checksum)
+        kept_checksum_add(text, checksum, NULL);
+    buf_addc(text, 0);
+    buf_add(text, type ? type : "", len);
+    enum status st = lines && buf_ok(text) ? ST_OK : ST_NO_MEMORY;
+    free(lines);
+    put->fields = buf_text(text);
+    put->type = type && !st ? text->data + text->len - len : NULL;
+    return st;
+}
+
+struct duplicate {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+    struct stored original;
+    struct put_order put;
+    enum reader_failure failure;
+    struct buf fields, merged; /* the original's lines, and those that the copy gets */
+};
+
+static void duplicate_stored(void *arg, enum status st, const char *why, const char *md5)
+{
+    struct duplicate *copy = arg;
+    char text[SHARDS_WHY];
+    if (st == ST_LAGGING && !why)
+        why = shards_why_untrusted(copy->worker->master->shards, text);
+    if (st == ST_UNAVAILABLE && copy->failure)
+        why = copy->failure == READER_LOST ? STORED_LOST : STORED_OUT_OF_REACH;
+    if (!st) {
+        http_reply_field(copy->req, "Content-Md5", md5);
+        http_reply(copy->req, 201, NULL, 0);
+    } else if (st != ST_SHARD || !route_if_gone(copy->worker, copy->req, &copy->key)) {
+        bool corrupt = st == ST_DIGEST && !strcmp(copy->put.md5, copy->original.rec.md5);
+        http_reply_status(copy->req, corrupt ? ST_CORRUPT : st, why);
+    }
+    reader_free(copy->put.source);
+    stored_free(&copy->original);
+    buf_free(&copy->fields);
+    buf_free(&copy->merged);
+    free(copy);
+}
+
+/* curl, aiohttp and fetch() add these to a request with an empty body without being asked. */
+static bool is_default_type(const char *type)
+{
+    return !*type || !strcmp(type, "application/x-www-form-urlencoded") ||
+           !strcmp(type, "application/octet-stream") || !strcmp(type, "text/plain;charset=UTF-8");
+}
+
+/* Each stored header that the request names replaces the original's. */
+static enum status apply_headers(struct duplicate *copy)
+{
+    const struct http_head *head = http_request_head(copy->req);
+    const char *type = http_head_field(head, "Content-Type");
+    char *at = copy->fields.data;
+    enum status st = put_read_fields(&copy->merged, head);
+    for (const char *name, *value; !st && kept_fields_next(&at, &name, &value);) {
+        const char *named = http_head_field(head, name);
+        if (!named || !*named || kept_fields_is_internal(name))
+            st = kept_fields_add(&copy->merged, name, value);
+    }
+    copy->put.fields = buf_text(&copy->merged);
+    if (type && !is_default_type(type))
+        copy->put.type = type;
+    return st || buf_ok(&copy->merged) ? st : ST_NO_MEMORY;
+}
+
+static void duplicate_found(void *arg, enum status st)
+{
+    struct duplicate *copy = arg;
+    struct edit_order order = edit_order_of(copy->req);
+    order.put = &copy->put;
+    order.done = duplicate_stored;
+    order.arg = copy;
+    const struct reader_spec spec = {.worker = copy->worker,
+                                     .request = order.request,
+                                     .value = &copy->original,
+                                     .length = copy->original.meta.size,
+                                     .failure = &copy->failure};
+    if (st == ST_UNAVAILABLE)
+        copy->failure = READER_UNAVAILABLE;
+    /* Some clients send the MD5 of every body, which is empty here. */
+    if (!copy->put.md5[0] || !strcmp(copy->put.md5, MD5_OF_NOTHING))
+        memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
+    copy->put.original = &copy->original;
+    copy->put.overwrite = copy->worker->master->config->overwrite;
+    if (!st) { /* A composite checksum does not apply to the copy, which has no parts. */
+        const struct checksum_value checksum = kept_checksum_of(copy->original.meta.fields).value;
+        st = duplicate_fields(&copy->put, &copy->original, checksum.parts ? NULL : &checksum,
+                              &copy->fields);
+    }
+    if (!st)
+        st = apply_headers(copy);
+    if (!st && !(copy->put.source = reader_new(&spec)))
+        st = ST_NO_MEMORY;
+    if (!st)
+        st = edit_order(copy->worker, &copy->key, &put_flow, &order);
+    if (st)
+        duplicate_stored(copy, st, NULL, NULL);
+}
+
+void duplicate_start(struct worker *worker, struct http_request *req, const struct key *key,
+                     const struct key *from)
+{
+    struct duplicate *copy = malloc(sizeof *copy);
+    if (!copy) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *copy = (struct duplicate){.worker = worker, .req = req, .key = *key, .original.key = *from};
+    const char *md5 = http_request_field(req, "Content-MD5");
+    if (md5 && md5_parse(md5, copy->put.md5))
+        duplicate_stored(copy, ST_BAD_REQUEST, "Content-MD5 must be an MD5 in hex or base64", NULL);
+    else
+        stored_find(worker, &copy->original, duplicate_found, copy);
+}

@@ -1,0 +1,169 @@
+/* The path of a read: gate_start → gate_passed (by way of the read index) → the route. */
+#include "master/api/gate.h"
+
+#include <inttypes.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/http/http_server.h"
+#include "master/cluster/cluster.h"
+#include "master/cluster/etcd.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/index.h"
+#include "master/objects/health.h"
+#include "master/shards/route.h"
+
+/* A read that waits. Nobody touches its request meanwhile; should the client go away, the
+ * answer is dropped. */
+struct gate {
+    struct worker *worker;
+    struct http_request *req;
+    gate_route *route;
+    struct read_index_wait wait;
+};
+
+static bool reads(const struct http_request *req)
+{
+    enum http_method method = http_request_method(req);
+    return method == HTTP_GET || method == HTTP_HEAD;
+}
+
+/* What tells of this master itself; `keys`, `volume-keys` and rows (merge.h) are of the index. */
+static bool is_own_page(const struct http_request *req)
+{
+    size_t len;
+    const char *path = http_request_path(req, &len);
+    return len > 7 && memcmp(path, "/admin/", 7) == 0 && !http_request_has(req, "rows") &&
+           !(len == 11 && memcmp(path, "/admin/keys", 11) == 0) &&
+           !(len == 18 && memcmp(path, "/admin/volume-keys", 18) == 0);
+}
+
+/* True where there is another master that writes, and the client was sent there. */
+static bool redirect(struct worker *worker, struct http_request *req)
+{
+    char writer[CLUSTER_ADDRESS_MAX];
+    if (!cluster_writer(worker->master->cluster, writer))
+        return false;
+    route_to_master(worker, req, writer);
+    return true;
+}
+
+/* Each shard counts for itself: its numbers are "SHARD:N", those of shard 1 just "N". */
+static void add_sequence(const struct master *master, struct http_request *req, uint64_t sequence)
+{
+    unsigned self = shards_self(master->shards);
+    if (self == 1)
+        http_reply_fieldf(req, "Larder-Sequence", "%" PRIu64, sequence);
+    else
+        http_reply_fieldf(req, "Larder-Sequence", "%u:%" PRIu64, self, sequence);
+}
+
+/* 0 for one of another shard. False: it is none. */
+static bool read_sequence(const struct master *master, const char *text, uint64_t *sequence)
+{
+    const char *colon = strchr(text, ':');
+    bool sound = input_is_number(colon ? colon + 1 : text, sequence);
+    if ((colon ? strtoul(text, NULL, 10) : 1) != shards_self(master->shards))
+        *sequence = 0;
+    return sound;
+}
+
+/* Answers of reads have the field already: what they have seen may be older than what is there
+ * by now. */
+void gate_answering(struct http_request *req, void *arg)
+{
+    const struct worker *worker = arg;
+    if (worker->master->cluster && !reads(req))
+        add_sequence(worker->master, req, index_logged(worker->master->index));
+}
+
+/* --- reads --- */
+
+/* What keeps etcd from answering says more than what follows from it. */
+static void refuse(struct http_request *req, enum status st, const char *otherwise)
+{
+    char trouble[ETCD_TROUBLE_MAX];
+    http_reply_status(req, st, etcd_trouble(trouble) ? trouble : otherwise);
+}
+
+/* The field before the reading: what that sees is at least as new. */
+static void read_now(struct worker *worker, struct http_request *req, gate_route *route)
+{
+    add_sequence(worker->master, req, index_sequence(worker->master->index));
+    route(worker, req);
+}
+
+static void gate_passed(void *arg, enum status st)
+{
+    struct gate *gate = arg;
+    if (st)
+        refuse(gate->req, st, NULL);
+    else
+        read_now(gate->worker, gate->req, gate->route);
+    free(gate);
+}
+
+/* For the read index, or, where a stale read brings a sequence of its own, for that alone. */
+static void wait_for(struct worker *worker, struct http_request *req, uint64_t least, bool stale,
+                     gate_route *route)
+{
+    struct cluster *cluster = worker->master->cluster;
+    struct gate *gate = calloc(1, sizeof *gate);
+    if (!gate) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    gate->worker = worker;
+    gate->req = req;
+    gate->route = route;
+    gate->wait.loop = worker->loop;
+    gate->wait.through = gate_passed;
+    gate->wait.arg = gate;
+    if (stale)
+        read_index_reach(cluster, &gate->wait, least);
+    else
+        read_index_pass(cluster, &gate->wait, least);
+}
+
+/* From what costs nothing to what waits. */
+static void pass_read(struct worker *worker, struct http_request *req, gate_route *route)
+{
+    const struct master *master = worker->master;
+    const char *seen = http_request_field(req, "Larder-Sequence"); /* and is to be seen again */
+    const char *empty = cluster_why_void(master->cluster);
+    /* Stale rows could lack keys that their giver has no more. */
+    bool stale = (master->config->stale_reads || http_request_has(req, "stale")) &&
+                 !http_request_has(req, "rows");
+    uint64_t least = 0;
+    if (seen && !read_sequence(master, seen, &least))
+        http_reply_status(req, ST_BAD_REQUEST, "Larder-Sequence takes a number");
+    else if (empty)
+        http_reply_status(req, ST_LAGGING, empty);
+    else if (http_request_has(req, "avoid") && !cluster_may_write(master->cluster) &&
+             redirect(worker, req))
+        return; /* a copy is missing: who writes has to know of it */
+    else if (!stale && cluster_is_attaching(master->cluster))
+        refuse(req, ST_LAGGING, "this master has not compared its index with the log in etcd yet");
+    else if (stale && least <= index_sequence(master->index))
+        read_now(worker, req, route);
+    else
+        wait_for(worker, req, least, stale, route);
+}
+
+/* Pages below /admin/ that are POSTed change the store, or demand work of the one janitor that
+ * works: they go to the writer, as all changes do. */
+void gate_start(struct worker *worker, struct http_request *req, gate_route *route)
+{
+    struct master *master = worker->master;
+    char text[VERDICT_TEXT];
+    if (reads(req) && !is_own_page(req))
+        pass_read(worker, req, route);
+    else if (reads(req) || cluster_may_write(master->cluster))
+        route(worker, req);
+    else if (!redirect(worker, req))
+        http_reply_status(req, ST_NOT_WRITER, verdict_why(master, ST_NOT_WRITER, text));
+}

@@ -1,0 +1,307 @@
+/*
+ * GET and HEAD /key: one read of the index, one answer. No request to a volume is made: which are
+ * up is known from the health checks. They are only asked first if the index was restored, or if
+ * all available replicas are in doubt. (List, record and admin requests do not come here.)
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/secret.h"
+#include "common/base/buf.h"
+#include "common/base/log.h"
+#include "common/base/loop.h"
+#include "common/format/name.h"
+#include "common/format/record.h"
+#include "common/format/scheme.h"
+#include "common/http/http_server.h"
+#include "master/api/flows.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/index.h"
+#include "master/index/record_cache.h"
+#include "master/objects/confirm.h"
+#include "master/objects/stored.h"
+#include "master/repair/flag.h"
+#include "master/shards/map/shards.h"
+#include "master/shards/route.h"
+#include "master/volumes/volumes.h"
+
+enum { AVOID_MAX = 2048, CONFIRMING_MAX_MS = 30000 };
+
+/* A key that is there, as of one moment. */
+struct found {
+    struct record_view view;
+    struct volume_copy copies[RECORD_COPIES_MAX];
+    struct record_cache_ticket ticket;
+    uint64_t allowed;         /* a bit for each copy that the reader may be sent to */
+    const struct buf *places; /* as they are reached, with commas: clients go there */
+    bool balanced;            /* they stand where placement puts them now, in that order */
+    char avoid[AVOID_MAX];    /* places that the reader has found wanting, as he reached them */
+};
+
+/* True where the copy is at one of the comma-separated places in `avoid`: they are what the reader
+ * was sent to, so the name of a volume that has moved means nothing there. */
+static bool is_avoided(const struct found *found, const struct volume_copy *copy)
+{
+    return input_lists(found->avoid, found->places->data + copy->at, copy->len);
+}
+
+/* One of the copies that are up, at random, and not to be avoided; NULL where there is none. One
+ * that may be standing still just now comes last: its reader would hang, and come back to us only
+ * when his patience ends. */
+static const struct volume_copy *choose_copy(struct worker *worker, const struct found *found)
+{
+    for (int late = 0; late < 2; late++) {
+        const struct volume_copy *good[RECORD_COPIES_MAX];
+        size_t count = 0;
+        for (size_t i = 0; i < found->view.place_count; i++) {
+            const struct volume_copy *copy = &found->copies[i];
+            if ((copy->state == VOLUME_SLOW || copy->hesitates) == late &&
+                (found->allowed >> i & 1) && volume_readable(copy->state) &&
+                !is_avoided(found, copy))
+                good[count++] = copy;
+        }
+        if (count)
+            return good[worker_random(worker, count)];
+    }
+    return NULL;
+}
+
+static bool avoids_copy(const struct found *found)
+{
+    for (size_t i = 0; found->avoid[0] && i < found->view.place_count; i++)
+        if (is_avoided(found, &found->copies[i]))
+            return true;
+    return false;
+}
+
+static void reply_missing(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    const char *fallback = worker->master->config->fallback_url;
+    if (route_if_gone(worker, req, key))
+        return;
+    enum status st = shards_miss(worker->master->shards);
+    if (!*fallback || st != ST_NOT_FOUND) {
+        char why[SHARDS_WHY];
+        http_reply_status(
+            req, st, st == ST_NOT_FOUND ? NULL : shards_why_untrusted(worker->master->shards, why));
+        return;
+    }
+    struct buf url = BUF_INIT;
+    buf_adds(&url, fallback);
+    key_encode(&url, key->bytes, key->len);
+    if (buf_ok(&url)) {
+        http_reply_field(req, "Location", buf_text(&url));
+        http_reply(req, 302, NULL, 0);
+    } else {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+    }
+    buf_free(&url);
+}
+
+/* Appends where the reader is sent; `text` is emptied before. */
+static enum status write_location(struct buf *text, const struct found *found,
+                                  const struct volume_copy *copy, const struct key *key)
+{
+    buf_clear(text);
+    buf_adds(text, url_scheme());
+    buf_add(text, found->places->data + copy->at, copy->len);
+    const struct record_view *view = &found->view;
+    enum status st = view->has_dirs
+                         ? name_path_in(text, view->dirs, key, view->generation, view->naming)
+                         : name_path(text, key, view->generation, view->naming);
+    if (found->avoid[0]) {
+        buf_adds(text, "?avoid=");
+        key_encode(text, found->avoid, strlen(found->avoid));
+    }
+    return st || buf_ok(text) ? st : ST_NO_MEMORY;
+}
+
+static void reply_found(struct worker *worker, struct http_request *req, const struct key *key,
+                        const struct found *found)
+{
+    const struct volume_copy *copy = choose_copy(worker, found);
+    if (found->view.md5[0])
+        http_reply_field(req, "Content-Md5", found->view.md5);
+    http_reply_field(req, "Key-Volumes", buf_text(found->places));
+    http_reply_field(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
+    if (!copy) {
+        http_reply_status(req, ST_UNAVAILABLE,
+                          avoids_copy(found)
+                              ? "a copy of it is missing or damaged, and no other is within reach"
+                              : "no volume with a copy of it is up; try again later");
+        return;
+    }
+    /* The view is not looked at any more, so the text beneath it may go. */
+    struct buf *url = &worker->texts[0];
+    enum status st = write_location(url, found, copy, key);
+    if (!st && worker->master->config->secret) {
+        secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req));
+        st = buf_ok(url) ? ST_OK : ST_NO_MEMORY;
+    }
+    if (st) {
+        http_reply_status(req, st, NULL);
+        return;
+    }
+    http_reply_field(req, "Location", buf_text(url));
+    http_reply(req, 302, NULL, 0);
+}
+
+/* Two texts are enough for all of it, and they stay with the worker: a GET allocates nothing that
+ * LevelDB does not. */
+static void look_up(struct worker *worker, struct http_request *req, const struct key *key,
+                    struct found *found)
+{
+    struct buf *places = &worker->texts[1];
+    size_t query_len;
+    const char *query = http_request_query(req, &query_len);
+    found->avoid[0] = 0;
+    if (query_len && key_query(query, query_len, "avoid", found->avoid, AVOID_MAX) < 0)
+        found->avoid[0] = 0;
+    buf_clear(places);
+    uint64_t stamp = found->ticket.stamp;
+    found->balanced = volumes_look(worker->master->volumes, key, worker->master->config->replicas,
+                                   found->view.places, found->view.place_count, places,
+                                   found->copies, &found->ticket.stamp);
+    found->places = places;
+    if (!found->view.has_dirs) /* once for all who come later */
+        found->view.has_dirs = name_dirs(key, found->view.dirs) == ST_OK;
+    if (!found->ticket.known || found->ticket.stamp != stamp)
+        index_keep(worker->master->index, key, &found->view, &found->ticket);
+}
+
+static bool has_same_replicas(const struct record *rec, const struct record_view *view)
+{
+    bool same = rec->generation == view->generation && strcmp(rec->md5, view->md5) == 0 &&
+                rec->place_count == view->place_count;
+    for (size_t i = 0; same && i < rec->place_count; i++)
+        same = strcmp(rec->places[i], view->places[i]) == 0;
+    return same;
+}
+
+/* Returns a bit for each replica that may hold something other than the object. The disks were
+ * checked before the work is read, so a sweep that ends in between hides nothing. */
+static uint64_t doubtful_replicas(struct master *master, const struct key *key,
+                                  const struct found *found)
+{
+    uint64_t bits = 0;
+    for (size_t i = 0; i < found->view.place_count; i++)
+        bits |= (uint64_t)found->copies[i].unswept << i;
+    if (!index_may_be_suspect(master->index, key))
+        return bits;
+    struct record rec;
+    if (index_get_all(master->index, key, &rec))
+        bits = UINT64_MAX;
+    /* The record may have changed since it was first read, so replicas are matched by name. */
+    for (size_t i = 0; i < found->view.place_count; i++) {
+        const char *place = found->view.places[i];
+        if ((record_bad_bits(&rec) & record_place_bit(&rec, place)) ||
+            (rec.suspect && volumes_in_doubt(master->volumes, place, record_suspect_since(&rec))))
+            bits |= (uint64_t)1 << i;
+    }
+    record_free(&rec);
+    return bits;
+}
+
+static void confirm_first(struct worker *worker, struct http_request *req, const struct key *key);
+
+/* `checked` is the record whose `replicas` the volumes have confirmed, or NULL. */
+static void serve(struct worker *worker, struct http_request *req, const struct key *key,
+                  const struct record *checked, uint64_t replicas)
+{
+    struct found found;
+    struct index *index = worker->master->index;
+    enum status st = index_look(index, key, &worker->texts[0], &found.view, &found.ticket);
+    if (st == ST_NOT_FOUND || (!st && found.view.state != KEY_LIVE)) {
+        reply_missing(worker, req, key);
+        return;
+    }
+    if (!st) {
+        look_up(worker, req, key, &found);
+        st = buf_ok(found.places) ? ST_OK : ST_NO_MEMORY;
+    }
+    if (st) {
+        http_reply_status(req, st, NULL);
+        return;
+    }
+    if (avoids_copy(&found)) /* a volume has sent this reader back: it lacks its copy */
+        (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
+    bool changed = checked && !has_same_replicas(checked, &found.view);
+    bool must_confirm = changed && index_restored(index);
+    uint64_t doubtful = checked && !changed ? 0 : doubtful_replicas(worker->master, key, &found);
+    found.allowed = (changed ? UINT64_MAX : replicas) & ~doubtful;
+    if (doubtful && !choose_copy(worker, &found)) {
+        found.allowed = doubtful;
+        must_confirm = choose_copy(worker, &found) != NULL;
+    }
+    if (must_confirm)
+        confirm_first(worker, req, key);
+    else
+        reply_found(worker, req, key, &found);
+}
+
+/* A request that waits for the volumes to confirm its object. */
+struct pending {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+    struct record rec; /* as it was when the check began */
+};
+
+static bool has_changed(const struct pending *get)
+{
+    struct record_view view;
+    struct record_cache_ticket ticket;
+    struct worker *worker = get->worker;
+    enum status st =
+        index_look(worker->master->index, &get->key, &worker->texts[0], &view, &ticket);
+    return st == ST_NOT_FOUND ||
+           (!st && (view.state != KEY_LIVE || !has_same_replicas(&get->rec, &view)));
+}
+
+static void confirmed(void *arg, enum status st, uint64_t replicas)
+{
+    struct pending *get = arg;
+    char why[SHARDS_WHY];
+    if (!index_restored(get->worker->master->index) &&
+        (st == ST_LAGGING || (st == ST_UNAVAILABLE && has_changed(get))))
+        serve(get->worker, get->req, &get->key, NULL, UINT64_MAX);
+    else if (st == ST_LAGGING)
+        http_reply_status(get->req, st, shards_why_untrusted(get->worker->master->shards, why));
+    else if (st)
+        http_reply_status(get->req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+    else
+        serve(get->worker, get->req, &get->key, &get->rec, replicas);
+    record_free(&get->rec);
+    free(get);
+}
+
+static void confirm_first(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    if (loop_now_ms() - http_request_started_ms(req) > CONFIRMING_MAX_MS) {
+        http_reply_status(
+            req, ST_UNAVAILABLE,
+            "the object kept changing while its replicas were being checked. Try again");
+        return;
+    }
+    struct pending *get = malloc(sizeof *get);
+    if (!get) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *get = (struct pending){.worker = worker, .req = req, .key = *key};
+    enum status st = index_get(worker->master->index, key, &get->rec);
+    if (st && st != ST_NOT_FOUND)
+        confirmed(get, st, 0);
+    else
+        confirm_start(worker, key, confirmed, get);
+}
+
+void get_start(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    if (index_restored(worker->master->index))
+        confirm_first(worker, req, key);
+    else
+        serve(worker, req, key, NULL, UINT64_MAX);
+}

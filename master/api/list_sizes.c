@@ -1,0 +1,110 @@
+/*
+ * GET /prefix?list&sizes, with start=, limit= and delimiter=: a page of the catalog, as JSON.
+ * GET /admin/catalog: this shard's part of any page, as rows for the master that merges it.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/format/key.h"
+#include "common/http/http_request.h"
+#include "common/http/http_text.h"
+#include "master/api/flows.h"
+#include "master/http/input.h"
+#include "master/objects/catalog.h"
+
+enum { LIMIT_MAX = 1000, ROWS_MAX = 10000 };
+
+struct list {
+    struct http_request *req;
+    bool rows;
+    struct catalog page;
+};
+
+static void add_entries(struct buf *out, const struct catalog *page, enum catalog_kind kind)
+{
+    const char *comma = "";
+    for (const struct catalog_entry *at = page->entries; at < page->entries + page->count; at++) {
+        if (at->kind != kind)
+            continue;
+        buf_adds(out, comma);
+        buf_adds(out, kind == CATALOG_VALUE ? "{\"key\":\"" : "\"");
+        key_encode(out, at->key, at->len);
+        buf_addc(out, '"');
+        if (kind == CATALOG_VALUE)
+            buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64 ",\"md5\":\"%s\"}", at->size,
+                     at->time_ms, at->md5);
+        comma = ",";
+    }
+}
+
+static void listed(void *arg, enum status st)
+{
+    struct list *list = arg;
+    struct buf text = BUF_INIT;
+    if (st) {
+        http_reply_status(list->req, st, catalog_why(&list->page));
+    } else if (list->rows) {
+        catalog_add_rows(&list->page, &text);
+        http_text_reply(list->req, 200, MERGE_ROWS, &text);
+    } else {
+        buf_adds(&text, "{\"next\":\"");
+        key_encode(&text, list->page.next.data, list->page.next.len);
+        buf_adds(&text, "\",\"values\":[");
+        add_entries(&text, &list->page, CATALOG_VALUE);
+        buf_adds(&text, "],\"folders\":[");
+        add_entries(&text, &list->page, CATALOG_FOLDER);
+        buf_adds(&text, "]}");
+        http_text_reply(list->req, 200, HTTP_TEXT_JSON, &text);
+    }
+    buf_free(&text);
+    catalog_free(&list->page);
+    free(list);
+}
+
+/* What no client may choose. */
+static enum status parse_part(const struct http_request *req, struct catalog *page)
+{
+    uint64_t tail = 0;
+    enum status st = input_text(req, "prefix", &page->prefix);
+    if (!input_number(req, "tail", &tail) || tail > KEY_ROOM || *buf_text(&page->prefix) != '/')
+        return st ? st : ST_BAD_REQUEST;
+    page->tail = (size_t)tail;
+    page->names_only = http_request_has(req, "names");
+    page->own = http_request_has(req, "hidden");
+    return st;
+}
+
+static void start(struct worker *worker, struct http_request *req, bool rows)
+{
+    struct list *list = calloc(1, sizeof *list);
+    uint64_t limit = 0, most = rows ? ROWS_MAX : LIMIT_MAX;
+    if (!list) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    list->req = req;
+    list->rows = rows;
+    list->page.here = rows || http_request_has(req, "own");
+    enum status st = rows ? parse_part(req, &list->page) : input_prefix(req, &list->page.prefix);
+    if (!input_number(req, "limit", &limit))
+        st = ST_BAD_REQUEST;
+    if (!st)
+        st = input_text(req, "start", &list->page.start);
+    if (!st)
+        st = input_text(req, "delimiter", &list->page.delimiter);
+    list->page.limit = (size_t)(limit && limit < most ? limit : most);
+    if (st)
+        listed(list, st);
+    else
+        catalog_start(&list->page, worker, listed, list);
+}
+
+void list_sizes_start(struct worker *worker, struct http_request *req)
+{
+    start(worker, req, false);
+}
+
+void list_sizes_part(struct worker *worker, struct http_request *req)
+{
+    start(worker, req, true);
+}

@@ -1,0 +1,125 @@
+/*
+ * A request passes as one for an open page, by the store's secret, or by the rights of an account.
+ * Rights hang on method, path and query alone: that is all that the ticket of a redirect covers.
+ */
+#include "master/api/permit.h"
+
+#include <string.h>
+
+#include "common/access/secret.h"
+#include "common/access/signature.h"
+#include "common/base/loop.h"
+#include "common/format/key.h"
+#include "common/http/http_request.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/http/sandbox.h"
+
+static bool is_page(const struct http_head *head, const char *page)
+{
+    return head->path_len == strlen(page) && memcmp(head->path, page, head->path_len) == 0;
+}
+
+/* Without a secret, volume servers cannot sign. A report of damage only causes a check. A question
+ * about a replica needs the identity of its volume server, and a client that can get that from the
+ * server can also read the replica there. */
+static bool is_open(const struct http_head *head)
+{
+    return is_page(head, "/admin/health") || is_page(head, "/admin/ready") ||
+           ((is_page(head, "/admin/damaged") || is_page(head, "/admin/replica-info")) &&
+            !secret_is_set());
+}
+
+/* What the account lacks, for people; NULL: nothing. The path is a key, or a list's prefix. */
+static const char *lack(const struct account *account, const struct http_request *req,
+                        const char *path, size_t len)
+{
+    enum http_method method = http_request_method(req);
+    struct key from;
+    if (method == HTTP_REBALANCE || (len >= 7 && memcmp(path, "/admin/", 7) == 0))
+        return account_may(account, RIGHT_ADMIN, "/", 1)
+                   ? NULL
+                   : "that needs an access key with the right admin, and no prefixes "
+                     "(--credentials)";
+    if (method == HTTP_GET || method == HTTP_HEAD)
+        return account_may(account, RIGHT_READ, path, len)
+                   ? NULL
+                   : "this access key may not read that key, or all of that prefix (--credentials)";
+    if (!account_may(account, RIGHT_WRITE, path, len))
+        return "this access key may not write that key (--credentials)";
+    if (method == HTTP_PUT && input_key(req, "from", &from) &&
+        !account_may(account, RIGHT_READ, from.bytes, from.len))
+        return "this access key may not read the key of from= (--credentials)";
+    return NULL;
+}
+
+static enum status check_account(struct credentials *credentials, const struct http_request *req,
+                                 const char **why)
+{
+    const struct http_head *head = http_request_head(req);
+    const struct signature_context context = {.now_ms = loop_wall_ms(),
+                                              .basic = http_request_is_private(req)};
+    struct signer signer;
+    enum status st = signature_check(credentials, head, &context, &signer);
+    if (st)
+        return st;
+    char path[KEY_ROOM];
+    long len = key_decode(path, sizeof path, head->path, head->path_len);
+    if (signer.in_url) {
+        st = ST_DENIED;
+        *why = "presigned URLs are taken only on the port of --s3; make one for that";
+    } else if (signer.version2) {
+        st = ST_DENIED;
+        *why = "signatures of version 2 are taken only on the port of --s3; use version 4";
+    } else if (len < 0) {
+        st = ST_BAD_REQUEST;
+        *why = "a key has 2 to 1024 bytes, no NUL, and no broken escapes";
+    } else if ((*why = lack(signer.account, req, path, (size_t)len))) {
+        st = account_is_anonymous(signer.account) ? ST_UNSIGNED : ST_DENIED;
+    }
+    account_release(signer.account);
+    return st;
+}
+
+/* For the requests that servers send, which have no access keys; else NULL. */
+static const char *advice_to_unsigned(const struct http_head *head)
+{
+    if (is_page(head, "/admin/add-volume") && http_head_field(head, "Larder-Identity"))
+        return "it has --credentials: give master and volume the same --secret FILE, or use "
+               "'larder add-volume'";
+    if (is_page(head, "/admin/checkpoint"))
+        return "this store wants credentials: give all masters the same --secret FILE; for the "
+               "tool set LARDER_ACCESS_KEY and LARDER_SECRET_KEY";
+    return NULL;
+}
+
+bool permit_request(const struct master *master, struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    const char *why = NULL;
+    char explanation[SIGNATURE_WHY];
+    enum status st;
+    if (is_open(head))
+        return true;
+    if (secret_is_set() && secret_is_claimed(head)) {
+        why = secret_refusal(head, TICKET_FOR_MASTER);
+        st = why ? ST_SIGNATURE : ST_OK;
+    } else if (sandbox_is_forged(master, req)) {
+        st = ST_DENIED;
+        why = "a web page of another origin may not use this password; if the page is yours, name "
+              "its origin in --cors";
+    } else {
+        st = check_account(master->credentials, req, &why);
+        if (!why)
+            why = signature_explain(head, st, explanation);
+    }
+    if (st == ST_UNSIGNED) {
+        why = advice_to_unsigned(head);
+        /* No client is invited to send its secret where others can read it. */
+        http_reply_fieldf(req, "WWW-Authenticate", "%s realm=\"larder\"",
+                          http_request_is_private(req) ? "Basic" : "AWS4-HMAC-SHA256");
+    }
+    if (st)
+        http_reply_status(req, st, why);
+    return !st;
+}

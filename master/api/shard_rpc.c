@@ -1,0 +1,192 @@
+/*
+ * An order: anywhere_order → tried_here → where the key is another shard's: order_end.
+ * At that shard: anywhere_asked → serve → visit_end. It answers for its own keys
+ * only, and redirects for others.
+ */
+#include "master/api/shard_rpc.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/format/stored_headers.h"
+#include "common/http/http_request.h"
+#include "master/api/flows.h"
+#include "master/cluster/cluster.h"
+#include "master/context.h"
+#include "master/objects/put.h"
+#include "master/objects/shard_client.h"
+#include "master/objects/stored.h"
+#include "master/repair/flag.h"
+#include "master/shards/route.h"
+
+/* --- who orders --- */
+
+struct ordering {
+    struct worker *worker;
+    struct key key;
+    struct edit_order order;
+};
+
+static void order_end(void *arg, enum status st, const char *why)
+{
+    struct ordering *ordering = arg;
+    ordering->order.done(ordering->order.arg, st, why, "");
+    free(ordering);
+}
+
+static enum status send_order(struct ordering *ordering)
+{
+    const struct edit_order *order = &ordering->order;
+    struct buf lines = BUF_INIT;
+    if (order->match)
+        buf_addf(&lines, "If-Match: %s\n", order->match);
+    if (order->none_match)
+        buf_addf(&lines, "If-None-Match: %s\n", order->none_match);
+    if (order->unmodified)
+        buf_addf(&lines, "If-Unmodified-Since: %s\n", order->unmodified);
+    if (order->put) {
+        meta_add_type(&lines, order->put->type);
+        buf_adds(&lines, order->put->fields ? order->put->fields : "");
+    }
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&lines))
+        st = foreign_ask(ordering->worker, order->put ? "PUT" : "DELETE", &ordering->key,
+                         buf_text(&lines), order_end, ordering);
+    buf_free(&lines);
+    return st;
+}
+
+static void tried_here(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+{
+    if (st != ST_SHARD)
+        order_end(arg, st, why);
+    else if (send_order(arg))
+        order_end(arg, ST_NO_MEMORY, NULL);
+}
+
+static enum status order_here(struct worker *worker, const struct key *key, struct edit_order order,
+                              edit_done *done, void *arg)
+{
+    order.done = done;
+    order.arg = arg;
+    return edit_order(worker, key, order.put ? &put_flow : &delete_flow, &order);
+}
+
+enum status anywhere_order(struct worker *worker, const struct key *key,
+                           const struct edit_order *order)
+{
+    struct ordering *ordering = malloc(sizeof *ordering);
+    if (!ordering)
+        return ST_NO_MEMORY;
+    *ordering = (struct ordering){worker, *key, *order};
+    enum status st = shards_other(worker->master->shards, key)
+                         ? send_order(ordering)
+                         : order_here(worker, key, *order, tried_here, ordering);
+    if (st)
+        free(ordering);
+    return st;
+}
+
+/* --- who is asked --- */
+
+struct visit {
+    struct worker *worker;
+    struct http_request *req;
+    struct stored value;
+    struct read_index_wait wait;
+    struct put_order put;
+    struct buf text; /* the fields of that, or the answer */
+};
+
+static void visit_end(void *arg, enum status st, const char *text, const char *md5 UNUSED)
+{
+    struct visit *visit = arg;
+    if (st != ST_SHARD || !route_if_gone(visit->worker, visit->req, &visit->value.key))
+        foreign_reply(visit->req, st, text);
+    stored_free(&visit->value);
+    buf_free(&visit->text);
+    free(visit);
+}
+
+/* An index that no volume has accepted may be an old copy, which lacks the marks of open uploads.
+ */
+static void found(void *arg, enum status st)
+{
+    struct visit *visit = arg;
+    const struct key *key = &visit->value.key;
+    if (st == ST_NOT_FOUND && !visit->worker->master->vouched &&
+        !strncmp(key->bytes, KEY_UPLOADS, strlen(KEY_UPLOADS)))
+        st = ST_SHARD;
+    if (!st)
+        st = stored_encode(&visit->value, &visit->text);
+    visit_end(visit, st, st ? NULL : visit->text.data, NULL);
+}
+
+static void find(void *arg, enum status st)
+{
+    struct visit *visit = arg;
+    if (st)
+        found(visit, st);
+    else
+        stored_find(visit->worker, &visit->value, found, visit);
+}
+
+/* Also with --stale-reads: parts are removed on the word that their upload is gone. */
+static void read_fresh(struct visit *visit)
+{
+    struct cluster *cluster = visit->worker->master->cluster;
+    visit->wait =
+        (struct read_index_wait){.loop = visit->worker->loop, .through = find, .arg = visit};
+    if (!cluster)
+        find(visit, ST_OK);
+    else if (cluster_why_void(cluster) || cluster_is_attaching(cluster))
+        find(visit, ST_LAGGING);
+    else
+        read_index_pass(cluster, &visit->wait, 0);
+}
+
+static void change(struct visit *visit)
+{
+    const struct http_head *head = http_request_head(visit->req);
+    struct edit_order order = edit_order_of(visit->req);
+    for (size_t i = 0; i < head->field_count; i++)
+        kept_fields_collect(&visit->text, head->fields[i].name, head->fields[i].value);
+    visit->put.type = http_head_field(head, "Content-Type");
+    visit->put.fields = visit->text.data;
+    order.put = head->method == HTTP_PUT ? &visit->put : NULL;
+    if (!buf_ok(&visit->text) ||
+        order_here(visit->worker, &visit->value.key, order, visit_end, visit))
+        visit_end(visit, ST_NO_MEMORY, NULL, NULL);
+}
+
+static void serve(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    enum http_method method = http_request_method(req);
+    struct visit *visit = malloc(sizeof *visit);
+    if (!visit) {
+        foreign_reply(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *visit = (struct visit){.worker = worker, .req = req, .value.key = *key};
+    if (method == HTTP_GET)
+        read_fresh(visit);
+    else if (method == HTTP_DELETE || (method == HTTP_PUT && key_is_own(key->bytes, key->len)))
+        change(visit);
+    else if (method == HTTP_POST)
+        visit_end(visit, flag_start(worker, key, FLAG_SUSPECT, NULL, NULL) ? ST_OK : ST_NO_MEMORY,
+                  NULL, NULL);
+    else
+        visit_end(visit, ST_BAD_REQUEST, NULL, NULL);
+}
+
+void anywhere_asked(struct worker *worker, struct http_request *req)
+{
+    size_t len;
+    struct key key;
+    const char *path = http_request_path(req, &len);
+    enum status st = key_from_path(&key, path + strlen(FOREIGN_PATH), len - strlen(FOREIGN_PATH));
+    if (st)
+        foreign_reply(req, st, NULL);
+    else
+        route_by_key(worker, req, &key, serve);
+}

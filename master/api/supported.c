@@ -1,0 +1,176 @@
+/*
+ * A change accepts only the parameters and x-amz- headers on its allow list. Anything else could be
+ * meant to narrow it, and ignoring that would overwrite or delete the whole object.
+ *
+ * A read accepts unknown parameters, because links carry many for caches and scripts. It refuses
+ * only those with which S3 asks for something other than the current object.
+ */
+#include "master/api/supported.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/access/digests.h"
+#include "common/format/meta.h"
+#include "common/http/allow_list.h"
+#include "common/http/http_request.h"
+
+/* Clients and redirects may add these to any request. */
+#define ANYWHERE "larder-ticket stale relay redirect "
+/* Without --credentials, a presigned URL is an ordinary request. */
+#define ON_KEY                                                                                     \
+    ANYWHERE "versionId= versionId=null X-Amz-Algorithm X-Amz-Credential X-Amz-Date "              \
+             "X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature X-Amz-Security-Token "             \
+             "X-Amz-Content-Sha256 AWSAccessKeyId Expires Signature "
+#define ON_ADMIN ANYWHERE "own? "
+
+static const struct {
+    const char *names, *why;
+} s3_features[] = {
+    {"partNumber uploadId uploads ",
+     "uploads in parts are not known on this port: PUT the value whole, or give S3's clients the "
+     "port of --s3"},
+    {"acl annotation attributes legal-hold retention tagging torrent ",
+     "a key has nothing but its value here: what S3 keeps beside it is not known"},
+    {"versionId ", "larder keeps only the current version of an object, so it cannot act on a "
+                   "versionId. Leave the parameter out if you mean the current version"},
+};
+
+/* The paths below /admin/ with which an operator changes something. */
+static const struct {
+    const char *path, *parameters;
+} admin_changes[] = {
+    {"/admin/add-volume", ON_ADMIN "replace? "},
+    {"/admin/drain", ON_ADMIN "stop? "},
+    {"/admin/remove-volume", ON_ADMIN "lost? "},
+    {"/admin/findings", ON_ADMIN "key generation fingerprint missing corrupt "},
+    {"/admin/repair", ON_ADMIN},
+    {"/admin/scrub", ON_ADMIN},
+    {"/admin/reconcile", ON_ADMIN "begin? end? renew? leave? "},
+    {"/admin/shards", ON_ADMIN "join? remove? "},
+};
+
+static bool refuse(struct http_request *req, enum status st, const char *why)
+{
+    http_reply_status(req, st, why);
+    return false;
+}
+
+static bool check_parameters(struct http_request *req, const char *allowed)
+{
+    const struct http_head *head = http_request_head(req);
+    struct parameter parameter;
+    char why[320];
+    for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);) {
+        if (allow_parameter(allowed, &parameter))
+            continue;
+        (void)snprintf(why, sizeof why,
+                       "this request does not support the query parameter '%.*s', or not with this "
+                       "value, so nothing was changed. Check its spelling, or leave it out",
+                       parameter.name_len < ALLOW_NAME_SHOWN ? (int)parameter.name_len
+                                                             : ALLOW_NAME_SHOWN,
+                       parameter.name);
+        return refuse(req, ST_BAD_REQUEST, why);
+    }
+    return true;
+}
+
+static bool check_s3_features(struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    struct parameter parameter;
+    for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
+        for (size_t i = 0; i < sizeof s3_features / sizeof s3_features[0]; i++)
+            if (allow_list_has(s3_features[i].names, &parameter) &&
+                !allow_list_has(ON_KEY, &parameter))
+                return refuse(req, ST_NOT_IMPLEMENTED, s3_features[i].why);
+    return true;
+}
+
+/* S3 clients say it in one of two places, or in both. */
+static bool has_own_chunks(const struct http_request *req)
+{
+    const char *digest = http_request_field(req, "x-amz-content-sha256");
+    const char *encoding = http_request_field(req, "Content-Encoding");
+    return (digest && strncmp(digest, "STREAMING-", strlen("STREAMING-")) == 0) ||
+           (encoding && strcasestr(encoding, "aws-chunked"));
+}
+
+static bool check_headers(struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    const char *ambiguous = allow_find_ambiguous(head);
+    char why[320];
+    if (ambiguous) {
+        (void)snprintf(why, sizeof why, ALLOW_AMBIGUOUS, ALLOW_NAME_SHOWN, ambiguous);
+        return refuse(req, ST_BAD_REQUEST, why);
+    }
+    if (http_request_field(req, "Content-Range") || http_request_field(req, "Range"))
+        return refuse(req, ST_BAD_REQUEST, /* RFC 9110, 14.5 */
+                      "a value can only be written whole, and this is a part of one "
+                      "(Content-Range or Range): send all of it (curl: without -C and -r)");
+    if (has_own_chunks(req))
+        return refuse(req, ST_NOT_IMPLEMENTED,
+                      "the body has a framing of its own (aws-chunked), which is not known here: "
+                      "send the value as it is (S3 clients: x-amz-content-sha256: "
+                      "UNSIGNED-PAYLOAD)");
+    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++) {
+        if (!allow_is_amz(at->name, strlen(at->name)) || allow_header("", at))
+            continue;
+        (void)snprintf(why, sizeof why,
+                       "the header '%.*s' is not supported on this port, so nothing was changed. "
+                       "Leave it out, or send S3 requests to the port of --s3",
+                       ALLOW_NAME_SHOWN, at->name);
+        return refuse(req, ST_NOT_IMPLEMENTED, why);
+    }
+    return true;
+}
+
+static bool check_put(struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    const char *type = http_head_field(head, "Content-Type");
+    const char *why = NULL;
+    struct digests *digests = NULL;
+    if (type && strlen(type) > META_TYPE_MAX)
+        return refuse(req, ST_FIELDS_TOO_LARGE,
+                      "the Content-Type is longer than 255 bytes, so it cannot be stored. Send a "
+                      "shorter one");
+    enum status st = http_head_has_body(head) ? digests_new(&digests, head, &why)
+                                              : digests_check_empty(head, &why);
+    digests_free(digests); /* put.c verifies the body. */
+    return !st || refuse(req, st, why);
+}
+
+bool supported_on_key(struct http_request *req)
+{
+    if (!check_s3_features(req))
+        return false;
+    switch (http_request_method(req)) {
+    case HTTP_PUT:
+        if (http_request_has_body(req) && http_request_has(req, "from"))
+            return refuse(req, ST_BAD_REQUEST,
+                          "a PUT with ?from= copies another key, so it cannot have a body. Send "
+                          "only one of the two");
+        return check_headers(req) && check_parameters(req, ON_KEY "from ") && check_put(req);
+    case HTTP_DELETE:
+    case HTTP_UNLINK:
+        return check_headers(req) && check_parameters(req, ON_KEY "unlink? ");
+    case HTTP_REBALANCE:
+        return check_parameters(req, ON_KEY);
+    default:
+        return true;
+    }
+}
+
+bool supported_on_admin(struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    if (head->method != HTTP_POST && head->method != HTTP_PUT)
+        return true;
+    for (size_t i = 0; i < sizeof admin_changes / sizeof admin_changes[0]; i++)
+        if (strlen(admin_changes[i].path) == head->path_len &&
+            !memcmp(admin_changes[i].path, head->path, head->path_len))
+            return check_parameters(req, admin_changes[i].parameters);
+    return true;
+}

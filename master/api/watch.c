@@ -1,0 +1,325 @@
+/*
+ * GET /prefix?watch[&since=N]: changes as server-sent events, as they become visible. The path:
+ *   watch_start        where to begin: behind since=, or Last-Event-ID, or now; too far back is
+ *                      refused
+ *   watch_pump         events that are there are sent, a piece at a time
+ *   watch_piece_sent   the piece has left: the next one
+ *   watch_woken        nothing was there, and now something is
+ *   watch_tick         nothing has come for a while: a heartbeat, which finds clients that are gone
+ *   watch_finish
+ *
+ * A reader that takes nothing keeps one piece in memory, and nothing else: what it has not seen
+ * stays in the ring, until it is dropped there; then the reader is told that it fell behind, and
+ * cut off.
+ *
+ * As soon as there are shards a watch is handed to shards/merged_watch.c, but for ?own. That reads
+ * a feed of each shard, GET /admin/events, which goes the path above.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/loop.h"
+#include "common/format/key.h"
+#include "common/http/http_server.h"
+#include "common/http/http_text.h"
+#include "master/api/flows.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/http/input.h"
+#include "master/index/changes.h"
+#include "master/shards/merge.h"
+#include "master/shards/merged_watch.h"
+
+enum watch_kind {
+    WATCH_STORE,
+    WATCH_OWN,
+    WATCH_FEED /* is counted apart: the watch that it is for counts at its master */
+};
+
+struct watch {
+    struct worker *worker;
+    struct http_request *req;
+    enum watch_kind kind;
+    struct changes_watcher watcher;
+    struct buf prefix;
+    struct buf text;  /* of the piece at hand */
+    struct buf event; /* of a feed's row */
+    struct loop_timer *timer;
+    bool yields; /* to other connections of the loop: there is more to look at */
+    bool last;   /* after the piece at hand it is over */
+};
+
+static void watch_pump(struct watch *watch);
+static void watch_piece_sent(void *arg, bool alive);
+static void watch_woken(void *arg);
+static void watch_tick(void *arg);
+static void watch_finish(struct watch *watch, bool whole);
+static void watch_free(struct watch *watch);
+
+/* --- where to begin --- */
+
+/* A browser that connects again sends the same URL, and tells in Last-Event-ID how far it has come.
+ */
+static enum status parse(struct watch *watch, struct watch_id *since)
+{
+    size_t len;
+    char text[WATCH_ID_TEXT];
+    const char *query = http_request_query(watch->req, &len);
+    const char *last = http_request_field(watch->req, "Last-Event-ID");
+    long n = key_query(query, len, "since", text, sizeof text);
+    if ((last || n != -1) && (n == -2 || !watch_id_parse(since, last ? last : text)))
+        return ST_BAD_REQUEST;
+    if (since->last)
+        watch->watcher.seen = since->places[0].seen;
+    enum status st = watch->kind == WATCH_FEED ? input_text(watch->req, "prefix", &watch->prefix)
+                                               : input_prefix(watch->req, &watch->prefix);
+    watch->watcher.prefix = buf_text(&watch->prefix);
+    watch->watcher.prefix_len = watch->prefix.len;
+    return st;
+}
+
+/* What the ring has: with it a client that missed something can list what is there, and watch from
+ * `sequence` on. */
+static void add_range(const struct watch *watch, struct buf *out)
+{
+    uint64_t oldest;
+    uint64_t newest;
+    changes_range(watch->worker->master->changes, &oldest, &newest);
+    buf_addf(out, "{\"oldest\":%" PRIu64 ",\"sequence\":%" PRIu64 "}", oldest, newest);
+}
+
+static void send_text(struct watch *watch)
+{
+    if (buf_ok(&watch->text))
+        http_reply_piece(watch->req, buf_text(&watch->text), watch->text.len, watch_piece_sent,
+                         watch);
+    else
+        watch_finish(watch, false);
+}
+
+/* Without an `event` it is the feed's last. */
+static void add_row(struct watch *watch, const char *mark, size_t mark_len, const char *event)
+{
+    char seen[24];
+    (void)snprintf(seen, sizeof seen, "%" PRIu64, watch->watcher.seen);
+    entry_add_op(&watch->text, seen, mark, mark_len, event, event ? strlen(event) : 0);
+}
+
+static void add_comment(struct watch *watch, const char *text)
+{
+    if (watch->kind == WATCH_FEED)
+        add_row(watch, "", 0, "");
+    else
+        buf_addf(&watch->text, ": %s\nid: %" PRIu64 "\n\n", text, watch->watcher.seen);
+}
+
+static bool is_of_shards(const struct watch *watch)
+{
+    return watch->kind == WATCH_STORE && shards_active(watch->worker->master->shards);
+}
+
+static bool admit(struct master *master, enum watch_kind kind)
+{
+    if (kind != WATCH_FEED)
+        return changes_admit(master->changes, master->config->max_watchers);
+    if (atomic_fetch_add(&master->feeds, 1) < master->config->max_connections / 2)
+        return true;
+    atomic_fetch_sub(&master->feeds, 1);
+    return false;
+}
+
+static void start(struct worker *worker, struct http_request *req, enum watch_kind kind)
+{
+    struct watch_id since = {.last = 0};
+    struct changes *changes = worker->master->changes;
+    uint64_t oldest;
+    uint64_t newest;
+    struct watch *watch = calloc(1, sizeof *watch);
+    if (watch)
+        watch->timer = loop_timer_new(worker->loop, watch_tick, watch);
+    if (!watch || !watch->timer) {
+        free(watch);
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    changes_range(changes, &oldest, &newest);
+    watch->worker = worker;
+    watch->req = req;
+    watch->kind = kind;
+    watch->watcher.seen = newest;
+    watch->watcher.wake = watch_woken;
+    watch->watcher.arg = watch;
+    watch->watcher.loop = worker->loop;
+    enum status st = parse(watch, &since);
+    bool of_shards = is_of_shards(watch);
+    if (!st && !of_shards && since.last && (since.last > 1 || !since.count))
+        st = ST_BAD_REQUEST;
+    if (st) {
+        const char *form = of_shards ? "since= is the id of an event" : "since= is a number";
+        http_reply_status(req, st, st == ST_BAD_REQUEST ? form : NULL);
+        watch_free(watch);
+    } else if (!of_shards && (watch->watcher.seen < oldest || watch->watcher.seen > newest)) {
+        add_range(watch, &watch->text);
+        buf_addc(&watch->text, '\n');
+        http_text_reply(req, 410, HTTP_TEXT_JSON, &watch->text);
+        watch_free(watch);
+    } else if (!admit(worker->master, kind)) {
+        http_reply_status(req, ST_BUSY, "as many watches as may be are open");
+        watch_free(watch);
+    } else if (of_shards) {
+        follow_start(worker, req, &watch->prefix, since.last ? &since : NULL, false);
+        watch_free(watch);
+    } else {
+        http_reply_field(req, "Content-Type",
+                         kind == WATCH_FEED ? MERGE_ROWS : "text/event-stream");
+        http_reply_field(req, "Cache-Control", "no-store");
+        http_reply_fieldf(req, "Larder-Sequence", "%" PRIu64, watch->watcher.seen);
+        http_reply_start(req, 200);
+        add_comment(watch, "watching");
+        watch->last = http_request_method(req) == HTTP_HEAD;
+        send_text(watch);
+    }
+}
+
+void watch_start(struct worker *worker, struct http_request *req)
+{
+    start(worker, req, http_request_has(req, "own") ? WATCH_OWN : WATCH_STORE);
+}
+
+void watch_feed(struct worker *worker, struct http_request *req)
+{
+    if (http_request_has(req, "range"))
+        follow_range(worker, req);
+    else
+        start(worker, req, WATCH_FEED);
+}
+
+/* --- events --- */
+
+static void add_event(struct buf *out, const struct changes_item *item, bool numbered)
+{
+    buf_addf(out, "event: %s\ndata: {\"key\":\"", changes_event_text(item->event));
+    key_encode(out, item->key, item->key_len);
+    buf_addc(out, '"');
+    if (numbered)
+        buf_addf(out, ",\"sequence\":%" PRIu64, item->sequence);
+    if (item->has_size)
+        buf_addf(out, ",\"size\":%" PRIu64, item->size);
+    if (*item->md5)
+        buf_addf(out, ",\"md5\":\"%s\"", item->md5);
+}
+
+static bool add_item(void *arg, const struct changes_item *item)
+{
+    struct watch *watch = arg;
+    if (item->event == CHANGES_MARK) {
+        if (watch->kind == WATCH_FEED)
+            add_row(watch, item->key, item->key_len, "");
+    } else if (watch->kind == WATCH_FEED) {
+        buf_clear(&watch->event);
+        add_event(&watch->event, item, false);
+        watch->text.failed |= !buf_ok(&watch->event);
+        add_row(watch, "", 0, buf_text(&watch->event));
+    } else {
+        buf_addf(&watch->text, "id: %" PRIu64 "\n", item->sequence);
+        add_event(&watch->text, item, true);
+        buf_adds(&watch->text, "}\n\n");
+    }
+    return watch->text.len < WATCH_PIECE;
+}
+
+static bool has_left(struct shards *shards)
+{
+    const struct shard_map *map = shards_hold(shards);
+    bool left = map->self && (map->leaves == map->self ? shard_map_has_given(map)
+                                                       : !shard_map_find(map, map->self));
+    shards_release(shards);
+    return left;
+}
+
+static void watch_pump(struct watch *watch)
+{
+    struct changes *changes = watch->worker->master->changes;
+    bool more;
+    buf_clear(&watch->text);
+    uint64_t seen = watch->watcher.seen;
+    bool feeds = watch->kind == WATCH_FEED;
+    bool left = feeds && has_left(watch->worker->master->shards); /* then the ring has all */
+    enum status st = changes_read(changes, &watch->watcher, add_item, watch, &more);
+    if (is_of_shards(watch)) { /* asked after the reading, which may have passed marks */
+        const struct watch_id since = {.last = 1, .count = 1, .places = {{1, seen}}};
+        follow_start(watch->worker, watch->req, &watch->prefix, &since, true);
+        watch_free(watch);
+    } else if (feeds && (st || (!more && (left || changes_stopped(changes))))) {
+        add_row(watch, "", 0, left && !st ? NULL : ""); /* who is behind asks again, and is told */
+        watch->last = true;
+        send_text(watch);
+    } else if (st == ST_GONE) { /* what it missed is not in the ring any more */
+        buf_clear(&watch->text);
+        buf_adds(&watch->text, "event: behind\ndata: ");
+        add_range(watch, &watch->text);
+        buf_adds(&watch->text, "\n\n");
+        watch->last = true;
+        send_text(watch);
+    } else if (watch->text.len || !buf_ok(&watch->text)) {
+        send_text(watch);
+    } else if (changes_stopped(changes)) {
+        watch_finish(watch, true);
+    } else {
+        watch->yields = more || !changes_wait(changes, &watch->watcher);
+        loop_timer_set(watch->timer, watch->yields ? 0 : WATCH_HEARTBEAT_MS);
+    }
+}
+
+static void watch_piece_sent(void *arg, bool alive)
+{
+    struct watch *watch = arg;
+    if (alive && !watch->last)
+        watch_pump(watch);
+    else
+        watch_finish(watch, alive);
+}
+
+static void watch_woken(void *arg)
+{
+    struct watch *watch = arg;
+    loop_timer_clear(watch->timer);
+    watch_pump(watch);
+}
+
+static void watch_tick(void *arg)
+{
+    struct watch *watch = arg;
+    if (watch->yields) {
+        watch_pump(watch);
+        return;
+    }
+    if (!changes_cancel(watch->worker->master->changes, &watch->watcher))
+        return; /* watch_woken() is under way */
+    buf_clear(&watch->text);
+    /* The id has a client that sees few of the events not fall behind meanwhile. */
+    add_comment(watch, "heartbeat");
+    send_text(watch);
+}
+
+static void watch_finish(struct watch *watch, bool whole)
+{
+    http_reply_end(watch->req, whole);
+    if (watch->kind == WATCH_FEED)
+        atomic_fetch_sub(&watch->worker->master->feeds, 1);
+    else
+        changes_leave(watch->worker->master->changes);
+    watch_free(watch);
+}
+
+static void watch_free(struct watch *watch)
+{
+    loop_timer_free(watch->timer);
+    buf_free(&watch->prefix);
+    buf_free(&watch->text);
+    buf_free(&watch->event);
+    free(watch);
+}

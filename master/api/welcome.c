@@ -1,0 +1,44 @@
+#include "master/api/welcome.h"
+
+#include <string.h>
+
+#include "common/http/http_request.h"
+
+/* With an icon of its own: a browser would ask for the key /favicon.ico. */
+static const char page[] =
+    "<!doctype html>\n"
+    "<html lang=en>\n"
+    "<meta charset=utf-8>\n"
+    "<meta name=viewport content='width=device-width, initial-scale=1'>\n"
+    "<meta name=color-scheme content='light dark'>\n"
+    "<link rel=icon href='data:,'>\n"
+    "<title>larder</title>\n"
+    "<style>\n"
+    "body { font: 1rem/1.5 system-ui, sans-serif; max-width: 38rem; margin: 3rem auto;\n"
+    "       padding: 0 1rem }\n"
+    "pre { background: #8882; padding: .8rem; border-radius: .4rem; white-space: pre-wrap }\n"
+    "</style>\n"
+    "<h1>This is a larder</h1>\n"
+    "<p>larder is a blob store. You have reached its master, where programs put and get values\n"
+    "by HTTP.\n"
+    "<p>To see how the store is doing and to browse its keys, run this on your machine:\n"
+    "<pre>larder console --master <var>URL</var></pre>\n"
+    "<p><var>URL</var> is the address of this page. Then open the address that it prints.\n"
+    "<p><a href='admin/ready'>Is the store ready?</a> In a terminal, <code>larder status</code>\n"
+    "says more, and <code>larder help</code> lists all commands.\n"
+    "</html>\n";
+
+bool welcome_answer(struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    if (head->path_len != 1 || head->path[0] != '/' || head->query_len ||
+        (head->method != HTTP_GET && head->method != HTTP_HEAD))
+        return false;
+    const char *accept = http_request_field(req, "Accept");
+    if (!accept || !strcasestr(accept, "text/html"))
+        return false;
+    http_reply_field(req, "Content-Type", "text/html; charset=utf-8");
+    http_reply_field(req, "Vary", "Accept");
+    http_reply(req, 200, page, sizeof page - 1);
+    return true;
+}

@@ -1,0 +1,72 @@
+#include "master/http/cors.h"
+
+#include <string.h>
+
+#include "common/format/origin.h"
+#include "common/http/http_request.h"
+#include "master/config.h"
+
+/* Browsers take "*" literally if a request has credentials, so the headers are also named. */
+#define EXPOSED                                                                                    \
+    "*, Accept-Ranges, Content-Disposition, Content-Encoding, Content-MD5, Content-Range, ETag, "  \
+    "Location, Retry-After, Larder-Request-Id, Larder-Sequence, x-amz-request-id, "                \
+    "x-amz-mp-parts-count, x-amz-checksum-type, x-amz-checksum-crc32, x-amz-checksum-crc32c, "     \
+    "x-amz-checksum-crc64nvme, x-amz-checksum-sha1, x-amz-checksum-sha256"
+
+/* The origins in the configuration are normalized already. */
+static bool is_listed(const struct config *config, const char *origin)
+{
+    for (size_t i = 0; i < config->cors.count; i++)
+        if (!strcmp(config->cors.items[i], origin))
+            return true;
+    return false;
+}
+
+/* Returns whether --cors names the origin, as opposed to allowing it with "*". */
+static bool is_named(const struct config *config, const char *origin)
+{
+    char normal[ORIGIN_SIZE];
+    return !origin_normalize(origin, normal) && is_listed(config, normal);
+}
+
+const char *cors_origin(const struct config *config, const struct http_request *req)
+{
+    const char *origin = config->cors.count ? http_request_field(req, "Origin") : NULL;
+    return origin && (is_listed(config, "*") || is_named(config, origin)) ? origin : NULL;
+}
+
+void cors_expose(const struct config *config, struct http_request *req, const char *name)
+{
+    const char *origin = config->cors.count ? http_request_field(req, "Origin") : NULL;
+    if (origin && is_named(config, origin))
+        http_reply_field(req, "Access-Control-Expose-Headers", name);
+}
+
+bool cors_answer(const struct config *config, struct http_request *req)
+{
+    if (!config->cors.count)
+        return false;
+    const char *origin = cors_origin(config, req);
+    const char *fields = http_request_field(req, "Access-Control-Request-Headers");
+    http_reply_field(req, "Vary", "Origin");
+    if (origin) {
+        http_reply_field(req, "Access-Control-Allow-Origin", origin);
+        bool named = is_named(config, origin);
+        http_reply_field(req, "Access-Control-Expose-Headers", named ? EXPOSED : "*");
+        /* With "*", any site could act with the credentials that a browser has remembered. */
+        if (named)
+            http_reply_field(req, "Access-Control-Allow-Credentials", "true");
+    }
+    if (http_request_method(req) != HTTP_OPTIONS)
+        return false;
+    if (!origin) {
+        http_reply_status(req, ST_FORBIDDEN, "the page's origin is not among those of --cors");
+        return true;
+    }
+    http_reply_field(req, "Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, UNLINK");
+    if (fields)
+        http_reply_field(req, "Access-Control-Allow-Headers", fields);
+    http_reply_field(req, "Access-Control-Max-Age", "600");
+    http_reply(req, 200, NULL, 0);
+    return true;
+}

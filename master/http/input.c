@@ -1,0 +1,122 @@
+#include "master/http/input.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/format/key.h"
+#include "common/http/http_server.h"
+
+enum { TEXT_MAX = 4096 };
+
+bool input_lists(const char *list, const char *item, size_t len)
+{
+    while (*list) {
+        size_t part = strcspn(list, ",");
+        if (part == len && memcmp(list, item, len) == 0)
+            return true;
+        list += part + (list[part] == ',');
+    }
+    return false;
+}
+
+/* strtoull() alone would take white space and a sign. */
+bool input_is_number(const char *text, uint64_t *number)
+{
+    char *end;
+    *number = strtoull(text, &end, 10);
+    return *text >= '0' && *text <= '9' && !*end;
+}
+
+bool input_number(const struct http_request *req, const char *name, uint64_t *number)
+{
+    char text[24];
+    size_t len;
+    const char *query = http_request_query(req, &len);
+    long n = key_query(query, len, name, text, sizeof text);
+    return n == 0 || n == -1 || (n > 0 && input_is_number(text, number));
+}
+
+enum status input_text(const struct http_request *req, const char *name, struct buf *out)
+{
+    char text[TEXT_MAX + 1];
+    size_t len;
+    const char *query = http_request_query(req, &len);
+    long n = key_query(query, len, name, text, sizeof text);
+    if (n == -2)
+        return ST_BAD_REQUEST;
+    buf_add(out, text, n > 0 ? (size_t)n : 0);
+    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+}
+
+bool input_key(const struct http_request *req, const char *name, struct key *key)
+{
+    char text[1 + KEY_ROOM] = "/";
+    size_t len;
+    const char *query = http_request_query(req, &len);
+    long n = key_query(query, len, name, text + 1, KEY_ROOM);
+    size_t skip = text[1] == '/';
+    return n > 0 && !key_from_bytes(key, text + skip, (size_t)n + 1 - skip) &&
+           strncmp(key->bytes, "/admin/", 7) != 0;
+}
+
+enum status input_prefix(const struct http_request *req, struct buf *out)
+{
+    char text[KEY_ROOM];
+    size_t len;
+    const char *path = http_request_path(req, &len);
+    long n = key_decode(text, sizeof text, path, len);
+    if (n < 0 || memchr(text, 0, (size_t)n))
+        return ST_BAD_REQUEST;
+    buf_add(out, text, (size_t)n);
+    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+}
+
+/* --- bodies --- */
+
+struct body {
+    struct worker *worker;
+    struct http_request *req;
+    size_t most;
+    bool too_long;
+    struct buf text;
+    input_reader *read;
+    int what;
+};
+
+/* What is too long is read to its end all the same, so that the answer can be. */
+static size_t body_data(void *arg, const char *data, size_t len)
+{
+    struct body *body = arg;
+    body->too_long = body->too_long || len > body->most - body->text.len;
+    if (!body->too_long)
+        buf_add(&body->text, data, len);
+    return len;
+}
+
+static void body_ended(void *arg, enum status st)
+{
+    struct body *body = arg;
+    if (!st && body->too_long)
+        st = ST_TOO_LARGE;
+    if (!st && !buf_ok(&body->text))
+        st = ST_NO_MEMORY;
+    body->read(body->worker, body->req, st, &body->text, body->what);
+    buf_free(&body->text);
+    free(body);
+}
+
+void input_body(struct worker *worker, struct http_request *req, size_t most, input_reader *read,
+                int what, const char *expected)
+{
+    static const struct http_body_sink sink = {body_data, body_ended};
+    bool has_body = http_request_has_body(req);
+    struct body *body = has_body ? calloc(1, sizeof *body) : NULL;
+    if (!body) {
+        http_reply_status(req, has_body ? ST_NO_MEMORY : ST_LENGTH_REQUIRED,
+                          has_body ? NULL : expected);
+        return;
+    }
+    *body = (struct body){.worker = worker, .req = req, .most = most, .read = read, .what = what};
+    http_request_read_body(req, &sink, body);
+}

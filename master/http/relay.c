@@ -1,0 +1,221 @@
+/*
+ * The path: relay_start → relay_found: conditions and range are judged by what the index knows, so
+ * a HEAD asks no volume → relay_data: the answer begins with the first bytes that a volume sends →
+ * relay_ended.
+ */
+#include "master/http/relay.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/format/stored_headers.h"
+#include "common/http/conditions.h"
+#include "common/http/http_request.h"
+#include "master/api/flows.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/http/cors.h"
+#include "master/http/sandbox.h"
+#include "master/objects/reader.h"
+#include "master/objects/stored.h"
+#include "master/shards/map/shards.h"
+#include "master/shards/route.h"
+
+enum { TRIES = 3 }; /* with a key that is replaced under the reader's hands */
+
+struct relay {
+    struct worker *worker;
+    struct http_request *req;
+    const struct relay_door *door;
+    void *arg;
+    struct stored value;
+    char etag[META_ETAG];
+    int status;
+    uint64_t offset, length;
+    struct http_source *source;
+    unsigned tries;
+    bool started; /* the answer */
+    bool full;    /* the client has not taken the last piece yet */
+};
+
+static void relay_found(void *arg, enum status st);
+
+static void relay_end(struct relay *relay, enum status st)
+{
+    if (relay->started)
+        http_reply_end(relay->req, !st);
+    relay->door->over(relay->arg, relay->started ? ST_OK : st);
+    reader_free(relay->source);
+    stored_free(&relay->value);
+    free(relay);
+}
+
+static enum status start_answer(struct relay *relay)
+{
+    struct http_request *req = relay->req;
+    const struct meta *meta = &relay->value.meta;
+    struct buf lines = BUF_INIT;
+    char date[DATE_SIZE];
+    size_t len;
+    if (!kept_fields_find(meta->fields, "Content-Type", &len))
+        buf_adds(&lines, "Content-Type: " META_TYPE_USUAL "\n");
+    buf_adds(&lines, meta->fields);
+    relay->started = buf_ok(&lines);
+    if (relay->started) {
+        date_format((time_t)(meta->time_ms / 1000), date);
+        http_reply_field(req, "ETag", relay->etag);
+        http_reply_field(req, "Last-Modified", date);
+        http_reply_field(req, "Accept-Ranges", "bytes");
+        if (relay->status == 206)
+            http_reply_fieldf(req, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
+                              relay->offset, relay->offset + relay->length - 1, meta->size);
+        sandbox_response(relay->worker->master, req, lines.data, relay->door->asks_for_password);
+        relay->door->describe(relay->arg, &relay->value, lines.data, relay->status);
+        http_reply_start_length(req, relay->status, relay->length);
+    }
+    buf_free(&lines);
+    return relay->started ? ST_OK : ST_NO_MEMORY;
+}
+
+static void relay_drained(void *arg, bool alive)
+{
+    struct relay *relay = arg;
+    relay->full = false;
+    if (alive)
+        relay->source->resume(relay->source);
+    else
+        relay_end(relay, ST_CLOSED);
+}
+
+static size_t relay_data(void *arg, const char *data, size_t len)
+{
+    struct relay *relay = arg;
+    if (relay->full)
+        return 0;
+    if (!relay->started && start_answer(relay)) {
+        relay_end(relay, ST_NO_MEMORY);
+        return len;
+    }
+    size_t sent = http_reply_piece_now(relay->req, data, len, relay_drained, relay);
+    relay->full = sent < len;
+    return sent;
+}
+
+static void relay_ended(void *arg, enum status st)
+{
+    struct relay *relay = arg;
+    if (relay->started || ++relay->tries == TRIES ||
+        !stored_may_be_outdated(relay->worker->master, &relay->value)) {
+        relay_end(relay, st);
+        return;
+    }
+    reader_free(relay->source);
+    relay->source = NULL;
+    stored_find(relay->worker, &relay->value, relay_found, relay);
+}
+
+static enum status plan(struct relay *relay)
+{
+    const struct meta *meta = &relay->value.meta;
+    struct conditions conditions = conditions_of(http_request_head(relay->req));
+    enum status st =
+        relay->door->narrow ? relay->door->narrow(relay->arg, &relay->value, &conditions) : ST_OK;
+    if (st)
+        return st;
+    meta_etag(meta, relay->value.rec.md5, relay->etag);
+    relay->offset = 0;
+    relay->length = meta->size;
+    relay->status = conditions_status(&conditions, relay->etag, (time_t)(meta->time_ms / 1000),
+                                      meta->size, &relay->offset, &relay->length);
+    if (relay->status == 416)
+        http_reply_fieldf(relay->req, "Content-Range", "bytes */%" PRIu64, meta->size);
+    return relay->status == 416 ? ST_RANGE : relay->status == 412 ? ST_CONDITION : ST_OK;
+}
+
+static void relay_found(void *arg, enum status st)
+{
+    static const struct http_body_sink sink = {relay_data, relay_ended};
+    struct relay *relay = arg;
+    if (!st)
+        st = plan(relay);
+    if (st || relay->status == 304 || !relay->length ||
+        http_request_method(relay->req) == HTTP_HEAD) {
+        relay_end(relay, st ? st : start_answer(relay));
+        return;
+    }
+    relay->source = reader_new(&(struct reader_spec){.worker = relay->worker,
+                                                     .request = http_request_id(relay->req),
+                                                     .value = &relay->value,
+                                                     .offset = relay->offset,
+                                                     .length = relay->length});
+    if (relay->source)
+        relay->source->read(relay->source, &sink, relay);
+    else
+        relay_end(relay, ST_NO_MEMORY);
+}
+
+void relay_start(struct worker *worker, struct http_request *req, const struct key *key,
+                 const struct relay_door *door, void *arg)
+{
+    struct relay *relay = malloc(sizeof *relay);
+    if (!relay) {
+        door->over(arg, ST_NO_MEMORY);
+        return;
+    }
+    *relay =
+        (struct relay){.worker = worker, .req = req, .door = door, .arg = arg, .value.key = *key};
+    stored_find(worker, &relay->value, relay_found, relay);
+}
+
+/* --- the plain API's door --- */
+
+struct plain {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+};
+
+/* A browser would have to be let in by the volumes, too. */
+bool relay_is_wanted(const struct config *config, const struct http_request *req)
+{
+    return (config->relay && !http_request_has(req, "redirect") &&
+            !http_request_has(req, "avoid")) ||
+           http_request_has(req, "relay") || cors_origin(config, req);
+}
+
+static void plain_describe(void *arg, const struct stored *value, char *lines, int status)
+{
+    struct http_request *req = ((struct plain *)arg)->req;
+    if (status == 200 && value->rec.md5[0])
+        http_reply_field(req, "Content-MD5", value->rec.md5);
+    for (const char *name, *text; kept_fields_next(&lines, &name, &text);)
+        if (kept_fields_has(name) || !strcmp(name, "Content-Type"))
+            http_reply_field(req, name, text);
+}
+
+static void plain_over(void *arg, enum status st)
+{
+    struct plain *plain = arg;
+    char why[SHARDS_WHY];
+    if (st == ST_LAGGING)
+        http_reply_status(plain->req, st, shards_why_untrusted(plain->worker->master->shards, why));
+    else if (st == ST_NOT_FOUND && plain->worker->master->config->fallback_url[0])
+        route_by_key(plain->worker, plain->req, &plain->key, get_start);
+    else if (st)
+        http_reply_status(plain->req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+    free(plain);
+}
+
+void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    static const struct relay_door door = {
+        .describe = plain_describe, .over = plain_over, .asks_for_password = true};
+    struct plain *plain = malloc(sizeof *plain);
+    if (!plain) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *plain = (struct plain){worker, req, *key};
+    relay_start(worker, req, key, &door, plain);
+}

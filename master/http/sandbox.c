@@ -1,0 +1,78 @@
+#include "master/http/sandbox.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "common/format/stored_headers.h"
+#include "common/http/http_request.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/http/cors.h"
+
+/* Without allow-same-origin, the page runs in an origin of its own that matches no other. */
+#define POLICY                                                                                     \
+    "sandbox allow-scripts allow-forms allow-modals allow-downloads allow-popups "                 \
+    "allow-popups-to-escape-sandbox allow-pointer-lock"
+
+static bool has_password(const struct http_request *req)
+{
+    const char *authorization = http_request_field(req, "Authorization");
+    return authorization && strncasecmp(authorization, "Basic", strlen("Basic")) == 0;
+}
+
+/* Browsers cannot play media or show a PDF in a sandbox, and run no scripts of this origin in them.
+ * In a list of types the last one counts, and any XML type can contain scripts. */
+static bool is_passive(const char *lines)
+{
+    static const char *const prefixes[] = {"video/", "audio/", "application/pdf"};
+    size_t len;
+    const char *type = kept_fields_find(lines, "Content-Type", &len);
+    if (!type || memchr(type, ',', len) || memchr(type, '+', len))
+        return false;
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
+        if (strncasecmp(type, prefixes[i], strlen(prefixes[i])) == 0)
+            return true;
+    return false;
+}
+
+/* A sandboxed page has the origin "null", so it needs CORS even for its own scripts, fonts and
+ * data. It gets that only for objects that anonymous users may read. */
+static void allow_public_read(const struct master *master, struct http_request *req)
+{
+    const char *origin = http_request_field(req, "Origin");
+    if (!master->config->cors.count)
+        http_reply_field(req, "Vary", "Origin");
+    if (origin && !strcmp(origin, "null") && !cors_origin(master->config, req) &&
+        !http_request_field(req, "Authorization"))
+        http_reply_field(req, "Access-Control-Allow-Origin", origin);
+}
+
+void sandbox_response(const struct master *master, struct http_request *req, const char *lines,
+                      bool asks_for_password)
+{
+    bool asks = asks_for_password && http_request_is_private(req);
+    if (!master->credentials || !(asks || has_password(req)))
+        return;
+    http_reply_field(req, "X-Content-Type-Options", "nosniff");
+    if (!asks || !is_passive(lines)) /* an S3 request can override the stored type */
+        http_reply_field(req, "Content-Security-Policy", POLICY);
+    if (asks)
+        allow_public_read(master, req);
+}
+
+/* A browser asks for permission (CORS preflight) before it sends any other method that changes
+ * something. */
+bool sandbox_is_forged(const struct master *master, const struct http_request *req)
+{
+    const char *origin = http_request_field(req, "Origin");
+    const char *host = http_request_field(req, "Host");
+    const char *site = http_request_field(req, "Sec-Fetch-Site");
+    if (http_request_method(req) != HTTP_POST || !origin || !has_password(req))
+        return false;
+    if (site && !strcmp(site, "same-origin"))
+        return false;
+    const char *authority = strstr(origin, "://");
+    if (!authority)
+        return true;
+    return !cors_origin(master->config, req) && !(host && !strcasecmp(authority + 3, host));
+}

@@ -1,0 +1,310 @@
+/*
+ * The path: catalog_start → read_page (pool): records and metadata are read side by side →
+ * complete: what the index lacks is asked of the volumes, some keys at a time → `done`.
+ * With shards each of them does that for /admin/catalog: merge_pages → take_row → merged → `done`.
+ */
+#include "master/objects/catalog.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "master/context.h"
+#include "master/index/index_cursor.h"
+#include "master/objects/stored.h"
+#include "master/shards/map/shards.h"
+
+enum { ASKED_AT_ONCE = 32 };
+
+static void describe(struct catalog_entry *entry, const struct meta *meta, const char *md5)
+{
+    entry->kind = CATALOG_VALUE;
+    entry->size = meta->size;
+    entry->time_ms = meta->time_ms;
+    memcpy(entry->md5, md5, strlen(md5) + 1);
+    meta_etag(meta, md5, entry->etag);
+}
+
+/* When `names` grows no more. */
+static void name_entries(struct catalog *page)
+{
+    const char *name = page->names.data;
+    if (!buf_ok(&page->names) || !buf_ok(&page->next))
+        page->st = ST_NO_MEMORY;
+    for (size_t i = 0; i < page->count && !page->st; name += page->entries[i++].len + 1)
+        page->entries[i].key = name;
+}
+
+/* NULL: the page is full, and the next one begins there. */
+static struct catalog_entry *add_entry(struct catalog *page, const char *key, size_t len,
+                                       bool folder)
+{
+    if (page->count == page->limit) {
+        buf_add(&page->next, key, len);
+        return NULL;
+    }
+    buf_add(&page->names, key, len);
+    buf_addc(&page->names, 0);
+    page->entries[page->count] =
+        (struct catalog_entry){.kind = folder ? CATALOG_FOLDER : CATALOG_NAME, .len = len};
+    return &page->entries[page->count++];
+}
+
+static void clear(struct catalog *page)
+{
+    page->count = page->asked = 0;
+    page->st = ST_OK;
+    buf_clear(&page->names);
+    buf_clear(&page->next);
+    buf_clear(&page->why);
+}
+
+/* --- on the pool --- */
+
+struct scan {
+    struct catalog *page;
+    struct index_cursor keys, metas;
+    struct buf sought;
+};
+
+/* The two have the same keys, as a rule: so the next one is tried before any is sought. */
+static void look_up(struct scan *scan, struct catalog_entry *entry, const struct record_view *view)
+{
+    struct index_cursor *at = &scan->metas;
+    struct buf *key = &scan->sought;
+    struct meta meta;
+    buf_truncate(key, 0);
+    buf_adds(key, INDEX_META);
+    buf_add(key, scan->keys.key, scan->keys.key_len);
+    if (!index_cursor_seek(at, key) || at->key_len != key->len ||
+        memcmp(at->key, key->data, key->len) != 0)
+        return;
+    if (meta_look(&meta, at->value, view->generation, view->md5))
+        describe(entry, &meta, view->md5);
+    (void)!index_cursor_next(at);
+}
+
+/* To the first key that does not begin as the present one does, with `len` bytes. */
+static bool pass_over(struct scan *scan, size_t len)
+{
+    const char *key = scan->keys.key;
+    while ((unsigned char)key[len - 1] == 0xff)
+        len--;
+    buf_truncate(&scan->sought, 0);
+    buf_add(&scan->sought, key, len - 1);
+    buf_addc(&scan->sought, (char)((unsigned char)key[len - 1] + 1));
+    return buf_ok(&scan->sought) && index_cursor_seek(&scan->keys, &scan->sought);
+}
+
+/* The length of the folder that the key is in; 0: none. */
+static size_t folder_of(const struct catalog *page, const char *key, size_t len)
+{
+    const struct buf *mark = &page->delimiter;
+    size_t skipped = page->prefix.len + page->tail;
+    const char *at = mark->len && len > skipped
+                         ? memmem(key + page->prefix.len, len - skipped, mark->data, mark->len)
+                         : NULL;
+    return at ? (size_t)(at - key) + mark->len : 0;
+}
+
+/* Takes the key where the cursor is, and moves on. False: the page ends. */
+static bool take(struct scan *scan)
+{
+    struct catalog *page = scan->page;
+    struct index_cursor *at = &scan->keys;
+    struct record_view view;
+    if (key_is_own(at->key, at->key_len) && !page->own)
+        return pass_over(scan, strlen(KEY_OWN));
+    if ((page->st = record_look(&view, at->value, at->value_len)))
+        return false;
+    if (view.state != KEY_LIVE || at->key_len < page->prefix.len + page->tail)
+        return index_cursor_next(at);
+    size_t folder = folder_of(page, at->key, at->key_len);
+    if (folder && page->start.len > folder && !memcmp(page->start.data, at->key, folder))
+        return pass_over(scan, folder); /* it is before the start, though this key is not */
+    struct catalog_entry *entry = add_entry(page, at->key, folder ? folder : at->key_len, folder);
+    if (!entry)
+        return false;
+    if (!folder && !page->names_only)
+        look_up(scan, entry, &view);
+    return folder ? pass_over(scan, folder) : index_cursor_next(at);
+}
+
+static void read_page(void *arg)
+{
+    struct catalog *page = arg;
+    struct index *index = page->worker->master->index;
+    struct scan scan = {.page = page};
+    buf_addf(&scan.sought, INDEX_META "%s", buf_text(&page->prefix));
+    index_cursor_begin(&scan.keys, index, buf_text(&page->prefix), page->prefix.len, &page->start);
+    index_cursor_begin(&scan.metas, index, buf_text(&scan.sought), scan.sought.len, NULL);
+    if (!page->delimiter.len) {
+        index_cursor_expect(&scan.keys, page->limit);
+        index_cursor_expect(&scan.metas, page->limit);
+    }
+    for (bool more = index_cursor_next(&scan.keys); more;)
+        more = take(&scan);
+    enum status keys = index_cursor_end(&scan.keys), metas = index_cursor_end(&scan.metas);
+    if (keys || metas)
+        page->st = keys ? keys : metas;
+    if (!buf_ok(&scan.sought))
+        page->st = ST_NO_MEMORY;
+    buf_free(&scan.sought);
+    name_entries(page);
+}
+
+/* --- of all shards: a row has "SIZE TIME MD5,ETAG" of a value, "/" of a folder, or nothing --- */
+
+enum { ROW_MAX = 48 + MD5_HEX + META_ETAG };
+
+void catalog_add_rows(const struct catalog *page, struct buf *rows)
+{
+    for (const struct catalog_entry *at = page->entries; at < page->entries + page->count; at++) {
+        char text[ROW_MAX] = {at->kind == CATALOG_FOLDER ? '/' : 0};
+        if (at->kind == CATALOG_VALUE)
+            (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %s,%s", at->size,
+                           at->time_ms, at->md5, at->etag);
+        entry_add_op(rows, "", at->key, at->len, text, strlen(text));
+    }
+    merge_end_rows(rows, &page->next);
+}
+
+static bool take_row(void *arg, const struct entry_op *row)
+{
+    char text[ROW_MAX];
+    (void)snprintf(text, sizeof text, "%.*s", (int)row->value_len, row->value);
+    const char *comma = strchr(text, ',');
+    struct catalog_entry *entry = add_entry(arg, row->key, row->key_len, *text == '/');
+    if (entry && comma &&
+        sscanf(text, "%" SCNu64 " %" SCNu64 " %32[^,]", &entry->size, &entry->time_ms,
+               entry->md5) >= 2) {
+        entry->kind = CATALOG_VALUE;
+        (void)snprintf(entry->etag, sizeof entry->etag, "%s", comma + 1);
+    }
+    return entry != NULL;
+}
+
+static void finish(void *arg, enum status st, const char *why)
+{
+    struct catalog *page = arg;
+    page->st = st;
+    if (why)
+        buf_adds(&page->why, why);
+    name_entries(page);
+    page->done(page->arg, page->st);
+}
+
+/* False where this index alone answers. */
+static bool merge_pages(struct catalog *page)
+{
+    struct buf path = BUF_INIT;
+    if (page->here || !shards_active(page->worker->master->shards))
+        return false;
+    buf_addf(&path, "/admin/catalog?tail=%zu%s%s", page->tail, page->names_only ? "&names" : "",
+             page->own ? "&hidden" : "");
+    merge_add_key(&path, "prefix", &page->prefix);
+    if (page->prefix.len + page->delimiter.len <= KEY_ROOM) /* else it is in no key */
+        merge_add_key(&path, "delimiter", &page->delimiter);
+    clear(page);
+    page->merge = (struct merge){.start = &page->start,
+                                 .expected = page->limit,
+                                 .take = take_row,
+                                 .done = finish,
+                                 .arg = page};
+    merge_start(&page->merge, page->worker, &path);
+    return true;
+}
+
+/* --- on the loop --- */
+
+struct question {
+    struct catalog *page;
+    struct catalog_entry *entry;
+    struct stored value;
+};
+
+static void complete(void *arg);
+
+static void answered(void *arg, enum status st)
+{
+    struct question *question = arg;
+    struct catalog *page = question->page;
+    if (!st) {
+        describe(question->entry, &question->value.meta, question->value.rec.md5);
+    } else if (st == ST_LAGGING && !page->st) {
+        char text[SHARDS_WHY];
+        const char *why = shards_why_untrusted(page->worker->master->shards, text);
+        page->st = st;
+        buf_adds(&page->why, why ? why : status_text(st));
+    } else if (st != ST_NOT_FOUND && !page->st) {
+        page->st = st;
+        buf_adds(&page->why, "only its volumes know the size of ");
+        key_encode(&page->why, question->entry->key, question->entry->len);
+        buf_adds(&page->why, ", and none tells it: see 'larder status', or delete the key");
+    }
+    stored_free(&question->value);
+    free(question);
+    page->asking--;
+    loop_later(page->worker->loop, &page->turn);
+}
+
+static void complete(void *arg)
+{
+    struct catalog *page = arg;
+    while (!page->names_only && !page->st && page->asked < page->count &&
+           page->asking < ASKED_AT_ONCE) {
+        struct catalog_entry *entry = &page->entries[page->asked++];
+        if (entry->kind != CATALOG_NAME)
+            continue;
+        struct question *question = calloc(1, sizeof *question);
+        if (!question) {
+            page->st = ST_NO_MEMORY;
+            break;
+        }
+        question->page = page;
+        question->entry = entry;
+        page->asking++;
+        if (key_from_bytes(&question->value.key, entry->key, entry->len))
+            answered(question,
+                     ST_NOT_FOUND); /* minikeyvalue's, and none that a client could name */
+        else
+            stored_find(page->worker, &question->value, answered, question);
+    }
+    if (page->asking)
+        return;
+    loop_later_clear(page->worker->loop, &page->turn);
+    if (!merge_pages(page)) /* the store may have got its second shard meanwhile */
+        page->done(page->arg, page->st);
+}
+
+void catalog_start(struct catalog *page, struct worker *worker,
+                   void (*done)(void *arg, enum status st), void *arg)
+{
+    page->worker = worker;
+    page->done = done;
+    page->arg = arg;
+    page->job =
+        (struct pool_job){.run = read_page, .done = complete, .arg = page, .loop = worker->loop};
+    page->turn = (struct loop_later){.fn = complete, .arg = page};
+    clear(page);
+    free(page->entries);
+    page->entries = malloc((page->limit + 1) * sizeof *page->entries);
+    if (!page->entries || !buf_ok(&page->prefix) || !buf_ok(&page->start) ||
+        !buf_ok(&page->delimiter))
+        done(arg, ST_NO_MEMORY);
+    else if (!merge_pages(page))
+        shards_submit_list(worker, &page->job, finish);
+}
+
+void catalog_free(struct catalog *page)
+{
+    buf_free(&page->prefix);
+    buf_free(&page->start);
+    buf_free(&page->delimiter);
+    buf_free(&page->names);
+    buf_free(&page->next);
+    buf_free(&page->why);
+    free(page->entries);
+    *page = (struct catalog){.count = 0};
+}

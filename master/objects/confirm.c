@@ -1,0 +1,252 @@
+/*
+ * Each replica's directory is listed in turn. A HEAD would not do, because the file of a replaced
+ * object stays for a while beside the newer version, and that of an unlinked object stays for good.
+ * A newer version of a key with a long or unusual name is in another directory, which is listed
+ * first. A HEAD is only used for a server that does not list directories.
+ *
+ * Volumes cannot be asked for the tombstone of one key, so a disk's whole list is read. That is
+ * only done if some replicas are gone and others remain.
+ */
+#include "master/objects/confirm.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/format/name.h"
+#include "common/http/http_client.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/objects/stored.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/reach.h"
+
+enum { ANSWER_MS = 5000 };
+
+enum step { LIST_NEWER, LIST_OWN, HEAD_OWN };
+
+struct confirmation {
+    struct worker *worker;
+    struct stored object;
+    struct buf own;   /* the path of the object's file */
+    struct buf newer; /* the path that a newer version would have, up to its generation */
+    struct buf path;  /* begins with the directory that is being listed */
+    size_t directory_len;
+    const char *place; /* the replica that is being checked */
+    enum step step;
+    uint64_t tried, asking, holding, unreadable; /* bits for the places of the record */
+    uint64_t emptied; /* places that lack the replica, and whose tombstones are still to be read */
+    bool restored;    /* the index was a restored one when the check began */
+    bool missing;     /* a replica is gone */
+    bool changed;     /* a replica was unlinked or replaced */
+    confirm_done *done;
+    void *arg;
+};
+
+static void finish(struct confirmation *check, enum status st)
+{
+    check->done(check->arg, st, check->holding);
+    stored_free(&check->object);
+    buf_free(&check->own);
+    buf_free(&check->newer);
+    buf_free(&check->path);
+    free(check);
+}
+
+/* If only some replicas are missing, they may have been moved or lost, or the object may have been
+ * deleted without leaving a tombstone there. A restored index serves the object anyway, because
+ * the operator chose to restore it. An index that turned out to be outdated does not. */
+static enum status judge(const struct confirmation *check)
+{
+    if (check->restored &&
+        (check->changed ||
+         (check->missing && (!check->holding || index_outdated(check->worker->master->index)))))
+        return ST_LAGGING;
+    return check->holding ? ST_OK : ST_UNAVAILABLE;
+}
+
+static void read_entry(struct confirmation *check, const struct json *entry)
+{
+    const struct stored *object = &check->object;
+    const char *name = json_text(json_member(entry, "name"));
+    const char *md5 = json_text(json_member(entry, "md5"));
+    struct key key;
+    uint64_t generation;
+    enum naming naming;
+    buf_truncate(&check->path, check->directory_len);
+    buf_adds(&check->path, name ? name : "");
+    /* A long name may be cut into directories in the middle of its generation. */
+    if (strncmp(buf_text(&check->path), check->newer.data, check->newer.len) == 0 &&
+        check->path.data[check->path.len - 1] == '-' &&
+        strcmp(check->path.data, check->own.data) > 0)
+        check->changed = true;
+    if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) ||
+        strcmp(key.bytes, object->key.bytes) != 0 || generation < object->rec.generation)
+        return;
+    if (generation > object->rec.generation || json_bool(json_member(entry, "unlinked"), false) ||
+        (md5 && *md5 && *object->rec.md5 && strcmp(md5, object->rec.md5) != 0))
+        check->changed = true;
+    else if (check->step == LIST_OWN && json_bool(json_member(entry, "unreadable"), false))
+        check->unreadable |= check->asking;
+    else if (check->step == LIST_OWN)
+        check->holding |= check->asking;
+}
+
+static size_t directory_len(const struct buf *path)
+{
+    return (size_t)(strrchr(path->data, '/') + 1 - path->data);
+}
+
+static bool covers_object(struct confirmation *check, const struct json *tombstone)
+{
+    const char *path = json_text(json_member(tombstone, "path"));
+    struct key key;
+    uint64_t generation;
+    enum naming naming;
+    buf_clear(&check->path);
+    buf_addf(&check->path, "/%s", path ? path : "");
+    return !name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) &&
+           strcmp(key.bytes, check->object.key.bytes) == 0 &&
+           (uint64_t)json_int(json_member(tombstone, "generation"), 0) >=
+               check->object.rec.generation;
+}
+
+static void ask_for_tombstones(struct confirmation *check);
+
+static void tombstones_listed(void *arg, struct http_call *call, enum status st)
+{
+    struct confirmation *check = arg;
+    size_t len = 0;
+    const char *body = !st && http_call_status(call) == 200 ? http_call_body(call, &len) : NULL;
+    struct json *json = body ? json_parse_names(body, len, NULL) : NULL;
+    const struct json *list = json_member(json, "tombstones");
+    /* A list that cannot be read may hold the tombstone. */
+    check->changed = !list && (st || http_call_status(call) != 404);
+    for (size_t i = 0; i < json_count(list) && !check->changed; i++)
+        check->changed = covers_object(check, json_item(list, i)) || !buf_ok(&check->path);
+    json_free(json);
+    ask_for_tombstones(check);
+}
+
+static void ask_for_tombstones(struct confirmation *check)
+{
+    const struct http_call_spec spec = {
+        .method = "GET", .done = tombstones_listed, .arg = check, .timeout_ms = ANSWER_MS};
+    if (!check->restored || !check->emptied || judge(check)) {
+        finish(check, judge(check));
+        return;
+    }
+    const char *place = check->object.rec.places[__builtin_ctzll(check->emptied)];
+    check->emptied &= check->emptied - 1;
+    const char *disk = strrchr(place, '/');
+    if (!disk || !disks_number(disk + 1))
+        disk = place + strlen(place);
+    char volume[VOLUME_NAME_MAX + 1];
+    (void)snprintf(volume, sizeof volume, "%.*s", (int)(disk - place), place);
+    buf_clear(&check->path);
+    buf_addf(&check->path, "/admin/tombstones?place=%s", *disk ? disk : "/");
+    if (!buf_ok(&check->path) || !reach_call(check->worker, volume, buf_text(&check->path), &spec))
+        finish(check, ST_NO_MEMORY);
+}
+
+static void ask(struct confirmation *check, enum step step);
+
+static void ask_next(struct confirmation *check)
+{
+    uint64_t before = check->tried;
+    size_t len = directory_len(&check->own);
+    bool same =
+        len == directory_len(&check->newer) && !memcmp(check->own.data, check->newer.data, len);
+    check->place = stored_next_place(check->worker, &check->object, false, &check->tried);
+    check->asking = check->tried ^ before;
+    if (!check->place)
+        ask_for_tombstones(check);
+    else
+        ask(check, same ? LIST_OWN : LIST_NEWER);
+}
+
+static void listed(void *arg, struct http_call *call, enum status st)
+{
+    struct confirmation *check = arg;
+    size_t len = 0;
+    int status = st ? 0 : http_call_status(call);
+    const char *body = status == 200 ? http_call_body(call, &len) : NULL;
+    struct json *listing = body ? json_parse_names(body, len, NULL) : NULL;
+    bool known = listing || status == 404;
+    bool cannot_list = !known && (status == 200 || status == 403 || status == 405);
+    for (size_t i = 0; i < json_count(listing); i++)
+        read_entry(check, json_item(listing, i));
+    json_free(listing);
+    if (!buf_ok(&check->path)) {
+        finish(check, ST_NO_MEMORY);
+    } else if (cannot_list && check->restored && index_outdated(check->worker->master->index)) {
+        finish(check, ST_LAGGING);
+    } else if (cannot_list) {
+        ask(check, HEAD_OWN);
+    } else if (known && check->step == LIST_NEWER) {
+        ask(check, LIST_OWN);
+    } else {
+        if (known && !((check->holding | check->unreadable) & check->asking)) {
+            check->missing = true;
+            if (volumes_kind(check->worker->master->volumes, check->place) == VOLUME_LARDER)
+                check->emptied |= check->asking;
+        }
+        ask_next(check);
+    }
+}
+
+static void headed(void *arg, struct http_call *call, enum status st)
+{
+    struct confirmation *check = arg;
+    int status = st ? 0 : http_call_status(call);
+    if (status == 200)
+        check->holding |= check->asking;
+    else if (status == 404)
+        check->missing = true;
+    ask_next(check);
+}
+
+static void ask(struct confirmation *check, enum step step)
+{
+    bool head = step == HEAD_OWN;
+    const struct http_call_spec spec = {.method = head ? "HEAD" : "GET",
+                                        .done = head ? headed : listed,
+                                        .arg = check,
+                                        .timeout_ms = ANSWER_MS};
+    const struct buf *file = step == LIST_NEWER ? &check->newer : &check->own;
+    check->step = step;
+    check->directory_len = directory_len(file);
+    buf_clear(&check->path);
+    buf_add(&check->path, file->data, check->directory_len);
+    buf_adds(&check->path, head ? file->data + check->directory_len : "?meta");
+    if (!buf_ok(&check->path) ||
+        !reach_call(check->worker, check->place, buf_text(&check->path), &spec))
+        finish(check, ST_NO_MEMORY);
+}
+
+void confirm_start(struct worker *worker, const struct key *key, confirm_done *done, void *arg)
+{
+    struct confirmation *check = malloc(sizeof *check);
+    if (!check) {
+        done(arg, ST_NO_MEMORY, 0);
+        return;
+    }
+    *check = (struct confirmation){.worker = worker, .object.key = *key, .done = done, .arg = arg};
+    check->restored = index_restored(worker->master->index);
+    struct record *rec = &check->object.rec;
+    enum status st = index_get(worker->master->index, key, rec);
+    if (!st && rec->state != KEY_LIVE)
+        st = ST_NOT_FOUND;
+    if (!st)
+        st = name_path(&check->own, key, rec->generation, rec->naming);
+    if (!st)
+        st = name_path(&check->newer, key, loop_wall_ms(), NAMING_LARDER);
+    if (st) {
+        finish(check, st == ST_NOT_FOUND ? ST_LAGGING : st);
+        return;
+    }
+    buf_truncate(&check->newer, strcspn(check->newer.data, ".") + 1);
+    ask_next(check);
+}

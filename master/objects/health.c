@@ -1,0 +1,698 @@
+/*
+ * A verdict: findings in their order, and its words. Each look_at_…() asks one part of the master,
+ * and adds what it finds. What refuses a PUT is asked here as the PUT itself meets it, so that the
+ * two agree.
+ */
+#include "master/objects/health.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "master/cluster/cluster.h"
+#include "master/cluster/etcd.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/repair/census.h"
+#include "master/shards/view.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/layout.h"
+#include "master/volumes/volumes_state.h"
+
+void verdict_add(struct verdict *verdict, enum verdict_effect effect, const char *advice,
+                 const char *format, ...)
+{
+    va_list values;
+    bool full = verdict->count == VERDICT_FINDINGS;
+    if (full && verdict->list[VERDICT_FINDINGS - 1].effect >= effect)
+        return;
+    size_t at = full ? VERDICT_FINDINGS - 1 : verdict->count++;
+    for (; at > 0 && verdict->list[at - 1].effect < effect; at--)
+        verdict->list[at] = verdict->list[at - 1];
+    struct verdict_finding *finding = &verdict->list[at];
+    finding->effect = effect;
+    va_start(values, format);
+    (void)vsnprintf(finding->what, sizeof finding->what, format, values);
+    va_end(values);
+    (void)snprintf(finding->advice, sizeof finding->advice, "%s", advice ? advice : "");
+}
+
+enum verdict_effect verdict_effect(const struct verdict *verdict)
+{
+    return verdict->count ? verdict->list[0].effect : VERDICT_WELL;
+}
+
+bool verdict_is_ready(const struct verdict *verdict)
+{
+    return verdict_effect(verdict) < VERDICT_WRITES;
+}
+
+void verdict_sentence(const struct verdict *verdict, char text[VERDICT_TEXT])
+{
+    static const char *const beginnings[] = {
+        "ready",
+        "ready, but ",
+        "ready, but some keys cannot be read: ",
+        "ready, but some writes are refused: ",
+        "ready, but some reads and writes are refused: ",
+        "writes are refused: ",
+        "writes and reads are refused: ",
+    };
+    (void)snprintf(text, VERDICT_TEXT, "%s%s", beginnings[verdict_effect(verdict)],
+                   verdict->count ? verdict->list[0].what : "");
+}
+
+static void add_text(struct buf *out, const char *name, const char *text)
+{
+    buf_addf(out, "\"%s\":", name);
+    json_add_string(out, text, strlen(text));
+}
+
+static const char *const effects[] = {
+    "", "nothing", "some reads", "some writes", "some reads and writes", "writes", "all"};
+
+void verdict_json(const struct verdict *verdict, struct buf *out)
+{
+    char sentence[VERDICT_TEXT];
+    verdict_sentence(verdict, sentence);
+    buf_addf(out, "\"ready\":%s,", verdict_is_ready(verdict) ? "true" : "false");
+    add_text(out, "verdict", sentence);
+    buf_adds(out, ",\"problems\":[");
+    for (size_t i = 0; i < verdict->count; i++) {
+        const struct verdict_finding *finding = &verdict->list[i];
+        buf_adds(out, i ? ",\n{" : "\n{");
+        add_text(out, "problem", finding->what);
+        buf_addc(out, ',');
+        add_text(out, "advice", finding->advice);
+        buf_addf(out, ",\"refuses\":\"%s\"}", effects[finding->effect]);
+    }
+    buf_adds(out, "],\n");
+}
+
+void verdict_adopt(struct verdict *verdict, const struct json *problems, unsigned shard,
+                   const char *address)
+{
+    for (size_t i = 0; i < json_count(problems); i++) {
+        const struct json *problem = json_item(problems, i);
+        const char *what = json_text(json_member(problem, "problem"));
+        const char *refuses = json_text(json_member(problem, "refuses"));
+        bool news = what && refuses;
+        for (size_t n = 0; news && n < verdict->count; n++)
+            news = !strstr(verdict->list[n].what, what);
+        if (!news)
+            continue;
+        enum verdict_effect effect = VERDICT_CARE;
+        while (effect < VERDICT_ALL && strcmp(effects[effect], refuses) != 0)
+            effect++;
+        if (effect >= VERDICT_WRITES)
+            effect = effect == VERDICT_ALL ? VERDICT_SOME_KEYS : VERDICT_SOME_WRITES;
+        const char *advice = json_text(json_member(problem, "advice"));
+        if (advice && strstr(advice, "--lost")) /* this master has not found them so */
+            advice = "See that its machine reaches the volumes by these names (their --listen and "
+                     "--base)";
+        verdict_add(verdict, effect, advice, "shard %u (%s): %s", shard, address, what);
+    }
+}
+
+/* --- shards --- */
+
+/* A move stands still after so long without a batch: where it waits for a shard; where not. */
+enum { AWAITED_MS = 3000, STILL_MS = 60 * 1000 };
+
+static void look_at_shard(struct master *master, struct verdict *verdict)
+{
+    struct shard_view view;
+    char why[SHARDS_WHY];
+    if (!shards_view(master->shards, &view))
+        return;
+    if (!view.serves && !index_restored(master->index))
+        verdict_add(verdict, VERDICT_ALL, "Ask another master meanwhile", "%s",
+                    shards_why(master->shards, 0, why));
+    if (view.removed)
+        verdict_add(verdict, VERDICT_CARE,
+                    "Give clients and volumes another master, and stop this one",
+                    "this master has no keys: its shard %u was removed", view.name);
+    if (view.cramped)
+        verdict_add(verdict, VERDICT_CARE, "Make room there",
+                    "shard %u takes no keys: the disk of its index is nearly full", view.name);
+    if (view.wanted[0])
+        verdict_add(verdict, VERDICT_CARE,
+                    "Restart that shard's master, without options that differ",
+                    "shard %u runs with '%s', the first shard with '%s'", view.name, view.settings,
+                    view.wanted);
+    if (view.awaited && view.still_ms >= AWAITED_MS)
+        verdict_add(
+            verdict, VERDICT_CARE,
+            "It goes on by itself when that shard is up, and reaches the volumes (their --base) "
+            "and all masters (their --advertise). A new one that was sent no keys yet can be "
+            "removed",
+            "the move of keys waits for shard %u", view.awaited);
+    else if (view.still_ms >= STILL_MS)
+        verdict_add(verdict, VERDICT_CARE,
+                    "A long upload holds it up until it ends; else that master's log says why",
+                    "the move of keys from shard %u has stood still for over a minute", view.name);
+}
+
+static void look_at_other_shards(struct master *master, struct verdict *verdict)
+{
+    struct shard_view view;
+    char why[SHARDS_WHY];
+    if (shards_view(master->shards, &view) && view.away)
+        verdict_add(verdict, view.away < view.count ? VERDICT_SOME_KEYS : VERDICT_ALL, NULL, "%s",
+                    shards_why(master->shards, view.first_away, why));
+}
+
+/* --- the index, and other masters --- */
+
+static void look_at_backup(struct master *master, struct verdict *verdict)
+{
+    if (!index_restored(master->index))
+        return;
+    if (shards_are_unknown(master->shards))
+        verdict_add(verdict, VERDICT_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
+    else
+        verdict_add(verdict, shards_active(master->shards) ? VERDICT_ALL : VERDICT_WRITES,
+                    "Where a newer index is left, restart the master that has the old one on that; "
+                    "else run 'larder verify --repair', which brings the two together",
+                    "the index was restored from a backup or is an older copy, %s",
+                    shards_active(master->shards)
+                        ? "and may not be what the volumes have"
+                        : "so only objects that have not changed since then can be read, and lists "
+                          "are incomplete or refused");
+}
+
+/* `partial` is the effect of the doubts that leave the index readable. */
+static void look_at_doubt(enum index_doubt doubt, enum verdict_effect partial,
+                          struct verdict *verdict)
+{
+    const char *advice;
+    const char *cause = shards_explain_doubt(doubt, &advice);
+    if (cause)
+        verdict_add(verdict, doubt < DOUBT_ASKING ? partial : VERDICT_ALL, advice, "%s", cause);
+}
+
+/* Another master may write where this one does not: then it is sent all changes. */
+static void look_at_cluster(struct master *master, struct verdict *verdict)
+{
+    struct cluster *cluster = master->cluster;
+    enum status st = cluster_ready(cluster);
+    char trouble[ETCD_TROUBLE_MAX];
+    const char *empty = st ? cluster_why_void(cluster) : NULL;
+    bool silent = st && !cluster_hears_etcd(cluster);
+    enum verdict_effect unusable = master->config->stale_reads ? VERDICT_WRITES : VERDICT_ALL;
+    if (empty)
+        verdict_add(verdict, VERDICT_ALL, "Ask another master", "%s", empty);
+    else if (etcd_is_emptied())
+        verdict_add(verdict, unusable, ETCD_EMPTIED_ADVICE, ETCD_EMPTIED);
+    else if (silent)
+        verdict_add(verdict, unusable,
+                    "Look whether a majority of etcd's nodes is up. GETs with ?stale are answered "
+                    "meanwhile",
+                    "%s", etcd_trouble(trouble) ? trouble : "etcd has not answered lately");
+    else if (st == ST_LAGGING)
+        verdict_add(verdict, VERDICT_WRITES, "Wait for it, or ask another master",
+                    "this master has not caught up with the log in etcd yet");
+    else if (st)
+        verdict_add(verdict, VERDICT_WRITES,
+                    "Wait for it: another master takes over within --session-ttl", "%s",
+                    etcd_trouble(trouble) ? trouble : "no master writes just now");
+}
+
+/* True where the disk has what a change needs (index_commit.c asks the same). */
+static bool index_has_room(struct master *master, struct verdict *verdict)
+{
+    struct statvfs is;
+    const char *path = index_path(master->index);
+    uint64_t reserve = master->config->reserve_bytes;
+    if (statvfs(path, &is) || (uint64_t)is.f_bavail * is.f_frsize >= reserve)
+        return true;
+    verdict_add(verdict, master_may_write(master) ? VERDICT_WRITES : VERDICT_CARE,
+                "Make room on that disk; writes go on by themselves then",
+                "the disk of the index, %s, has less than %" PRIu64 " MiB left (--reserve)", path,
+                reserve >> 20);
+    return false;
+}
+
+/* For want of room a write fails only as long as there is none: on the index' disk, which is looked
+ * at, or, of several masters, in etcd. */
+static void look_at_index(struct master *master, struct verdict *verdict)
+{
+    enum status st = index_health(master->index);
+    uint64_t damaged = index_damaged(master->index);
+    bool room = index_has_room(master, verdict);
+    char trouble[ETCD_TROUBLE_MAX];
+    if (room && st == ST_NO_SPACE && master->cluster)
+        verdict_add(verdict, VERDICT_WRITES,
+                    "Make room in it: etcdctl compact, etcdctl defrag, etcdctl alarm disarm", "%s",
+                    etcd_trouble(trouble) ? trouble : "etcd is out of space");
+    else if (room && st && st != ST_NO_SPACE)
+        verdict_add(verdict, VERDICT_WRITES, "The master's log has the error",
+                    "the index in %s cannot be written: %s", index_path(master->index),
+                    status_text(st));
+    if (damaged)
+        verdict_add(verdict, VERDICT_SOME_READS,
+                    "The master's log names them; see larder-recovery(7)",
+                    "the index has damaged records (%" PRIu64 ")", damaged);
+}
+
+/* --- volumes: what they mean for a PUT ---
+ *
+ * Its key decides on which disk of each volume it would stand, so a volume of which some disks take
+ * nothing counts for some keys, and not for others. */
+
+/* Volumes and disks are grouped by their state, or by one of two more specific reasons. */
+enum { NAMES_MAX = 4, STALLED = VOLUME_FOREIGN + 1, GIVEN_UP, STATES };
+
+/* What is said is cut where it gets longer, as a finding is. */
+typedef char phrase[VERDICT_TEXT / 2];
+
+static void append(phrase text, const char *format, ...) PRINTF_LIKE(2, 3);
+static void append(phrase text, const char *format, ...)
+{
+    size_t len = strlen(text);
+    va_list values;
+    va_start(values, format);
+    (void)vsnprintf(text + len, sizeof(phrase) - len, format, values);
+    va_end(values);
+}
+
+/* Those in one state, by name. */
+struct group {
+    size_t count;
+    phrase names;
+};
+
+struct tally {
+    size_t members, readable;
+    bool settling; /* see volumes_settling() */
+    size_t whole;  /* volumes that take a value whichever its key is, */
+    size_t part;   /* and those where that depends on the disk */
+    struct group volumes[STATES];
+    struct group disks[STATES];
+    struct group replaced;    /* disks and volumes that are unswept (disks.h) */
+    struct group plain;       /* volumes with disks that keep no attributes */
+    struct group quarantines; /* … and with values that were set aside */
+    uint64_t quarantined;     /* such values */
+    phrase foreign;           /* why one is not of this store, where that is known */
+};
+
+static const struct {
+    int state;
+    const char *text;
+    const char *advice;      /* NULL: nothing is wrong */
+    const char *disk_advice; /* replaces `advice` if only single disks are affected; may be NULL */
+} reasons[] = {
+    {VOLUME_DOWN, "down",
+     "Start it again; where it is gone for good, 'larder remove-volume --lost HOST:PORT' has its "
+     "copies made anew",
+     "Mount the disk again, or follow 'Replace a failed disk' in larder-volume(8). To give up only "
+     "that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
+     "HOST:PORT/svXX'"},
+    {STALLED, "stalled because syncs do not complete",
+     "Check the disk and the kernel log on that machine. The disk is used again automatically when "
+     "syncs complete",
+     NULL},
+    {VOLUME_FOREIGN, "not of this store",
+     "Look at what answers there; see 'Replaced' in larder-volume(8)", NULL},
+    {VOLUME_READ_ONLY, "read-only",
+     "The volume's log says why; mount or replace the disk, and start the volume again", NULL},
+    {VOLUME_FULL, "full", "Add a volume with 'larder add-volume HOST:PORT', or make room", NULL},
+    {VOLUME_DRAINING, "being drained", NULL, NULL},
+    {GIVEN_UP, "given up", NULL, NULL},
+};
+
+static void add_name(struct group *group, const char *volume, const char *disk)
+{
+    if (group->count++ < NAMES_MAX)
+        append(group->names, "%s%s%s%s", group->count > 1 ? ", " : "", volume, *disk ? "/" : "",
+               disk);
+    else if (group->count == NAMES_MAX + 1)
+        append(group->names, ", ...");
+}
+
+static int group_of(const struct volume *volume, const struct subvolume_report *disk)
+{
+    if (disks_is_given_up(volume, disk->name))
+        return GIVEN_UP;
+    return disk->stalled_ms && volume_readable(disk->state) ? STALLED : (int)disk->state;
+}
+
+/* Disks that it does not report are directories that the first value makes, where the volume's own
+ * is. */
+static void look_at_disks(struct tally *tally, const struct volumes *volumes,
+                          const struct volume *volume)
+{
+    enum volume_state own = VOLUME_UP;
+    enum volume_state worst = VOLUME_UP;
+    size_t reported = 0;
+    size_t closed = 0;
+    size_t holding = 0, stalling = 0; /* disks that hold objects, and those that are stalled */
+    for (size_t i = 0; i < volume->subvolume_count; i++) {
+        const struct subvolume_report *disk = &volume->subvolumes[i];
+        if (!*disk->name)
+            own = disk->state;
+        if (layout_holds_objects(volume, volumes->subvolumes, disk->name)) {
+            holding++;
+            stalling += group_of(volume, disk) == STALLED;
+        }
+        if (!layout_uses(volumes->subvolumes, disk->name))
+            continue;
+        reported++;
+        closed += !volume_writable(disk->state);
+        worst = disk->state > worst ? disk->state : worst;
+    }
+    if (reported < volumes->subvolumes && !volume_writable(own)) {
+        closed += volumes->subvolumes - reported;
+        worst = own > worst ? own : worst;
+    }
+    tally->whole += closed == 0;
+    tally->part += closed > 0 && closed < volumes->subvolumes;
+    bool stalled = stalling && stalling == holding;
+    /* This volume responds, so it is not called down even if all of its disks are. */
+    bool disks_down = worst == VOLUME_DOWN && own != VOLUME_DOWN;
+    if (stalled || (closed >= volumes->subvolumes && !disks_down)) {
+        add_name(&tally->volumes[stalled ? STALLED : (int)worst], volume->name, "");
+        return;
+    }
+    for (size_t i = 0; i < volume->subvolume_count; i++) {
+        const struct subvolume_report *disk = &volume->subvolumes[i];
+        if ((!volume_writable(disk->state) || disk->stalled_ms) &&
+            layout_uses(volumes->subvolumes, disk->name))
+            add_name(&tally->disks[group_of(volume, disk)], volume->name, disk->name);
+    }
+}
+
+/* What does no harm to writes. */
+static void look_at_values(struct tally *tally, const struct volume *volume)
+{
+    uint64_t quarantined = 0;
+    bool plain = false;
+    for (size_t i = 0; i < volume->subvolume_count; i++) {
+        quarantined += volume->subvolumes[i].quarantined;
+        plain = plain || volume->subvolumes[i].plain_files;
+    }
+    for (size_t i = 0; i < VOLUME_DISKS; i++) {
+        char disk[DISK_NAME];
+        if (!disks_is_unswept(volume, i))
+            continue;
+        add_name(&tally->replaced, volume->name, disks_name(i, disk));
+        if (i == 0) /* That stands for all of its disks. */
+            break;
+    }
+    tally->quarantined += quarantined;
+    if (quarantined)
+        add_name(&tally->quarantines, volume->name, "");
+    if (plain)
+        add_name(&tally->plain, volume->name, "");
+}
+
+/* What is said of a volume, with its name once. */
+static void tell_why(phrase text, const struct volume *volume)
+{
+    if (!strstr(volume->why, volume->name))
+        append(text, "%s: ", volume->name);
+    append(text, "%s", volume->why);
+}
+
+static void count_volumes(struct tally *tally, struct volumes *volumes)
+{
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volume->facts.removed)
+            continue;
+        enum volume_state state = volumes_state_of(volume, NULL);
+        tally->members++;
+        tally->readable += volume_readable(state);
+        look_at_values(tally, volume);
+        if (state == VOLUME_FOREIGN && *volume->why && !*tally->foreign)
+            tell_why(tally->foreign, volume);
+        if (volume_writable(state))
+            look_at_disks(tally, volumes, volume);
+        else
+            add_name(&tally->volumes[state], volume->name, "");
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
+/* ", 2 are down (a:1, b:1)" */
+static void tell_group(phrase text, const struct group *group, const char *what, const char *state)
+{
+    if (group->count)
+        append(text, "%s%zu%s %s %s (%s)", *text ? ", " : "", group->count, what,
+               group->count == 1 ? "is" : "are", state, group->names);
+}
+
+/* What is wrong; and what to do about the first of it, or NULL. Those that are drained are a reason
+ * only where there are too few others. */
+static const char *tell_reasons(const struct tally *tally, bool few, phrase text)
+{
+    const char *advice = NULL;
+    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+        const struct group *volumes = &tally->volumes[reasons[i].state];
+        const struct group *disks = &tally->disks[reasons[i].state];
+        if (!reasons[i].advice && !few)
+            continue;
+        tell_group(text, volumes, "", reasons[i].text);
+        tell_group(text, disks, disks->count == 1 ? " disk" : " disks", reasons[i].text);
+        if (!advice && !volumes->count && disks->count)
+            advice = reasons[i].disk_advice;
+        if (!advice && (volumes->count || disks->count))
+            advice = reasons[i].state == VOLUME_FOREIGN && *tally->foreign ? tally->foreign
+                                                                           : reasons[i].advice;
+    }
+    return advice;
+}
+
+static void judge(const struct tally *tally, unsigned replicas, unsigned least,
+                  struct verdict *verdict)
+{
+    static const char add[] = "Add a volume with 'larder add-volume HOST:PORT'";
+    static const char first[] =
+        "Add a volume with 'larder add-volume HOST:PORT'. If the store had volumes before, this is "
+        "not its index: is --db right? See larder-recovery(7)";
+    phrase text = "";
+    bool few = tally->whole < least;
+    const char *advice = tell_reasons(tally, few, text);
+    const char *plural = tally->members == 1 ? "" : "s";
+    if (tally->settling)
+        verdict_add(verdict, VERDICT_WRITES, "Wait a moment",
+                    "not every volume was asked yet how it is, or has had its disks claimed");
+    else if (tally->members < least)
+        verdict_add(verdict, VERDICT_WRITES, tally->members ? add : first,
+                    "a write needs %u volumes, and the store has %zu", least, tally->members);
+    else if (few)
+        verdict_add(verdict,
+                    !tally->readable                     ? VERDICT_ALL
+                    : tally->whole + tally->part < least ? VERDICT_WRITES
+                                                         : VERDICT_SOME_WRITES,
+                    advice ? advice : add, "of %zu volume%s, %s, and a write needs %u",
+                    tally->members, plural, text, least);
+    else if (*text)
+        verdict_add(verdict, VERDICT_CARE, advice, "of %zu volume%s, %s", tally->members, plural,
+                    text);
+    if (tally->members >= least && tally->members < replicas)
+        verdict_add(verdict, VERDICT_CARE, add,
+                    "%u copies are wanted, and the store has %zu volume%s", replicas,
+                    tally->members, plural);
+}
+
+#define REPAIR_ADVICE                                                                              \
+    "The master is copying the missing replicas; 'larder repair --wait' waits for that"
+
+static void judge_values(const struct tally *tally, struct verdict *verdict)
+{
+    if (tally->replaced.count)
+        verdict_add(verdict, VERDICT_CARE, REPAIR_ADVICE,
+                    "%s %s replaced or rolled back, so the replicas there count as missing",
+                    tally->replaced.names, tally->replaced.count == 1 ? "was" : "were");
+    if (tally->plain.count)
+        verdict_add(verdict, VERDICT_CARE,
+                    "Use a file system with user attributes for them, such as ext4 or XFS",
+                    "damage is not noticed on disks that keep no user attributes (%s)",
+                    tally->plain.names);
+    if (tally->quarantined)
+        verdict_add(verdict, VERDICT_CARE,
+                    "The master replaces each one if an intact replica exists. Check the disk: it "
+                    "may be failing. To clear this warning, delete the files in .larder/quarantine "
+                    "on that disk once the objects are repaired",
+                    "%" PRIu64 " damaged %s set aside (%s)", tally->quarantined,
+                    tally->quarantined == 1 ? "value was" : "values were",
+                    tally->quarantines.names);
+}
+
+/* What a volume or the master has to say of one, in its own words. */
+static void explain(struct volumes *volumes, struct verdict *verdict)
+{
+    size_t told = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count && told < NAMES_MAX; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volume->facts.removed || !*volume->why)
+            continue;
+        phrase why = "";
+        tell_why(why, volume);
+        verdict_add(verdict, VERDICT_CARE, NULL, "%s", why);
+        told++;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
+static void warn_of_layout(struct volumes *volumes, struct verdict *verdict)
+{
+    size_t told = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count && told < NAMES_MAX; i++) {
+        const struct volume *volume = volumes->list[i];
+        for (size_t j = 0; j < LAYOUT_WARNINGS && !volume->facts.removed; j++) {
+            const struct layout_warning *warning = &volume->warnings[j];
+            if (!*warning->text)
+                continue;
+            verdict_add(verdict, VERDICT_CARE, warning->advice, "%s", warning->text);
+            told++;
+        }
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
+void verdict_of_draining(struct volumes *volumes, unsigned replicas, struct verdict *verdict)
+{
+    size_t draining = 0;
+    size_t others = volumes_keeping(volumes);
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++)
+        draining += volumes->list[i]->facts.draining && !volumes->list[i]->facts.removed;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    if (draining && others < replicas)
+        verdict_add(verdict, VERDICT_CARE,
+                    "Add a volume with 'larder add-volume HOST:PORT'; 'larder drain --stop' takes "
+                    "the draining back",
+                    "what is drained cannot be emptied: %u copies need %u other volumes, and the "
+                    "store has %zu",
+                    replicas, replicas, others);
+}
+
+static void look_at_volumes(struct master *master, struct verdict *verdict)
+{
+    struct volumes *volumes = master->volumes;
+    unsigned replicas = master->config->replicas;
+    struct tally tally = {.settling = volumes_settling(volumes, replicas)};
+    enum index_doubt doubt = shards_doubt(master->shards);
+    count_volumes(&tally, volumes);
+    /* Without a quorum the master holds back writes to healthy volumes, so that cause is first. */
+    bool held = doubt == DOUBT_NO_QUORUM && tally.whole + tally.part == 0;
+    if (held)
+        look_at_doubt(doubt, VERDICT_WRITES, verdict);
+    judge(&tally, replicas, master->config->min_replicas, verdict);
+    verdict_of_draining(volumes, replicas, verdict);
+    explain(volumes, verdict);
+    judge_values(&tally, verdict);
+    warn_of_layout(volumes, verdict);
+    if (!held)
+        look_at_doubt(doubt, VERDICT_SOME_READS, verdict);
+}
+
+/* --- all of it --- */
+
+/* Returns true if a volume or disk is down, and has not been given up. */
+static bool any_is_down(struct volumes *volumes)
+{
+    bool down = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volume->facts.removed)
+            continue;
+        down = down || volume->state == VOLUME_DOWN;
+        for (size_t j = 0; j < volume->subvolume_count; j++)
+            down = down || group_of(volume, &volume->subvolumes[j]) == VOLUME_DOWN;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return down;
+}
+
+static void judge_copies(const struct census_count *count, const char *what, unsigned wanted,
+                         bool down, struct verdict *verdict)
+{
+    uint64_t below = census_below(count, wanted);
+    uint64_t none = count->copies[0];
+    if (none)
+        verdict_add(
+            verdict, VERDICT_SOME_READS,
+            count->doubtful && down ? "Bring back the volumes or disks that are down. The replicas "
+                                      "on the others may be missing, outdated or corrupt"
+            : count->doubtful
+                ? "Their replicas are missing or corrupt. If this remains after 'larder verify' "
+                  "and 'larder repair "
+                  "--wait', the objects were lost with a disk or corrupted: put the old disk back, "
+                  "or delete them; 'larder verify' lists them"
+                : "Bring back the volumes or disks that are down: no other has these values",
+            "%" PRIu64 " of %" PRIu64 " %s have no copy within reach", none, count->keys, what);
+    if (below > none)
+        verdict_add(verdict, VERDICT_CARE,
+                    count->reported > none
+                        ? "Replicas were found to be missing or corrupt; 'larder verify' lists "
+                          "them. Run 'larder repair --wait' to replace them. If an object has no "
+                          "MD5 and its replicas differ, upload it again"
+                    : count->doubtful >= below - none
+                        ? REPAIR_ADVICE
+                        : "Replicas on a volume or disk that is down are copied to other volumes "
+                          "after --down-after, or when it is given up. Each replica of an object "
+                          "needs a different volume",
+                    "%" PRIu64 " of %" PRIu64 " %s have fewer than %u copies within reach",
+                    below - none, count->keys, what, wanted);
+}
+
+/* A part of the keys tells as well how many copies are away as long as not all were counted. */
+void verdict_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
+                       struct verdict *verdict)
+{
+    bool down = any_is_down(volumes);
+    judge_copies(&census->count, "keys", wanted, down, verdict);
+    judge_copies(&census->own, "buckets and parts of uploads", wanted, down, verdict);
+}
+
+void verdict_of_master(struct master *master, struct verdict *verdict)
+{
+    verdict->count = 0;
+    look_at_backup(master, verdict);
+    look_at_cluster(master, verdict);
+    look_at_shard(master, verdict);
+    look_at_index(master, verdict);
+    struct shard_view view;
+    if (!shards_view(master->shards, &view) || !view.emptied)
+        look_at_volumes(master, verdict);
+    else
+        look_at_doubt(shards_doubt(master->shards), VERDICT_SOME_READS, verdict);
+}
+
+void verdict_look(struct master *master, struct verdict *verdict)
+{
+    struct census_report census;
+    census_look(master->census, &census);
+    verdict_of_master(master, verdict);
+    look_at_other_shards(master, verdict);
+    verdict_of_copies(master->volumes, &census, master->config->replicas, verdict);
+}
+
+const char *verdict_why(struct master *master, enum status st, char text[VERDICT_TEXT])
+{
+    struct verdict verdict;
+    if (status_http(st) < 500)
+        return NULL;
+    verdict_of_master(master, &verdict);
+    if (verdict_effect(&verdict) < VERDICT_SOME_WRITES)
+        return NULL;
+    const char *advice = verdict.list[0].advice;
+    verdict_sentence(&verdict, text);
+    size_t len = strlen(text);
+    if (*advice)
+        (void)snprintf(text + len, VERDICT_TEXT - len, ". %s", advice);
+    return text;
+}

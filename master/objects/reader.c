@@ -1,0 +1,305 @@
+/*
+ * The path: reader_read → turned → ask_next (a GET to a volume) → arrived: its bytes go to the sink
+ * → answered → turned: the next value, or the end.
+ *
+ * If a replica fails in the middle of an object, the rest is read from another one, provided that
+ * both volume servers verify every block before they send it (Larder-Verified). Older ones report a
+ * corrupt object only by closing the connection, after they have sent the corrupt bytes.
+ */
+#include "master/objects/reader.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/log.h"
+#include "common/base/md5.h"
+#include "common/http/http_batch_format.h"
+#include "common/http/http_client.h"
+#include "master/context.h"
+#include "master/objects/shard_client.h"
+#include "master/objects/stored.h"
+#include "master/repair/flag.h"
+#include "master/shards/map/shards.h"
+#include "master/volumes/volumes.h"
+
+enum {
+    WATCH_MS = 250,
+    STALL_MS = 30000,
+    /* A volume server reads all of an object that has no block checksums before it responds. */
+    VERIFIED_BYTES_PER_MS = 50 * 1000,
+    VERIFY_IN_BATCH_MS = 1000, /* a longer wait would hold up the connection of a batch */
+    VERIFY_MAX_MS = 5 * 60 * 1000
+};
+
+struct reader {
+    struct http_source source;
+    struct reader_spec spec;
+    const struct http_body_sink *sink;
+    void *arg;
+    struct loop_timer *timer; /* calls turned() */
+    /* Of the value that is being read: */
+    struct http_call *call;
+    const char *place;
+    uint64_t tried;    /* its places */
+    size_t absent;     /* those that responded with 404 */
+    uint64_t received; /* of spec.length */
+    struct md5 *md5;   /* of those, with spec.next */
+    uint64_t left;     /* of all values */
+    struct buf rest;   /* what came in while the sink was full */
+    size_t rest_used;
+    enum status md5_error; /* set if the MD5 could not be computed; the copy is not to blame */
+    bool responded;        /* the current call has delivered bytes */
+    bool declined;         /* its replica may be intact, but cannot continue a read */
+    bool resumable;        /* all bytes received so far are known to be intact */
+    bool in_sink, freed;   /* from within the sink: it is to go when that has returned */
+};
+
+void reader_free(struct http_source *source)
+{
+    struct reader *reader = (struct reader *)source;
+    if (!reader)
+        return;
+    reader->freed = true;
+    if (reader->in_sink)
+        return;
+    if (reader->call)
+        http_call_cancel(reader->call);
+    loop_timer_free(reader->timer);
+    md5_free(reader->md5);
+    buf_free(&reader->rest);
+    free(reader);
+}
+
+static size_t pass_on(struct reader *reader, const char *data, size_t len)
+{
+    reader->in_sink = true;
+    size_t taken = reader->sink->data(reader->arg, data, len);
+    reader->in_sink = false;
+    return taken;
+}
+
+static bool is_whole(const struct reader *reader)
+{
+    return !reader->received && reader->spec.length == reader->spec.value->meta.size;
+}
+
+static bool is_wanted(const struct reader *reader, const struct http_call *call)
+{
+    const char *length = http_call_field(call, "Content-Length");
+    return http_call_status(call) == (is_whole(reader) ? 200 : 206) && length &&
+           strtoull(length, NULL, 10) == reader->spec.length - reader->received &&
+           stored_is_answered(reader->spec.value, call);
+}
+
+/* An object made of several others gets its own MD5, which would hide a corrupt source from every
+ * later check, and nginx volumes do not verify what they send. Returns false if these bytes
+ * complete a corrupt object, or if the MD5 cannot be computed. */
+static bool is_sound(struct reader *reader, const char *data, size_t len)
+{
+    unsigned char digest[MD5_SIZE];
+    char hex[MD5_HEX + 1];
+    if (!reader->received) {
+        md5_free(reader->md5);
+        reader->md5 = md5_new();
+    }
+    if (!reader->md5) {
+        reader->md5_error = ST_NO_MEMORY;
+        return false;
+    }
+    md5_update(reader->md5, data, len);
+    if (reader->received + len < reader->spec.length)
+        return true;
+    reader->md5_error = md5_finish(reader->md5, digest);
+    if (reader->md5_error)
+        return false;
+    md5_hex(digest, hex);
+    return !strcmp(hex, reader->spec.value->rec.md5);
+}
+
+static bool arrived(void *arg, const char *data, size_t len)
+{
+    struct reader *reader = arg;
+    if (!reader->responded) {
+        bool verified = http_call_field(reader->call, "Larder-Verified") != NULL;
+        if (!is_wanted(reader, reader->call))
+            return false;
+        reader->declined = reader->received && !verified;
+        if (reader->declined)
+            return false;
+        reader->responded = true;
+        reader->resumable = verified && reader->spec.value->rec.md5[0];
+    }
+    if (reader->spec.next && !is_sound(reader, data, len)) {
+        reader->resumable = false;
+        return false;
+    }
+    reader->received += len;
+    reader->left -= len;
+    size_t taken = reader->rest.len ? 0 : pass_on(reader, data, len);
+    if (taken < len)
+        buf_add(&reader->rest, data + taken, len - taken);
+    else
+        http_call_resume(reader->call);
+    return !reader->freed && buf_ok(&reader->rest);
+}
+
+static void turned(void *arg);
+
+static void report_failure(const struct reader *reader, int http, enum status st)
+{
+    const struct reader_spec *spec = &reader->spec;
+    const struct master *master = spec->worker->master;
+    unsigned shard = shards_other(master->shards, &spec->value->key);
+    if (!shard && stored_may_be_outdated(master, spec->value))
+        return;
+    log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
+              spec->request, reader->place, http, reader->received,
+              st && st != ST_CLOSED ? status_text(st) : "it has not got the value");
+    if (st == ST_UNAVAILABLE)
+        volumes_failed(master->volumes, reader->place);
+    else if (http && http < 500 && shard)
+        foreign_suspect(spec->worker, shard, &spec->value->key);
+    else if (http && http < 500 && master_may_write(master))
+        (void)flag_start(spec->worker, &spec->value->key, FLAG_SUSPECT, NULL, NULL);
+}
+
+static void answered(void *arg, struct http_call *call, enum status st)
+{
+    struct reader *reader = arg;
+    reader->call = NULL;
+    if (reader->freed) {
+        reader_free(&reader->source);
+        return;
+    }
+    reader->absent += http_call_status(call) == 404;
+    if (reader->received < reader->spec.length && !reader->md5_error && !reader->declined)
+        report_failure(reader, http_call_status(call), st);
+    turned(reader);
+}
+
+static enum status give_up(const struct reader *reader)
+{
+    const struct reader_spec *spec = &reader->spec;
+    if (spec->failure)
+        *spec->failure =
+            reader->absent == spec->value->rec.place_count ? READER_LOST : READER_UNAVAILABLE;
+    return ST_UNAVAILABLE;
+}
+
+static enum status ask_next(struct reader *reader)
+{
+    const struct reader_spec *of = &reader->spec;
+    uint64_t verify_ms = of->value->meta.size / VERIFIED_BYTES_PER_MS;
+    char range[64];
+    const char *const fields[] = {is_whole(reader) ? NULL : range, NULL};
+    const struct http_call_spec spec = {
+        .method = "GET",
+        .fields = fields,
+        .small = of->length <= HTTP_BATCH_OBJECT_MAX && verify_ms <= VERIFY_IN_BATCH_MS,
+        .write = arrived,
+        .pause_after_write = true,
+        .done = answered,
+        .arg = reader,
+        .stall_ms = STALL_MS + (verify_ms < VERIFY_MAX_MS ? (unsigned)verify_ms : VERIFY_MAX_MS)};
+    (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64,
+                   of->offset + reader->received, of->offset + of->length - 1);
+    reader->responded = reader->declined = false;
+    reader->place = stored_next_place(of->worker, of->value, spec.small, &reader->tried);
+    if (!reader->place)
+        return give_up(reader);
+    reader->call = stored_call(of->worker, of->value, reader->place, &spec);
+    return reader->call ? ST_OK : ST_NO_MEMORY;
+}
+
+/* Nothing is under way, and more is to come. */
+static enum status go_on(struct reader *reader)
+{
+    struct reader_spec *spec = &reader->spec;
+    while (reader->received == spec->length) {
+        if (!(spec->value = spec->next(spec->arg)))
+            return ST_UNAVAILABLE;
+        spec->offset = reader->received = reader->tried = 0;
+        reader->absent = 0;
+        spec->length = spec->value->meta.size;
+    }
+    return reader->received && !reader->resumable ? give_up(reader) : ask_next(reader);
+}
+
+/* False where the sink is full, or has freed the reader. */
+static bool pass_rest(struct reader *reader)
+{
+    struct buf *rest = &reader->rest;
+    if (reader->rest_used < rest->len)
+        reader->rest_used +=
+            pass_on(reader, rest->data + reader->rest_used, rest->len - reader->rest_used);
+    if (reader->freed) {
+        reader_free(&reader->source);
+        return false;
+    }
+    if (reader->rest_used < rest->len)
+        return false;
+    buf_truncate(rest, reader->rest_used = 0);
+    return true;
+}
+
+static bool may_change_replica(const struct reader *reader)
+{
+    return !reader->received || reader->resumable;
+}
+
+static void turned(void *arg)
+{
+    struct reader *reader = arg;
+    loop_timer_clear(reader->timer);
+    if (!pass_rest(reader))
+        return;
+    if (reader->call && may_change_replica(reader) &&
+        volumes_lost(reader->spec.worker->master->volumes, reader->place)) {
+        http_call_cancel(reader->call);
+        reader->call = NULL;
+    }
+    enum status st = buf_ok(&reader->rest) ? reader->md5_error : ST_NO_MEMORY;
+    if (reader->call)
+        http_call_resume(reader->call);
+    else if (!st && reader->left)
+        st = go_on(reader);
+    if (!reader->call) {
+        const struct http_body_sink *sink = reader->sink;
+        reader->sink = NULL;
+        sink->end(reader->arg, st);
+    } else if (may_change_replica(reader)) {
+        loop_timer_set(reader->timer, WATCH_MS);
+    }
+}
+
+static void reader_resume(struct http_source *source)
+{
+    struct reader *reader = (struct reader *)source;
+    if (reader->sink)
+        loop_timer_set(reader->timer, 0);
+}
+
+static void reader_read(struct http_source *source, const struct http_body_sink *sink, void *arg)
+{
+    struct reader *reader = (struct reader *)source;
+    reader->sink = sink;
+    reader->arg = arg;
+    reader_resume(source);
+}
+
+struct http_source *reader_new(const struct reader_spec *spec)
+{
+    struct reader *reader = calloc(1, sizeof *reader);
+    if (!reader || !(reader->timer = loop_timer_new(spec->worker->loop, turned, reader))) {
+        free(reader);
+        return NULL;
+    }
+    reader->source = (struct http_source){(int64_t)spec->length, reader_read, reader_resume};
+    reader->spec = *spec;
+    reader->left = spec->length;
+    if (spec->next)
+        reader->spec.length = 0;
+    return &reader->source;
+}

@@ -1,0 +1,81 @@
+/*
+ * REBALANCE /key: its copies go where placement wants them. The path, behind edit.c:
+ *   rebalance_begin
+ *   rebalance_placed     the copies are where they should be; the record says what is left over
+ *   rebalance_committed  the index says so; the janitor removes the old copies after the grace time
+ */
+#include <inttypes.h>
+
+#include "common/http/http_server.h"
+#include "master/api/flows.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/copies/place_copies.h"
+#include "master/objects/edit.h"
+#include "master/objects/stored.h"
+#include "master/volumes/volumes.h"
+
+struct rebalance {
+    struct edit edit;
+    uint64_t moved; /* bytes */
+};
+
+static void rebalance_placed(void *arg, enum status st, uint64_t moved);
+static void rebalance_committed(void *arg, enum status st);
+
+static enum status rebalance_check(void *arg)
+{
+    const struct edit *edit = arg;
+    bool kept = edit->rec.state == KEY_LIVE || edit->rec.state == KEY_UNLINKED;
+    return kept ? ST_OK : ST_NOT_FOUND;
+}
+
+static void rebalance_begin(void *arg)
+{
+    struct edit *edit = arg;
+    enum status st = place_copies_start(edit->worker, http_request_id(edit->req), &edit->key,
+                                        &edit->rec, rebalance_placed, edit);
+    if (st)
+        edit_end(edit, st, NULL);
+}
+
+const struct edit_flow rebalance_flow = {.size = sizeof(struct rebalance),
+                                         .status = 204,
+                                         .check = rebalance_check,
+                                         .begin = rebalance_begin};
+
+/* Where it has failed, what was begun is in the intent. */
+static void rebalance_placed(void *arg, enum status st, uint64_t moved)
+{
+    struct rebalance *reb = arg;
+    reb->moved = moved;
+    /* The key itself is known, so this is not a 404. Corruption gets the same response whether
+     * the source volume notices it first or the destination does. */
+    if (st == ST_NOT_FOUND || (st == ST_CORRUPT && reb->edit.rec.bad.corrupt))
+        edit_end(&reb->edit, ST_UNAVAILABLE, STORED_OUT_OF_REACH);
+    else if (st)
+        edit_end(&reb->edit, st, NULL);
+    else
+        edit_commit(&reb->edit, false, rebalance_committed);
+}
+
+/* A replica on a volume that is down stays in the record until --down-after has passed. */
+static bool is_under_replicated(const struct edit *edit)
+{
+    const struct master *master = edit->worker->master;
+    size_t available = 0;
+    for (size_t i = 0; i < edit->rec.place_count; i++)
+        available += volume_readable(volumes_state(master->volumes, edit->rec.places[i])) &&
+                     !(record_bad_bits(&edit->rec) >> i & 1);
+    return available < master->config->replicas;
+}
+
+static void rebalance_committed(void *arg, enum status st)
+{
+    struct rebalance *reb = arg;
+    if (!st)
+        http_reply_fieldf(reb->edit.req, "Larder-Moved", "%" PRIu64, reb->moved);
+    if (!st && is_under_replicated(&reb->edit))
+        http_reply_field(reb->edit.req, "Larder-Under-Replicated", "1");
+    edit_end(&reb->edit, st, NULL);
+}

@@ -1,0 +1,142 @@
+/*
+ * The path: foreign_ask → locate → located → answered: a redirect is followed → finish.
+ *
+ * Only the field RESULT says what came of it, so nobody else's 404 is taken for a missing key.
+ */
+#include "master/objects/shard_client.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/http/http_client.h"
+#include "common/http/http_request.h"
+#include "master/context.h"
+#include "master/shards/map/shards.h"
+
+#define RESULT "Larder-Result"
+
+enum { READ_MS = 8000, CHANGE_MS = 45000 /* longer than an order waits for its key */ };
+
+static const char *const results[] = {
+#define RESULT_NAME(name, http, text) #name,
+    STATUS_LIST(RESULT_NAME)
+#undef RESULT_NAME
+};
+
+struct question {
+    struct worker *worker;
+    struct key key;
+    struct buf path, lines;
+    const char *fields[2];
+    struct http_call_spec spec;
+    struct loop_message message;
+    unsigned shard, hops;
+    foreign_done *done;
+    void *arg;
+};
+
+void foreign_reply(struct http_request *req, enum status st, const char *text)
+{
+    if (!text)
+        text = status_text(st);
+    http_reply_field(req, RESULT, results[st]);
+    http_reply(req, status_http(st), text, strlen(text));
+}
+
+static void finish(struct question *question, enum status st, const char *text)
+{
+    char why[SHARDS_WHY];
+    if (!text && st == ST_LAGGING)
+        text = shards_why_untrusted(question->worker->master->shards, why);
+    if (!text)
+        text = st == ST_SHARD && !question->hops
+                   ? shards_why(question->worker->master->shards, question->shard, why)
+                   : status_text(st);
+    question->done(question->arg, st, text);
+    buf_free(&question->path);
+    buf_free(&question->lines);
+    free(question);
+}
+
+static void answered(void *arg, struct http_call *call, enum status st)
+{
+    struct question *question = arg;
+    size_t len;
+    bool heard = !st && (question->hops || shards_answered(call, question->shard));
+    const char *result = heard ? http_call_field(call, RESULT) : NULL;
+    for (size_t i = 0; result && i < sizeof results / sizeof results[0]; i++)
+        if (!strcmp(result, results[i])) {
+            finish(question, (enum status)i, http_call_body(call, &len));
+            return;
+        }
+    question->spec.url = heard ? http_call_field(call, "Location") : NULL;
+    if (!question->spec.url || ++question->hops == FOREIGN_HOPS)
+        finish(question, ST_SHARD, NULL);
+    else if (!http_call_start(question->worker->client, &question->spec))
+        finish(question, ST_NO_MEMORY, NULL);
+}
+
+/* Where the key has come here meanwhile, this master asks itself. */
+static void located(void *arg, enum status st, unsigned shard)
+{
+    struct question *question = arg;
+    question->shard = shard || st ? shard : shards_self(question->worker->master->shards);
+    if (st || !shards_call(question->worker, question->shard, &question->spec, &st))
+        finish(question, st, NULL);
+}
+
+static void locate(void *arg)
+{
+    struct question *question = arg;
+    if (buf_ok(&question->path) && buf_ok(&question->lines))
+        shards_locate(question->worker, &question->key, located, question);
+    else
+        finish(question, ST_NO_MEMORY, NULL);
+}
+
+static const char *write_path(struct buf *path, const struct key *key)
+{
+    buf_adds(path, FOREIGN_PATH);
+    key_encode(path, key->bytes, key->len);
+    return path->data;
+}
+
+enum status foreign_ask(struct worker *worker, const char *method, const struct key *key,
+                        const char *lines, foreign_done *done, void *arg)
+{
+    struct question *question = malloc(sizeof *question);
+    if (!question)
+        return ST_NO_MEMORY;
+    *question = (struct question){.worker = worker,
+                                  .key = *key,
+                                  .message = {.fn = locate, .arg = question},
+                                  .done = done,
+                                  .arg = arg};
+    for (const char *at = lines, *end; (end = strchr(at, '\n')); at = end + 1)
+        buf_addf(&question->lines, "%s%.*s", at == lines ? "" : "\r\n", (int)(end - at), at);
+    question->fields[0] = question->lines.data;
+    question->spec =
+        (struct http_call_spec){.method = method,
+                                .url = write_path(&question->path, key),
+                                .fields = question->fields,
+                                .done = answered,
+                                .arg = question,
+                                .timeout_ms = strcmp(method, "GET") ? CHANGE_MS : READ_MS};
+    loop_post(worker->loop, &question->message);
+    return ST_OK;
+}
+
+static void ignore(void *arg UNUSED, struct http_call *call UNUSED, enum status st UNUSED)
+{
+}
+
+void foreign_suspect(struct worker *worker, unsigned shard, const struct key *key)
+{
+    struct buf path = BUF_INIT;
+    enum status st;
+    const struct http_call_spec spec = {
+        .method = "POST", .url = write_path(&path, key), .done = ignore, .timeout_ms = READ_MS};
+    if (buf_ok(&path))
+        (void)!shards_call(worker, shard, &spec, &st);
+    buf_free(&path);
+}

@@ -1,0 +1,220 @@
+/*
+ * From a request of S3 to its operation:
+ *   door_open      bucket and key are read, the signature is checked, the operation is chosen, and
+ *                  the account has the right to it
+ *   door_passed    of several masters this one is up to date, or writes and has the key; else
+ *                  see forward.c
+ *   door_entered   the bucket exists
+ *   door_ready     … and the value, where that is needed
+ */
+#include "master/s3/endpoint.h"
+
+#include <stdatomic.h>
+#include <string.h>
+
+#include "common/access/query_headers.h"
+#include "common/base/log.h"
+#include "common/http/http_latency.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/http/cors.h"
+#include "master/objects/stored.h"
+#include "master/s3/dispatch.h"
+#include "master/s3/host.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+#include "master/shards/map/shards.h"
+
+static enum s3_error read_target(struct s3 *s3, const char *host_bucket)
+{
+    struct buf *path = &s3->worker->texts[0];
+    buf_clear(path);
+    if (host_bucket[0])
+        buf_addf(path, "/%s", host_bucket);
+    buf_add(path, s3->head->path, s3->head->path_len);
+    if (!buf_ok(path))
+        return S3_InternalError;
+    return path->len == 1 ? S3_OK : s3_read_path(&s3->key, &s3->bucket_len, path->data, path->len);
+}
+
+static bool is_allowed(const struct s3 *s3)
+{
+    unsigned needs = s3->operation->needs;
+    if (needs & (READS | WRITES))
+        return s3_may(s3, needs & WRITES ? RIGHT_WRITE : RIGHT_READ, &s3->key);
+    return !s3->bucket_len || account_sees(s3->signer.account, s3->key.bytes, s3->bucket_len);
+}
+
+static void door_ready(void *arg, enum status st)
+{
+    struct s3 *s3 = arg;
+    if (st)
+        s3_fail(s3, st, NULL);
+    else
+        s3->operation->start(s3);
+}
+
+static void door_entered(struct s3 *s3, enum status st)
+{
+    if (st == ST_NOT_FOUND)
+        s3_refuse(s3, S3_NoSuchBucket, NULL);
+    else if (!st && s3->operation->needs & VALUE)
+        stored_check(s3->worker, &s3->key, door_ready, s3);
+    else
+        door_ready(s3, st);
+}
+
+static void door_trusted(void *arg, enum status st)
+{
+    struct s3 *s3 = arg;
+    if (st || s3->operation->needs & NO_BUCKET)
+        door_entered(s3, st);
+    else
+        s3_find_bucket(s3, &s3->key, !s3_reads(s3), door_entered);
+}
+
+static void door_passed(void *arg, enum status st)
+{
+    struct s3 *s3 = arg;
+    if (st)
+        door_entered(s3, st);
+    else
+        shards_await_trust(s3->worker, door_trusted, s3);
+}
+
+/* 0: it runs at this one. */
+static unsigned other_shard(const struct s3 *s3)
+{
+    struct shards *shards = s3->worker->master->shards;
+    struct key part;
+    if (s3->operation->needs & AT_PART && s3_name_part(s3, &part))
+        return shards_other(shards, &part);
+    return s3->operation->needs & AT_KEY ? shards_other(shards, &s3->key) : 0;
+}
+
+static void pass_gate(struct s3 *s3)
+{
+    const struct master *master = s3->worker->master;
+    struct cluster *cluster = master->cluster;
+    unsigned shard = other_shard(s3);
+    if (shard || (cluster && !s3_reads(s3) && !cluster_may_write(cluster))) {
+        s3_forward(s3, shard);
+    } else if (cluster && cluster_why_void(cluster)) {
+        s3_fail(s3, ST_LAGGING, cluster_why_void(cluster));
+    } else if (!cluster || !s3_reads(s3) || master->config->stale_reads) {
+        door_passed(s3, ST_OK);
+    } else if (cluster_is_attaching(cluster)) {
+        s3_fail(s3, ST_LAGGING, NULL);
+    } else {
+        s3->wait =
+            (struct read_index_wait){.loop = s3->worker->loop, .through = door_passed, .arg = s3};
+        read_index_pass(cluster, &s3->wait, 0);
+    }
+}
+
+/* Returns false if the request was refused. */
+static bool authenticate(struct s3 *s3)
+{
+    char why[SIGNATURE_WHY];
+    const struct signature_context context = {
+        .now_ms = loop_wall_ms(),
+        .host_bucket = s3->host_bucket[0] ? s3->host_bucket : NULL,
+        .basic = s3->hops || http_request_is_private(s3->req)};
+    enum status st =
+        signature_check(s3->worker->master->credentials, s3->sent, &context, &s3->signer);
+    if (st)
+        s3_fail(s3, st, signature_explain(s3->sent, st, why));
+    return !st;
+}
+
+/* Returns false if the request was refused. */
+static bool merge_query_headers(struct s3 *s3)
+{
+    enum status st = query_headers_merge(s3->sent, &s3->merged);
+    if (st == ST_BAD_REQUEST)
+        s3_refuse(s3, S3_InvalidArgument,
+                  "An x-amz- query parameter is not valid as a header, or is given twice with "
+                  "different values. Send each one once, without control characters");
+    else if (st)
+        s3_fail(s3, st, NULL);
+    else if (s3->merged)
+        s3->head = s3->merged;
+    return !st;
+}
+
+/* The allow list has refused every algorithm except AES256. */
+static void warn_of_encryption(const struct s3 *s3)
+{
+    static atomic_flag warned = ATOMIC_FLAG_INIT;
+    const char *algorithm = s3_reads(s3) ? NULL : s3_field(s3, "x-amz-server-side-encryption");
+    if (algorithm && *algorithm && !atomic_flag_test_and_set(&warned))
+        log_event(LOG_WARN, "s3",
+                  "request=%s warning=\"A client asked for server-side encryption (AES256), but "
+                  "nothing is encrypted: larder stores objects as they are sent. Use encrypted "
+                  "disks, or encrypt in the client. This is logged only once.\"",
+                  http_request_id(s3->req));
+}
+
+static void door_open(struct s3 *s3)
+{
+    char version[8];
+    if (!s3->hops) /* else the first master has seen to the host, and to the connection */
+        s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
+    if (!authenticate(s3) || !merge_query_headers(s3))
+        return;
+    enum s3_error error = read_target(s3, s3->host_bucket);
+    if (error) {
+        s3_refuse(s3, error, NULL);
+        return;
+    }
+    if (!s3_dispatch(s3))
+        return;
+    long version_len =
+        key_query(s3->head->query, s3->head->query_len, "versionId", version, sizeof version);
+    if (!is_allowed(s3)) {
+        s3_fail(s3, ST_DENIED, NULL);
+    } else if (version_len < -1 || (version_len > 0 && strcmp(version, "null") != 0)) {
+        s3_refuse(s3, S3_NoSuchVersion, NULL);
+    } else {
+        warn_of_encryption(s3);
+        pass_gate(s3);
+    }
+}
+
+void s3_handle(struct http_request *req, void *arg)
+{
+    struct worker *worker = arg;
+    struct s3 *s3 = cors_answer(worker->master->config, req) ? NULL : s3_new(worker, req);
+    if (s3)
+        door_open(s3);
+}
+
+static bool names_object(const struct worker *worker, const struct http_head *head)
+{
+    char bucket[KEY_BUCKET_MAX + 1];
+    if (head->path_len < 2)
+        return false;
+    if (memchr(head->path + 1, '/', head->path_len - 2))
+        return true;
+    s3_bucket_of_host(worker->master->config->s3_domain, head, bucket);
+    return bucket[0] != 0;
+}
+
+void s3_answering(struct http_request *req, void *arg)
+{
+    struct worker *worker = arg;
+    enum http_kind kind = http_kind_of_method(req);
+    if (kind == HTTP_KIND_GET && !names_object(worker, http_request_head(req)))
+        kind = HTTP_KIND_LIST;
+    http_latency_note(worker->s3_latency, kind, req);
+}
+
+bool s3_handle_forwarded(struct http_request *req, struct worker *worker)
+{
+    if (!s3_is_wrapped(worker, req))
+        return false;
+    struct s3 *s3 = s3_new(worker, req);
+    if (s3 && s3_unwrap(s3))
+        door_open(s3);
+    return true;
+}

@@ -1,0 +1,41 @@
+#include "master/s3/part_sizes.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/format/meta.h"
+#include "common/format/stored_headers.h"
+#include "master/s3/names.h"
+
+struct joined joined_of(const struct meta *meta)
+{
+    size_t len;
+    char *end;
+    const char *text = kept_fields_find(meta->fields, KEPT_JOINED, &len);
+    const char *dash = text ? memchr(text, '-', len) : NULL;
+    if (!dash)
+        return (struct joined){.runs = ""};
+    uint64_t count = strtoull(dash + 1, &end, 10);
+    return (struct joined){.count = count <= PARTS_MAX ? count : 0,
+                           .runs = end + strnlen(end, 1 + UPLOAD_ID)};
+}
+
+static bool read_run(struct joined *at)
+{
+    char *end;
+    if (*at->runs != ' ' || !(at->left = strtoull(at->runs, &end, 10)) || *end != 'x')
+        return false;
+    at->size = strtoull(end + 1, &end, 10);
+    at->runs = end;
+    return true;
+}
+
+bool joined_seek(struct joined *at, uint64_t number)
+{
+    for (; at->number < number && number <= at->count; at->number++, at->left--) {
+        at->offset += at->size;
+        if (!at->left && !read_run(at))
+            return false;
+    }
+    return number && at->number == number;
+}

@@ -1,0 +1,82 @@
+#include "tools/larder/api/object_list.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/terminal/output.h"
+
+static enum status fetch_page(struct values *list, const char *start)
+{
+    struct buf path = BUF_INIT;
+    key_encode(&path, list->prefix->data, list->prefix->len);
+    buf_addf(&path, "?list&sizes&limit=1000&start=%s", start);
+    enum status st;
+    unsigned tries = 0;
+    do
+        st = buf_ok(&path) ? client_request(list->client, "GET", path.data) : ST_NO_MEMORY;
+    while (list->patient && client_again(list->client, st, &tries));
+    buf_free(&path);
+    values_free(list);
+    bool answered = !st && client_status(list->client) == 200;
+    list->page = answered ? client_json(list->client) : NULL;
+    if (json_is_list(json_member(list->page, "values")))
+        return ST_OK;
+    if (!list->quiet && answered)
+        say_error("could not list the keys: this master tells no sizes; it needs a newer larder");
+    else if (!list->quiet)
+        client_explain(list->client, st, "list the keys", NULL);
+    return st ? st : ST_PEER;
+}
+
+static bool read_item(const struct json *item, struct listed *value)
+{
+    const char *key = json_text(json_member(item, "key"));
+    const char *md5 = json_text(json_member(item, "md5"));
+    value->size = (uint64_t)json_int(json_member(item, "size"), 0);
+    value->time_ms = (uint64_t)json_int(json_member(item, "time"), 0);
+    (void)snprintf(value->md5, sizeof value->md5, "%s", md5 ? md5 : "");
+    return key && !key_from_path(&value->key, key, strlen(key));
+}
+
+/* A page may be empty and not the last. */
+enum status values_next(struct values *list, struct listed *value)
+{
+    const struct json *item;
+    while (!(item = json_item(json_member(list->page, "values"), list->at))) {
+        const char *next = json_text(json_member(list->page, "next"));
+        if (list->page && !(next && *next))
+            return ST_NOT_FOUND;
+        enum status st = fetch_page(list, next ? next : "");
+        if (st)
+            return st;
+    }
+    list->at++;
+    if (read_item(item, value) &&
+        strncmp(value->key.bytes, buf_text(list->prefix), list->prefix->len) == 0)
+        return ST_OK;
+    client_explain(list->client, ST_PEER, "understand a key in the list", NULL);
+    return ST_PEER;
+}
+
+void values_free(struct values *list)
+{
+    json_free(list->page);
+    list->page = NULL;
+    list->at = 0;
+}
+
+/* A key is the first of all that begin with it. */
+enum values_found values_find(struct client *client, const struct key *key, struct listed *value,
+                              enum status *st)
+{
+    *st = client_key_request(client, "GET", key, "?list&sizes&limit=1");
+    struct json *page = !*st && client_status(client) == 200 ? client_json(client) : NULL;
+    const struct json *values = json_member(page, "values");
+    enum values_found found = json_is_list(values) ? VALUES_ABSENT : VALUES_UNKNOWN;
+    if (read_item(json_item(values, 0), value) && strcmp(value->key.bytes, key->bytes) == 0)
+        found = VALUES_FOUND;
+    json_free(page);
+    return found;
+}

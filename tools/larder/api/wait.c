@@ -1,0 +1,394 @@
+/*
+ * Waiting, by looking at /admin/status again and again: the master tells nobody when something
+ * ends. Each look is one of two questions: is there still something to do, and does it go on?
+ *
+ * The traps that shaped it. A queue is that of the janitor's last whole round, so 'empty' may be
+ * older than what was just flagged: two rounds more are waited for. A number that stands still may
+ * be one large value being copied, or a retry that is due later: only rounds without progress count
+ * as standing still. A master that was started again begins all its counters anew: a counter that
+ * goes back begins the waiting anew, and is no error.
+ *
+ * One client, one thread; every wait ends at a signal.
+ */
+#include "tools/larder/api/wait.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/base/status.h"
+#include "common/format/placement.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+enum {
+    PAUSE_MS = 300,       /* between two looks */
+    AWAY_MS = 60 * 1000,  /* for so long a master may be away: it is started again */
+    AWAY_PAUSE_MS = 1000, /* between two tries then */
+    FEW_MS = 10 * 1000, /* without progress before it is asked whether there are too few volumes */
+    ROUNDS_MIN = 3      /* of the master without progress; one may wait for retries */
+};
+
+/* --- looking --- */
+
+/* Absent or negative is 0: an older master may not have it. */
+uint64_t watch_number(const struct json *json, const char *name)
+{
+    int64_t n = json_int(json_member(json, name), 0);
+    return n > 0 ? (uint64_t)n : 0;
+}
+
+uint64_t watch_below(const struct json *status)
+{
+    const struct json *census = json_member(status, "census");
+    return watch_number(census, "below") + watch_number(census, "own_below");
+}
+
+bool watch_is_counting(const struct json *status)
+{
+    return !json_bool(json_member(json_member(status, "census"), "whole"), true);
+}
+
+const char *watch_problem(const struct json *status)
+{
+    return json_text(json_member(json_item(json_member(status, "problems"), 0), "problem"));
+}
+
+void watch_tell_move(struct buf *out, const struct json *move)
+{
+    uint64_t joins = watch_number(move, "joins"), awaited = watch_number(move, "awaited");
+    progress_counts(out,
+                    joins ? "shard # joins: # of about # keys looked at, # moved"
+                          : "shard # leaves: # of about # keys moved",
+                    (uint64_t[]){joins + watch_number(move, "leaves"), watch_number(move, "passed"),
+                                 watch_number(move, "total"), watch_number(move, "moved")});
+    if (awaited)
+        progress_counts(out, "; waiting for shard #", &awaited);
+}
+
+enum status watch_fetch(struct client *client, const char *path, struct json **json)
+{
+    uint64_t began = loop_now_ms();
+    enum status st;
+    *json = NULL;
+    while (!interrupt_seen()) {
+        st = client_request(client, "GET", path);
+        if (!st && client_status(client) == 200)
+            *json = client_json(client);
+        if (*json)
+            return ST_OK;
+        /* An answer that it has no such page is its last word. */
+        bool final = !st && client_status(client) / 100 == 4;
+        if (final || loop_now_ms() - began > AWAY_MS) {
+            client_explain(client, st, "ask for the state", NULL);
+            return st ? st : ST_PEER;
+        }
+        interrupt_sleep(AWAY_PAUSE_MS);
+    }
+    return ST_CLOSED;
+}
+
+/* Such a shard does not come back by itself. */
+static bool has_restored_shard(const struct json *status)
+{
+    const struct json *shards = json_member(status, "shards");
+    for (size_t i = 0; i < json_count(shards); i++) {
+        const char *state = json_text(json_member(json_item(shards, i), "state"));
+        if (state && strcmp(state, "restored") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A round of the store is over when each shard has ended one. */
+static void look_at_shards(const struct json *status, const struct watch_state *before,
+                           struct watch_state *state)
+{
+    const struct json *shards = json_member(status, "shards");
+    size_t count = json_count(shards) < SHARDS_MAX ? json_count(shards) : SHARDS_MAX;
+    bool over = true;
+    state->moving = json_member(status, "move") != NULL;
+    state->disturbed = before->disturbed || state->moving;
+    state->list = before->list;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t rounds = watch_number(json_item(shards, i), "rounds");
+        over &= rounds > before->shard_rounds[i];
+        state->disturbed |= rounds < before->shard_rounds[i] ||
+                            watch_number(json_item(shards, i), "list") != state->list;
+        state->shard_rounds[i] = rounds;
+    }
+    for (size_t i = 0; i < count; i++)
+        if (!over && before->rounds && before->shard_rounds[i] < state->shard_rounds[i])
+            state->shard_rounds[i] = before->shard_rounds[i];
+    state->rounds = before->rounds + (over || !before->rounds);
+    if (state->moving && !before->moving)
+        say_error("keys are moving between shards, which may hold this up; see 'larder status'");
+}
+
+/* What is counted without a shard says nothing of an end. Replaces *status. */
+static enum status wait_for_shards(struct client *client, struct json **status)
+{
+    uint64_t began = loop_now_ms();
+    enum status st = ST_OK;
+    for (bool first = true; !st && json_bool(json_member(*status, "partial"), false);
+         first = false) {
+        const char *why = watch_problem(*status);
+        bool late = loop_now_ms() - began > AWAY_MS || has_restored_shard(*status);
+        if (first || late)
+            say_error("%s: %s", late ? "cannot go on" : "waiting",
+                      why ? why : status_text(ST_SHARD));
+        if (late)
+            return ST_SHARD;
+        json_free(*status);
+        interrupt_sleep(AWAY_PAUSE_MS);
+        st = watch_fetch(client, "/admin/status", status);
+    }
+    return st;
+}
+
+/* Of several masters only the one that writes works: the queues and rounds of the others stand
+ * still, and who waited for those would wait in vain. */
+static enum status look(struct client *client, struct watch_state *state)
+{
+    struct json *json = NULL;
+    if (!client) {
+        *state = (struct watch_state){0};
+        return interrupt_seen() ? ST_CLOSED : ST_OK;
+    }
+    uint64_t began = loop_now_ms();
+    enum status st = watch_fetch(client, "/admin/status", &json);
+    while (!st && !client_is_writer(json) && loop_now_ms() - began < AWAY_MS) {
+        json_free(json);
+        client_find_writer(client);
+        st = watch_fetch(client, "/admin/status", &json);
+        if (!st && !client_is_writer(json)) /* nobody does now: another one is about to */
+            interrupt_sleep(AWAY_PAUSE_MS);
+    }
+    if (!st)
+        st = wait_for_shards(client, &json);
+    const struct watch_state before = *state;
+    const struct json *repair = json_member(json, "repair");
+    const struct json *sweep = json_member(json, "sweep");
+    const struct json *audit = json_member(json, "audit");
+    *state = (struct watch_state){
+        .work = watch_number(json, "work"),
+        .settled = watch_number(json, "settled"),
+        .queue = watch_number(repair, "queue"),
+        .unrepairable = watch_number(repair, "unrepairable"),
+        .rounds = watch_number(repair, "rounds"),
+        .replicas = watch_number(json, "replicas"),
+        .sweeping = json_bool(json_member(sweep, "running"), false),
+        .auditing = json_bool(json_member(audit, "running"), false),
+        .restored = json_bool(json_member(json, "restored"), false),
+        .sweep_keys = watch_number(sweep, "keys"),
+        .sweep_flagged = watch_number(sweep, "flagged"),
+        .sweep_finished = watch_number(sweep, "finished"),
+        .counting = watch_is_counting(json),
+        .counted = watch_number(json_member(json, "census"), "counted"),
+        .below = watch_below(json),
+        .count_age = watch_number(json_member(json, "census"), "age_seconds"),
+        .audit_keys = watch_number(audit, "keys"),
+        .audit_suspects = watch_number(audit, "suspects"),
+        .audit_files = watch_number(audit, "files"),
+        .audit_orphans = watch_number(audit, "orphans"),
+    };
+    if (json_member(json, "shards"))
+        look_at_shards(json, &before, state);
+    json_free(json);
+    return st;
+}
+
+/* How many volumes take new values: `up` is the only state in which new values are put. */
+static enum status count_writable(struct client *client, uint64_t *count)
+{
+    struct json *json;
+    enum status st = watch_fetch(client, "/admin/volumes", &json);
+    const struct json *list = json_member(json, "volumes");
+    *count = 0;
+    for (size_t i = 0; i < json_count(list); i++) {
+        const char *state = json_text(json_member(json_item(list, i), "state"));
+        *count += state && strcmp(state, "up") == 0;
+    }
+    json_free(json);
+    return st;
+}
+
+/* --- does something go on? --- */
+
+/* A number that should shrink. */
+struct pace {
+    uint64_t least;    /* seen so far */
+    uint64_t since_ms; /* when it was first seen */
+    uint64_t rounds;   /* of the master, at that time */
+};
+
+/* Notes what the number is now; returns for how many ms it has not shrunk, 0 where the master has
+ * not been through all of its work a few times meanwhile: large values take long. A master that was
+ * started again counts its rounds from the beginning. */
+static uint64_t stalled_ms(struct pace *pace, uint64_t number, uint64_t rounds)
+{
+    uint64_t now = loop_now_ms();
+    if (number < pace->least || rounds < pace->rounds)
+        *pace = (struct pace){.least = number, .since_ms = now, .rounds = rounds};
+    return rounds - pace->rounds >= ROUNDS_MIN ? now - pace->since_ms : 0;
+}
+
+/* True where `stall_ms` is too long, or there are fewer volumes than copies; has said then that
+ * `what` cannot go on, and why. */
+static bool is_stuck(struct client *client, const struct watch_state *state, uint64_t stall_ms,
+                     uint64_t patience_ms, const char *what)
+{
+    uint64_t writable;
+    struct buf time = BUF_INIT;
+    bool stuck = stall_ms > patience_ms;
+    if (!stuck && stall_ms < FEW_MS)
+        return false;
+    bool few = !count_writable(client, &writable) && writable < state->replicas;
+    if (few) {
+        say_error("%s: only %" PRIu64 " volumes take new values now, and %" PRIu64
+                  " copies are wanted. Add a volume; the master then goes on by itself",
+                  what, writable, state->replicas);
+    } else if (stuck) {
+        progress_duration(&time, stall_ms);
+        say_error("%s: nothing has changed for %s. 'larder status' shows the volumes, the "
+                  "master's log the reason; the master goes on trying",
+                  what, buf_text(&time));
+    }
+    buf_free(&time);
+    return few || stuck;
+}
+
+/* True where waiting is of no use, however long; has said so then. */
+static bool is_halted(const struct watch_state *state)
+{
+    if (state->restored)
+        say_error("the master compares, repairs and moves nothing while its index counts as "
+                  "restored: 'larder status' says what to do");
+    return state->restored;
+}
+
+/* --- waiting --- */
+
+/* A look that failed has said why, but for an interruption. */
+enum watch_end watch_wait(struct client *client, const struct watch_job *job,
+                          struct watch_state *state)
+{
+    char what[VOLUME_NAME_MAX + 80];
+    struct pace pace = {.least = UINT64_MAX, .since_ms = loop_now_ms()};
+    struct progress *progress = job->label ? progress_new(job->label, job->unit, 0) : NULL;
+    *state = (struct watch_state){.list = client ? client_list(client) : 0};
+    enum status st = progress || !job->label ? look(client, state) : ST_NO_MEMORY;
+    enum watch_end end = WATCH_DONE;
+    int64_t left = 0;
+    while (!st && (left = job->left(job->arg, state, progress)) > 0) {
+        if (state->moving) /* keys may be counted twice, or not be swept yet */
+            pace.least = UINT64_MAX;
+        uint64_t stall = stalled_ms(&pace, (uint64_t)left, state->rounds);
+        (void)snprintf(what, sizeof what, "%" PRId64 " %s", left, job->what ? job->what : "");
+        if (is_halted(state) ||
+            (job->what && is_stuck(client, state, stall, job->patience_ms, what))) {
+            end = WATCH_STUCK;
+            break;
+        }
+        interrupt_sleep(PAUSE_MS);
+        st = look(client, state);
+    }
+    progress_free(progress);
+    if (st == ST_NO_MEMORY)
+        say_error("%s", status_text(st));
+    if (st == ST_CLOSED || (left < 0 && interrupt_seen()))
+        return WATCH_INTERRUPTED;
+    return st || left < 0 ? WATCH_FAILED : end;
+}
+
+/* What the master's rounds have come to since a wait began. */
+struct rounds {
+    uint64_t whole;         /* the number of the first that sees all that there is to do */
+    uint64_t settled, peak; /* keys before; the longest queue */
+    uint64_t until_ms;
+};
+
+/* The round that is under way began before, so it is the one after the next that counts: also where
+ * the master was started again, and counts anew. Keys that move between shards take their work
+ * along. */
+static bool is_through(struct rounds *rounds, const struct watch_state *state)
+{
+    if (!rounds->whole || state->moving || state->rounds + 2 < rounds->whole) {
+        rounds->whole = state->rounds + 2;
+        rounds->settled = state->settled;
+    }
+    return state->rounds >= rounds->whole;
+}
+
+/* The queue is known as of the last round; within one, what was settled shows that it goes on. */
+static int64_t left_in_queue(void *arg, const struct watch_state *state, struct progress *progress)
+{
+    struct rounds *rounds = arg;
+    bool through = is_through(rounds, state);
+    if (state->queue > rounds->peak)
+        rounds->peak = state->queue;
+    uint64_t done = rounds->peak - state->queue;
+    uint64_t settled = state->settled > rounds->settled ? state->settled - rounds->settled : 0;
+    if (settled > done)
+        done = settled < rounds->peak ? settled : rounds->peak;
+    progress_set(progress, done, rounds->peak);
+    if (through && state->queue <= state->unrepairable)
+        return 0;
+    return through ? (int64_t)state->queue : INT64_MAX; /* not known yet; whatever comes is less */
+}
+
+enum watch_end watch_repairs(struct client *client, uint64_t patience_ms)
+{
+    struct rounds rounds = {0};
+    struct watch_state state;
+    const struct watch_job job = {.label = "repairing",
+                                  .unit = "keys",
+                                  .left = left_in_queue,
+                                  .arg = &rounds,
+                                  .what = "keys still need repair",
+                                  .patience_ms = patience_ms};
+    enum watch_end end = watch_wait(client, &job, &state);
+    if (end != WATCH_DONE || !state.queue)
+        return end;
+    if (state.queue == 1)
+        say_error("1 key still needs repair, but no intact replica of it is known");
+    else
+        say_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
+                  state.queue);
+    (void)!watch_count(client, FEW_MS); /* so that the master's explanation includes them */
+    return WATCH_STUCK;
+}
+
+static int64_t left_to_count(void *arg, const struct watch_state *state,
+                             struct progress *none UNUSED)
+{
+    const uint64_t *until_ms = arg;
+    return state->counting && !state->moving && loop_now_ms() < *until_ms;
+}
+
+bool watch_count(struct client *client, uint64_t most_ms)
+{
+    uint64_t until_ms = loop_now_ms() + most_ms;
+    struct watch_state state;
+    const struct watch_job job = {.left = left_to_count, .arg = &until_ms};
+    return watch_wait(client, &job, &state) == WATCH_DONE && !state.counting;
+}
+
+static int64_t left_at_all(void *arg, const struct watch_state *state, struct progress *none UNUSED)
+{
+    struct rounds *rounds = arg;
+    return (!is_through(rounds, state) || state->work) && loop_now_ms() < rounds->until_ms;
+}
+
+/* Without progress of its own: it is a short wait at the end of others. */
+enum watch_end watch_settle(struct client *client, uint64_t most_ms)
+{
+    struct rounds rounds = {.until_ms = loop_now_ms() + most_ms};
+    struct watch_state state;
+    const struct watch_job job = {.left = left_at_all, .arg = &rounds};
+    return watch_wait(client, &job, &state);
+}

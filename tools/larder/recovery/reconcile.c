@@ -1,0 +1,516 @@
+/*
+ * The path: reunite_begin → reunite_run → visit_all (the list of keys and the scan side by side,
+ * then keys that only have work) → visit (one key) → send (a few hundred records) → … → the end.
+ *
+ * It can be begun again at any moment: records are sent whole, so one that was sent already comes
+ * out as RESOLVE_SAME, and until the last of them has arrived the master takes no writes.
+ *
+ * The master refuses all other repairs while this one is heard of (larder-protocol(7), 'Restored
+ * indexes'). Its name is random, so two repairs never have the same, also on one machine. It goes
+ * with everything that the client posts, and by itself every 15 s from a thread with a client of
+ * its own: a client is one thread's, and the repair's is busy for as long as a batch takes.
+ */
+#include "tools/larder/recovery/reconcile.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/durable.h"
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/base/thread.h"
+#include "common/format/key.h"
+#include "common/format/record.h"
+#include "common/http/http_client.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/info.h"
+#include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/merge.h"
+#include "tools/larder/recovery/resolve.h"
+#include "tools/larder/recovery/scan.h"
+#include "tools/larder/recovery/topology.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+enum {
+    RENEW_MS = 15000, /* the master forgets the name after a minute */
+    ANSWER_MS = 10000,
+    BATCH_BYTES = 128 * 1024, /* of records in one request, each of which is one commit */
+    REST_MS = 100,
+    REST_TRIES = 600, /* for writes that are under way */
+    READY_MS = 5000,  /* for the master to claim its disks */
+    PLACE_MS = 30000, /* for shards to hear of each other */
+    NAMED = 20        /* keys of which the last copies are in quarantine */
+};
+
+/* An index that is repaired. */
+struct target {
+    unsigned shard; /* 0: the store has none */
+    struct client *client;
+    struct client *own; /* the thread's, and after its end reunite_end()'s */
+};
+
+struct reunion {
+    struct reunite_options options;
+    struct target targets[SHARDS_MAX];
+    size_t count;
+    char name[64]; /* as a header */
+    struct thread thread;
+    /* While it runs: */
+    struct client *client;       /* of the target at hand, */
+    const struct shard_map *map; /* and its map, or NULL */
+    struct resolver *resolver;
+    struct progress *progress;
+    struct buf batch; /* records as JSON, with commas between */
+    uint64_t counts[RESOLVE_ENDS];
+    uint64_t damaged, conflicts, laid_aside;
+};
+
+/* --- what is said to the master, and by it --- */
+
+static enum status fetch_status(struct client *client, struct json **status)
+{
+    enum status st = client_request(client, "GET", "/admin/status?own");
+    *status = !st && client_status(client) == 200 ? client_json(client) : NULL;
+    if (*status)
+        return ST_OK;
+    client_explain(client, st, "ask for the state of the master", NULL);
+    return st ? st : ST_PEER;
+}
+
+enum status reunite_is_needed(struct client *client, struct topology *topology, bool *needed)
+{
+    struct json *status;
+    enum status st = topology_ask_all(topology, client, "repair the store");
+    *needed = false;
+    for (size_t i = 0; !st && topology->map && i < topology->map->count; i++)
+        *needed |= !topology_is_whole(&topology->reports[i]);
+    if (st || topology->map)
+        return st;
+    st = fetch_status(client, &status);
+    *needed = json_bool(json_member(status, "restored"), false);
+    json_free(status);
+    return st;
+}
+
+/* 202: the master has done a part of it. */
+static enum status post(struct client *client, const char *path, const char *text,
+                        const char *doing)
+{
+    enum status st;
+    do
+        st = client_post(client, path, text);
+    while (!st && client_status(client) == 202 && !(st = interrupt_seen() ? ST_CLOSED : ST_OK));
+    if (!st && client_status(client) == 204)
+        return ST_OK;
+    client_explain(client, st, doing, NULL);
+    return st ? st : client_status(client) == 409 ? ST_CONFLICT : ST_PEER;
+}
+
+/* What fails is not said: where the name was forgotten and another has begun, the next that is sent
+ * is refused, and that is said. */
+static void tell(const struct reunion *reunion, const char *path)
+{
+    const char *const fields[] = {reunion->name, NULL};
+    const struct http_call_spec spec = {
+        .method = "POST", .fields = fields, .timeout_ms = ANSWER_MS};
+    for (size_t i = 0; i < reunion->count; i++)
+        (void)!client_send(reunion->targets[i].own, &spec, path);
+}
+
+static void *renew(void *arg)
+{
+    struct reunion *reunion = arg;
+    while (!thread_pause(&reunion->thread, RENEW_MS))
+        tell(reunion, "/admin/reconcile?renew");
+    return NULL;
+}
+
+/* Of several masters only the one that writes knows of writes that are under way. Once no lock is
+ * held nothing writes any more: no new ones are given. */
+static enum status wait_for_rest(struct client *client)
+{
+    for (int i = 0; i < REST_TRIES && !interrupt_seen(); i++) {
+        struct json *status;
+        client_find_writer(client);
+        enum status st = fetch_status(client, &status);
+        const struct json *queues = json_member(status, "queues");
+        bool rests = client_is_writer(status) &&
+                     json_int(json_member(queues, "locked_keys"), 0) == 0 &&
+                     json_int(json_member(queues, "commits"), 0) == 0;
+        json_free(status);
+        if (st || rests)
+            return st;
+        interrupt_sleep(REST_MS);
+    }
+    if (!interrupt_seen())
+        say_error("writes that were under way have not ended within a minute; try again");
+    return ST_BUSY;
+}
+
+static enum status add_target(struct reunion *reunion, unsigned shard, const char *masters)
+{
+    struct target *target = &reunion->targets[reunion->count++];
+    *target = (struct target){shard, client_new(masters), client_new(masters)};
+    if (!target->client || !target->own)
+        return ST_NO_MEMORY;
+    client_post_with(target->client, reunion->name);
+    return ST_OK;
+}
+
+static void reunion_free(struct reunion *reunion)
+{
+    for (size_t i = 0; i < reunion->count; i++) {
+        client_free(reunion->targets[i].client);
+        client_free(reunion->targets[i].own);
+    }
+    free(reunion);
+}
+
+static enum status prepare(struct reunion *reunion)
+{
+    char id[IDENTITY_SIZE + 1];
+    const struct topology *topology = reunion->options.topology;
+    enum status st = durable_new_identity(id);
+    if (st)
+        return st;
+    (void)snprintf(reunion->name, sizeof reunion->name, "Larder-Repair: %s", id);
+    if (!topology->map)
+        st = add_target(reunion, 0, reunion->options.masters);
+    for (size_t i = 0; topology->map && i < topology->map->count && !st; i++)
+        if (reunion->options.all || !topology_is_whole(&topology->reports[i]))
+            st = add_target(reunion, topology->map->shards[i].name,
+                            topology->map->shards[i].masters);
+    return st || thread_begin(&reunion->thread, renew, reunion) ? st : ST_NO_MEMORY;
+}
+
+static enum status stop_writes(struct client *client)
+{
+    return post(client, "/admin/reconcile?begin", NULL, "have writes stopped");
+}
+
+/* A target that does not know its keys yet, or the first shard's volumes; 0: none. */
+static unsigned find_unplaced(const struct reunion *reunion)
+{
+    const struct topology *topology = reunion->options.topology;
+    const struct shard_report *first = topology_report(topology, shard_map_first(topology->map));
+    for (size_t i = 0; i < reunion->count; i++) {
+        const struct shard_report *report = topology_report(topology, reunion->targets[i].shard);
+        if (!first || !report || report->astray || report->map->standing != SHARD_PLACED ||
+            report->roll != first->roll)
+            return reunion->targets[i].shard;
+    }
+    return 0;
+}
+
+/* The second ?begin notes the owners of volumes that a shard has learnt meanwhile. */
+static enum status wait_for_places(struct reunion *reunion)
+{
+    const struct reunite_options *options = &reunion->options;
+    uint64_t until_ms = loop_now_ms() + PLACE_MS;
+    unsigned unplaced;
+    enum status st;
+    while (!(st = topology_ask_all(options->topology, options->client, "repair the store")) &&
+           (unplaced = find_unplaced(reunion))) {
+        if (loop_now_ms() > until_ms) {
+            say_error("shard %u does not learn which keys it has: it must reach all other shards; "
+                      "see its log",
+                      unplaced);
+            return ST_SHARD;
+        }
+        interrupt_sleep(REST_MS);
+    }
+    for (size_t i = 0; i < reunion->count && !st; i++)
+        if (!(st = stop_writes(reunion->targets[i].client)))
+            st = inventory_confirm(options->inventory, reunion->targets[i].client);
+    return st;
+}
+
+/* All shards seek before any is waited for: a taker's place follows from its givers'. */
+enum status reunite_begin(struct reunion **begun, const struct reunite_options *options)
+{
+    *begun = NULL;
+    enum status st = topology_check(options->topology, inventory_shards(options->inventory));
+    struct reunion *reunion = st ? NULL : calloc(1, sizeof *reunion);
+    if (!reunion)
+        return st ? st : ST_NO_MEMORY;
+    reunion->options = *options;
+    st = prepare(reunion);
+    if (st) {
+        say_error("could not begin the repair: %s", status_text(st));
+        reunion_free(reunion);
+        return st;
+    }
+    size_t asked = 0;
+    while (asked < reunion->count && !st)
+        st = stop_writes(reunion->targets[asked++].client);
+    if (st == ST_CONFLICT && asked == 1) {
+        reunite_end(reunion);
+        return st;
+    }
+    *begun = reunion;
+    for (size_t i = 0; i < reunion->count && !st; i++)
+        st = wait_for_rest(reunion->targets[i].client);
+    return st || !options->topology->map ? st : wait_for_places(reunion);
+}
+
+/* Where the master is away by now it forgets the name by itself. */
+void reunite_end(struct reunion *reunion)
+{
+    if (!reunion)
+        return;
+    thread_end(&reunion->thread);
+    tell(reunion, "/admin/reconcile?leave");
+    thread_release(&reunion->thread);
+    reunion_free(reunion);
+}
+
+/* --- sending --- */
+
+/* The batch is emptied also where it failed: a failure ends the run. */
+static enum status send(struct reunion *reunion)
+{
+    struct buf text = BUF_INIT;
+    if (!reunion->batch.len)
+        return ST_OK;
+    buf_addf(&text, "{\"records\":[%s]}", buf_text(&reunion->batch));
+    enum status st = buf_ok(&text) && buf_ok(&reunion->batch)
+                         ? post(reunion->client, "/admin/reconcile", buf_text(&text),
+                                "send what the volumes tell")
+                         : ST_NO_MEMORY;
+    buf_free(&text);
+    buf_clear(&reunion->batch);
+    return st;
+}
+
+/* Frees the text. null: the index is to have nothing there, and drops what it has. */
+static void add_text(struct buf *out, const char *name, bool there, struct buf *text)
+{
+    buf_addf(out, ",\"%s\":", name);
+    if (there)
+        json_add_string(out, buf_text(text), text->len);
+    else
+        buf_adds(out, "null");
+    out->failed |= !buf_ok(text);
+    buf_free(text);
+}
+
+static enum status add_record(struct reunion *reunion, const struct key *key,
+                              const struct resolution *resolution)
+{
+    const struct record *record = &resolution->record;
+    struct buf *out = &reunion->batch;
+    struct buf value = BUF_INIT, work = BUF_INIT;
+    buf_adds(out, out->len ? ",{\"key\":\"" : "{\"key\":\"");
+    key_encode(out, key->bytes, key->len);
+    buf_addc(out, '"');
+    bool there = record_encode(record, key, &value);
+    add_text(out, "value", there, &value);
+    there = record_encode_work(record, &work);
+    add_text(out, "work", there, &work);
+    buf_adds(out, resolution->reread ? ",\"reread\":true}" : "}");
+    return out->len < BATCH_BYTES && buf_ok(out) ? ST_OK : send(reunion);
+}
+
+/* --- one key --- */
+
+/* The first few by name: they are to be looked after by people. */
+static void count_laid_aside(struct reunion *reunion, const struct scan_group *group)
+{
+    struct buf key = BUF_INIT;
+    if (++reunion->laid_aside > NAMED)
+        return;
+    key_encode(&key, group->key.bytes, group->key.len);
+    say_error("%s: its last copies are damaged; one is in the quarantine of %s", buf_text(&key),
+              group->quarantined.items[group->quarantined.count - 1].place);
+    buf_free(&key);
+}
+
+/* `known`: what the index says of it. What is as it was, or in doubt, is not sent: most keys are.
+ */
+static enum status visit(struct reunion *reunion, const struct record *known,
+                         struct scan_group *group)
+{
+    struct resolution resolution;
+    progress_add(reunion->progress, group->files.count);
+    if (reunion->map && !shard_map_holds(reunion->map, group->key.bytes, group->key.len))
+        return interrupt_seen() ? ST_CLOSED : ST_OK; /* the master drops it at the end */
+    enum status st = resolve(reunion->resolver, group, known, &resolution);
+    if (!st && (resolution.end != RESOLVE_SAME || resolution.reread) &&
+        resolution.end != RESOLVE_KEPT)
+        st = add_record(reunion, &group->key, &resolution);
+    if (!st && resolution.laid_aside)
+        count_laid_aside(reunion, group);
+    else if (!st)
+        reunion->counts[resolution.end]++;
+    reunion->damaged += resolution.damaged;
+    reunion->conflicts += resolution.conflict;
+    record_free(&resolution.record);
+    return interrupt_seen() && !st ? ST_CLOSED : st;
+}
+
+/* The keys that have work, read alongside the others. */
+struct work {
+    struct keylist *list;
+    struct info next;
+    enum status st; /* of reading that */
+};
+
+/* A key that the list does not show may have a tombstone in the index, or a write under way. */
+static enum status visit_unlisted(struct reunion *reunion, struct work *work,
+                                  struct scan_group *group)
+{
+    struct record absent;
+    int order = 1;
+    record_init(&absent);
+    while (!work->st && (order = strcmp(work->next.key.bytes, group->key.bytes)) < 0)
+        work->st = keylist_next(work->list, &work->next);
+    if (work->st && work->st != ST_NOT_FOUND)
+        return work->st;
+    return visit(reunion, order ? &absent : &work->next.record, group);
+}
+
+/* --- all keys --- */
+
+/* Both are sorted by key, so every key of either side is met once, in bounded memory. */
+static enum status visit_side_by_side(struct reunion *reunion, const struct scan *scan)
+{
+    struct merge *merge = merge_new(keylist_new_restored(reunion->client, false), scan);
+    struct work work = {.list = keylist_new_restored(reunion->client, true)};
+    const struct info *info;
+    struct scan_group *group;
+    info_init(&work.next);
+    enum status st = merge && work.list ? ST_OK : ST_NO_MEMORY;
+    while (!st && !(st = merge_next(merge, &info, &group)))
+        st = info ? visit(reunion, &info->record, group) : visit_unlisted(reunion, &work, group);
+    info_free(&work.next);
+    keylist_free(work.list);
+    merge_free(merge);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+/* Keys that are neither in the list nor on a volume: work that has nothing to speak of any more. */
+static enum status visit_work(struct reunion *reunion, const struct scan *scan)
+{
+    struct scan_group group = {0};
+    struct info info;
+    info_init(&info);
+    struct keylist *list = keylist_new_restored(reunion->client, true);
+    struct scan_reader *reader = scan_reader_new(scan);
+    enum status st = list && reader ? ST_OK : ST_NO_MEMORY;
+    while (!st && !(st = keylist_next(list, &info))) {
+        if (info_is_visible(&info.record))
+            continue;
+        st = scan_lookup(reader, &info.key, &group);
+        if (!st && group.files.count + group.tombstones.count == 0)
+            st = visit(reunion, &info.record, &group);
+    }
+    info_free(&info);
+    scan_group_free(&group);
+    scan_reader_free(reader);
+    keylist_free(list);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+/* What the first part found is sent before the second asks the index for its work: keys that were
+ * just settled are not in it any more. */
+static enum status visit_all(struct reunion *reunion, const struct scan *scan)
+{
+    enum status st = visit_side_by_side(reunion, scan);
+    if (!st)
+        st = send(reunion);
+    if (!st)
+        st = visit_work(reunion, scan);
+    return st ? st : send(reunion);
+}
+
+/* --- all of it --- */
+
+/* The master claims the disks with its next health checks. False where it goes on refusing. */
+static bool wait_for_writes(struct client *client)
+{
+    uint64_t until_ms = loop_now_ms() + READY_MS;
+    while (loop_now_ms() < until_ms && !interrupt_seen()) {
+        if (!client_request(client, "GET", "/admin/ready") && client_status(client) == 200)
+            return true;
+        interrupt_sleep(REST_MS);
+    }
+    return false;
+}
+
+static void report(const struct reunion *reunion, bool writes)
+{
+    const uint64_t *counts = reunion->counts;
+    say("Index and volumes are together again; %s.\n",
+        writes ? "writes are taken" : "'larder status' says why writes are not taken yet");
+    progress_row(12, "new", counts[RESOLVE_NEW], "keys that came after the backup");
+    progress_row(12, "overwritten", counts[RESOLVE_VERSION], "keys that have a newer version");
+    progress_row(12, "unlinked", counts[RESOLVE_HIDDEN], "keys that were unlinked since");
+    progress_row(12, "deleted", counts[RESOLVE_DELETED],
+                 "keys of the backup of which no volume has a file");
+    progress_row(12, "moved", counts[RESOLVE_MOVED], "keys whose copies have changed");
+    progress_row(12, "as they were", counts[RESOLVE_SAME] + counts[RESOLVE_WORK], "keys");
+    progress_row(12, "in doubt", counts[RESOLVE_KEPT],
+                 "keys without a file, kept: a volume that was left out may have one");
+    progress_row(12, "quarantined", reunion->laid_aside,
+                 "keys whose last copies are damaged, and in quarantine; what the index has of "
+                 "them stays");
+    progress_row(12, "damaged", reunion->damaged,
+                 "copies that are not what they should be; garbage");
+    progress_row(12, "conflicts", reunion->conflicts, "keys whose copies differ");
+}
+
+/* The master's numbers, not ours: placement has to come out as it does there. */
+static enum status make_resolver(struct reunion *reunion)
+{
+    struct json *status;
+    enum status st = fetch_status(reunion->client, &status);
+    const struct resolve_options options = {
+        .inventory = reunion->options.inventory,
+        .subvolumes = (unsigned)json_int(json_member(status, "subvolumes"), 0),
+        .replicas = (unsigned)json_int(json_member(status, "replicas"), 0),
+        .made_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0)};
+    json_free(status);
+    if (!st && !(reunion->resolver = resolver_new(&options)))
+        st = ST_NO_MEMORY;
+    return st;
+}
+
+static enum status repair(struct reunion *reunion, const struct target *target,
+                          const struct scan *scan)
+{
+    reunion->client = target->client;
+    reunion->map =
+        target->shard ? topology_report(reunion->options.topology, target->shard)->map : NULL;
+    reunion->resolver = NULL;
+    enum status st = make_resolver(reunion);
+    if (!st)
+        st = visit_all(reunion, scan);
+    if (!st)
+        st = post(reunion->client, "/admin/reconcile?end", NULL, "have writes taken again");
+    if (!st && target->shard)
+        say("Shard %u has its keys again.\n", target->shard);
+    resolver_free(reunion->resolver);
+    return st;
+}
+
+enum status reunite_run(struct reunion *reunion, const struct scan *scan, uint64_t files,
+                        bool *well)
+{
+    bool writes = true;
+    reunion->progress = progress_new("comparing", "files", files * reunion->count + 1);
+    enum status st = reunion->progress ? ST_OK : ST_NO_MEMORY;
+    for (size_t i = 0; i < reunion->count && !st; i++)
+        st = repair(reunion, &reunion->targets[i], scan);
+    progress_free(reunion->progress);
+    *well = reunion->laid_aside == 0;
+    for (size_t i = 0; i < reunion->count && !st && writes; i++)
+        writes = wait_for_writes(reunion->targets[i].client);
+    if (!st)
+        report(reunion, writes);
+    buf_free(&reunion->batch);
+    return st;
+}

@@ -1,0 +1,363 @@
+/*
+ * One lock over both streams and the transient line, so that a line of progress is wiped before
+ * anything else is written, and lines of two threads do not mix. stdio's own locks would hold each
+ * call together, but not a wipe and its text.
+ */
+#include "tools/larder/terminal/output.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "common/base/loop.h"
+#include "tools/larder/terminal/control_filter.h"
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static bool line_stands; /* a transient line is on the terminal; under `lock` */
+
+bool say_on_terminal(void)
+{
+    return isatty(STDERR_FILENO) == 1;
+}
+
+/* Back to the beginning of the line, and clear up to its end (ECMA-48). */
+static void wipe_locked(void)
+{
+    if (line_stands)
+        (void)fputs("\r\033[K", stderr);
+    line_stands = false;
+}
+
+/* The answer is cached, because `larder ls` writes millions of lines. */
+static bool is_terminal_locked(const FILE *stream)
+{
+    static int known[] = {-1, -1};
+    int *answer = &known[stream == stdout];
+    if (*answer < 0)
+        *answer = isatty(stream == stdout ? STDOUT_FILENO : STDERR_FILENO);
+    return *answer;
+}
+
+/* Keys, metadata and the messages of servers may contain control characters. They are left as they
+ * are in a pipe or a file, because scripts need the exact bytes. */
+static void write_locked(FILE *stream, const char *text, size_t len)
+{
+    if (!is_terminal_locked(stream)) {
+        (void)fwrite(text, 1, len, stream);
+        return;
+    }
+    struct control_filter filter = {0};
+    struct buf shown = BUF_INIT;
+    control_filter_add(&filter, text, len, &shown);
+    control_filter_end(&filter, &shown);
+    (void)fwrite(buf_text(&shown), 1, shown.len, stream);
+    buf_free(&shown);
+}
+
+static void print_locked(FILE *stream, const char *format, va_list args) PRINTF_LIKE(2, 0);
+static void print_locked(FILE *stream, const char *format, va_list args)
+{
+    char *text;
+    if (!is_terminal_locked(stream)) {
+        (void)vfprintf(stream, format, args);
+        return;
+    }
+    int len = vasprintf(&text, format, args);
+    if (len < 0) {
+        (void)fputs("(out of memory)", stream);
+        return;
+    }
+    write_locked(stream, text, (size_t)len);
+    free(text);
+}
+
+/* An error of stderr itself cannot be told to anybody. */
+void say_error(const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)pthread_mutex_lock(&lock);
+    wipe_locked();
+    (void)fputs("larder: ", stderr);
+    print_locked(stderr, format, args);
+    (void)fputc('\n', stderr);
+    (void)pthread_mutex_unlock(&lock);
+    va_end(args);
+}
+
+void say_of_file(const char *what, const char *path, const char *why)
+{
+    struct buf shown = BUF_INIT;
+    for (; *path; path++)
+        buf_add(&shown, (unsigned char)*path < ' ' ? "?" : path, 1);
+    say_error("%s %s: %s", what, buf_text(&shown), why);
+    buf_free(&shown);
+}
+
+/* Buffered by stdio; say_flush() tells at the end whether all of it was written. */
+void say(const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)pthread_mutex_lock(&lock);
+    wipe_locked();
+    print_locked(stdout, format, args);
+    (void)pthread_mutex_unlock(&lock);
+    va_end(args);
+}
+
+void say_bytes(const void *bytes, size_t len)
+{
+    (void)pthread_mutex_lock(&lock);
+    wipe_locked();
+    write_locked(stdout, bytes, len);
+    (void)pthread_mutex_unlock(&lock);
+}
+
+void say_transient(const char *line)
+{
+    if (!say_on_terminal())
+        return;
+    (void)pthread_mutex_lock(&lock);
+    wipe_locked();
+    write_locked(stderr, line, strlen(line));
+    (void)fflush(stderr);
+    line_stands = *line != 0;
+    (void)pthread_mutex_unlock(&lock);
+}
+
+/* Also on a terminal, for summaries that are to stay. */
+void say_note(const char *line)
+{
+    (void)pthread_mutex_lock(&lock);
+    wipe_locked();
+    write_locked(stderr, line, strlen(line));
+    (void)fputc('\n', stderr);
+    (void)pthread_mutex_unlock(&lock);
+}
+
+/* ferror() too: an earlier write may have failed where nobody asked. */
+bool say_flush(void)
+{
+    bool good = fflush(stdout) == 0 && !ferror(stdout);
+    if (!good)
+        say_error("could not write the result to standard output: %s", strerror(errno));
+    return good;
+}
+
+/* --- progress --- */
+
+/* Callers count in portions: the lock is taken for each. The time left is the time so far, scaled:
+ * with a total by units, without one by the part of the tree that was walked. */
+enum { TERMINAL_EVERY_MS = 200, PLAIN_EVERY_MS = 5000 };
+
+struct progress {
+    pthread_mutex_t lock; /* over all below */
+    struct progress_figures figures;
+    uint64_t started_ms; /* of loop_now_ms(), as said_ms */
+    uint64_t said_ms;    /* when the last line was written */
+    unsigned every_ms;   /* says, too, which kind of output it is */
+};
+
+struct progress *progress_new(const char *label, const char *unit, uint64_t total)
+{
+    struct progress *progress = calloc(1, sizeof *progress);
+    if (!progress)
+        return NULL;
+    (void)pthread_mutex_init(&progress->lock, NULL);
+    progress->figures = (struct progress_figures){.label = label, .unit = unit, .total = total};
+    progress->figures.part = -1;
+    progress->started_ms = progress->said_ms = loop_now_ms();
+    progress->every_ms = say_on_terminal() ? TERMINAL_EVERY_MS : PLAIN_EVERY_MS;
+    return progress;
+}
+
+struct progress *progress_of_bytes(const char *label, uint64_t total)
+{
+    return say_on_terminal() ? progress_new(label, NULL, total) : NULL;
+}
+
+/* No other thread may use it any more. */
+void progress_free(struct progress *progress)
+{
+    if (!progress)
+        return;
+    say_transient("");
+    (void)pthread_mutex_destroy(&progress->lock);
+    free(progress);
+}
+
+/* Callers come often, on many threads; most leave at the first comparison. */
+static void tell_locked(struct progress *progress)
+{
+    uint64_t now = loop_now_ms();
+    if (now - progress->said_ms < progress->every_ms)
+        return;
+    progress->said_ms = now;
+    progress->figures.elapsed_ms = now - progress->started_ms;
+    struct buf line = BUF_INIT;
+    progress_text(&line, &progress->figures);
+    if (progress->every_ms == TERMINAL_EVERY_MS)
+        say_transient(buf_text(&line));
+    else
+        say_note(buf_text(&line));
+    buf_free(&line);
+}
+
+void progress_add(struct progress *progress, uint64_t count)
+{
+    (void)pthread_mutex_lock(&progress->lock);
+    progress->figures.done += count;
+    tell_locked(progress);
+    (void)pthread_mutex_unlock(&progress->lock);
+}
+
+/* Says nothing by itself: progress_add() comes with every directory. */
+void progress_advance(struct progress *progress, double part)
+{
+    (void)pthread_mutex_lock(&progress->lock);
+    if (progress->figures.part < 0)
+        progress->figures.part = 0;
+    progress->figures.part += part;
+    (void)pthread_mutex_unlock(&progress->lock);
+}
+
+void progress_set(struct progress *progress, uint64_t done, uint64_t total)
+{
+    (void)pthread_mutex_lock(&progress->lock);
+    progress->figures.done = done;
+    progress->figures.total = total;
+    tell_locked(progress);
+    (void)pthread_mutex_unlock(&progress->lock);
+}
+
+void progress_reach(struct progress_share *share, uint64_t done)
+{
+    if (share && share->progress && done > share->counted) {
+        progress_add(share->progress, done - share->counted);
+        share->counted = done;
+    }
+}
+
+/* --- pure --- */
+
+/* The thousands first, so it is recursive. */
+void progress_number(struct buf *out, uint64_t number)
+{
+    if (number >= 1000) {
+        progress_number(out, number / 1000);
+        buf_addf(out, ",%03u", (unsigned)(number % 1000));
+    } else {
+        buf_addf(out, "%u", (unsigned)number);
+    }
+}
+
+void progress_bytes(struct buf *out, uint64_t bytes)
+{
+    static const char units[] = "BKMGTPE";
+    double amount = (double)bytes;
+    size_t unit = 0;
+    for (; amount >= 1000 && unit + 2 < sizeof units; unit++)
+        amount /= 1024;
+    buf_addf(out, unit && amount < 10 ? "%.1f%c" : "%.0f%c", amount, units[unit]);
+}
+
+void progress_counts(struct buf *out, const char *text, const uint64_t *numbers)
+{
+    uint64_t last = 0;
+    for (; *text; text++)
+        if (*text == '#')
+            progress_number(out, last = *numbers++);
+        else if (*text == '~')
+            buf_adds(out, last == 1 ? "" : "s");
+        else
+            buf_addc(out, *text);
+}
+
+void progress_say(const char *text, const uint64_t *numbers)
+{
+    struct buf out = BUF_INIT;
+    progress_counts(&out, text, numbers);
+    say("%s\n", buf_text(&out));
+    buf_free(&out);
+}
+
+void progress_row(int width, const char *what, uint64_t number, const char *meaning)
+{
+    struct buf text = BUF_INIT;
+    progress_number(&text, number);
+    if (number || !*meaning)
+        say("  %-*s %12s  %s\n", width, what, buf_text(&text), meaning);
+    buf_free(&text);
+}
+
+void progress_duration(struct buf *out, uint64_t ms)
+{
+    unsigned long long seconds = (ms + 500) / 1000;
+    unsigned long long minutes = seconds / 60;
+    unsigned long long hours = minutes / 60;
+    if (hours >= 48)
+        buf_addf(out, "%llud %02llu:%02llu", hours / 24, hours % 24, minutes % 60);
+    else if (hours)
+        buf_addf(out, "%llu:%02llu:%02llu", hours, minutes % 60, seconds % 60);
+    else
+        buf_addf(out, "%llu:%02llu", minutes, seconds % 60);
+}
+
+/* How much of the whole is done, 0 to 1; below 0: not known. */
+static double part_done(const struct progress_figures *figures)
+{
+    double part = figures->total ? (double)figures->done / (double)figures->total : figures->part;
+    return part > 1 ? 1 : part;
+}
+
+/* At the pace so far; -1 where nothing can be said. */
+static int64_t left_ms(const struct progress_figures *figures)
+{
+    double part = part_done(figures);
+    /* The first moments say nothing about the pace. */
+    if (part <= 0.0001 || figures->elapsed_ms < 500)
+        return -1;
+    double left = (double)figures->elapsed_ms * (1 - part) / part;
+    return left < 1e15 ? (int64_t)left : -1;
+}
+
+/* Since the beginning, not of the last moments: listings come in bursts. */
+static uint64_t rate(const struct progress_figures *figures)
+{
+    if (figures->elapsed_ms == 0)
+        return 0;
+    return (uint64_t)((double)figures->done * 1000 / (double)figures->elapsed_ms);
+}
+
+/* One line without an end, short enough for a terminal of 80 columns mostly. */
+void progress_text(struct buf *out, const struct progress_figures *figures)
+{
+    void (*add)(struct buf *, uint64_t) = figures->unit ? progress_number : progress_bytes;
+    buf_addf(out, "%s: ", figures->label);
+    add(out, figures->done);
+    if (figures->total) {
+        buf_adds(out, " of ");
+        add(out, figures->total);
+    }
+    if (figures->unit)
+        buf_addf(out, " %s", figures->unit);
+    double part = part_done(figures);
+    if (part >= 0)
+        buf_addf(out, " (%u %%)", (unsigned)(part * 100));
+    buf_adds(out, ", ");
+    add(out, rate(figures));
+    buf_adds(out, "/s");
+    int64_t left = left_ms(figures);
+    if (left >= 0) {
+        buf_adds(out, ", ");
+        progress_duration(out, (uint64_t)left);
+        buf_adds(out, " left");
+    }
+}

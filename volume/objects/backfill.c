@@ -1,0 +1,197 @@
+#include "volume/objects/backfill.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/log.h"
+#include "volume/objects/checksum_file.h"
+#include "volume/objects/checksums.h"
+
+enum {
+    READ_BYTES = 256 * 1024,
+    STEP_READS = 32, /* then the thread is free for other requests to the same disk */
+    /* Limits for unsaved results that no request is using. The newest one is always kept. */
+    KEPT_MAX = 256,
+    KEPT_BYTES = 32 * 1024 * 1024
+};
+
+struct backfill {
+    struct backfills *all;
+    struct trusted_file file;
+    /* Guarded by the lock of `all`: */
+    struct backfill *next;
+    unsigned users;
+    enum check_result result; /* CHECK_AGAIN between steps, and CHECK_WAIT during one */
+    /* Owned by the thread that runs a step: */
+    uint64_t offset;
+    struct md5 *md5;
+    struct checksums *sums;
+    bool saved;
+};
+
+struct backfills {
+    pthread_mutex_t lock;
+    struct backfill *first; /* the most recently used one */
+};
+
+static void backfill_free(struct backfill *backfill)
+{
+    md5_free(backfill->md5);
+    checksums_free(backfill->sums);
+    free(backfill);
+}
+
+static struct backfill *backfill_new(struct backfills *all, const struct trusted_file *file)
+{
+    struct backfill *backfill = malloc(sizeof *backfill);
+    if (!backfill)
+        return NULL;
+    *backfill = (struct backfill){.all = all,
+                                  .file = *file,
+                                  .result = CHECK_AGAIN,
+                                  .md5 = md5_new(),
+                                  .sums = checksums_new()};
+    if (backfill->md5 && backfill->sums)
+        return backfill;
+    backfill_free(backfill);
+    return NULL;
+}
+
+struct backfills *backfills_new(void)
+{
+    struct backfills *all = calloc(1, sizeof *all);
+    if (all)
+        (void)pthread_mutex_init(&all->lock, NULL);
+    return all;
+}
+
+void backfills_free(struct backfills *all)
+{
+    if (!all)
+        return;
+    while (all->first) {
+        struct backfill *backfill = all->first;
+        all->first = backfill->next;
+        backfill_free(backfill);
+    }
+    (void)pthread_mutex_destroy(&all->lock);
+    free(all);
+}
+
+struct backfill *backfill_join(struct backfills *all, const struct store_value *value)
+{
+    const struct trusted_file file = store_identify(value);
+    (void)pthread_mutex_lock(&all->lock);
+    struct backfill **link = &all->first;
+    while (*link && memcmp(&(*link)->file, &file, sizeof file) != 0)
+        link = &(*link)->next;
+    struct backfill *backfill = *link;
+    if (backfill)
+        *link = backfill->next;
+    else
+        backfill = backfill_new(all, &file);
+    if (backfill) {
+        backfill->users++;
+        backfill->next = all->first;
+        all->first = backfill;
+    }
+    (void)pthread_mutex_unlock(&all->lock);
+    return backfill;
+}
+
+/* Frees the backfills that nobody uses, except for recent results that exist only in memory. */
+static void free_unused(struct backfills *all)
+{
+    size_t kept = 0, kept_bytes = 0;
+    for (struct backfill **link = &all->first; *link;) {
+        struct backfill *backfill = *link;
+        bool keep = backfill->users > 0;
+        if (!keep && backfill->result == CHECK_GOOD && !backfill->saved) {
+            kept_bytes += backfill_checksums(backfill)->len;
+            keep = ++kept == 1 || (kept <= KEPT_MAX && kept_bytes <= KEPT_BYTES);
+        }
+        if (keep) {
+            link = &backfill->next;
+        } else {
+            *link = backfill->next;
+            backfill_free(backfill);
+        }
+    }
+}
+
+void backfill_leave(struct backfill *backfill)
+{
+    if (!backfill)
+        return;
+    struct backfills *all = backfill->all;
+    (void)pthread_mutex_lock(&all->lock);
+    if (--backfill->users == 0)
+        free_unused(all);
+    (void)pthread_mutex_unlock(&all->lock);
+}
+
+static enum check_result finish(struct backfill *backfill, const struct store_at *at,
+                                const struct store_value *value)
+{
+    struct checksum_draft draft = {0};
+    enum check_result result = check_md5(at, value, backfill->md5);
+    if (result != CHECK_GOOD)
+        return result;
+    checksums_finish(backfill->sums, value->attributes.md5);
+    if (!buf_ok(backfill_checksums(backfill)))
+        return CHECK_FAILED;
+    backfill->saved = checksum_file_commit(&draft, at, backfill_checksums(backfill));
+    log_event(LOG_INFO, "checksums",
+              "request=%s subvolume=%u path=\"%s\" bytes=%" PRIu64
+              " result=\"verified against the MD5; block checksums %s\"",
+              at->request, at->subvolume, at->file, value->size,
+              backfill->saved ? "saved" : "kept in memory");
+    return CHECK_GOOD;
+}
+
+static enum check_result read_more(struct backfill *backfill, const struct store_at *at,
+                                   const struct store_value *value)
+{
+    char *buffer = malloc(READ_BYTES);
+    enum check_result result = buffer ? CHECK_GOOD : CHECK_FAILED;
+    for (int i = 0; i < STEP_READS && result == CHECK_GOOD && backfill->offset < value->size; i++) {
+        uint64_t left = value->size - backfill->offset;
+        size_t len = left < READ_BYTES ? (size_t)left : READ_BYTES;
+        result = check_read(at, value, backfill->offset, buffer, len);
+        if (result == CHECK_GOOD) {
+            md5_update(backfill->md5, buffer, len);
+            checksums_add(backfill->sums, buffer, len);
+            backfill->offset += len;
+        }
+    }
+    free(buffer);
+    if (result != CHECK_GOOD)
+        return result;
+    return backfill->offset < value->size ? CHECK_AGAIN : finish(backfill, at, value);
+}
+
+enum check_result backfill_step(struct backfill *backfill, const struct store_at *at,
+                                const struct store_value *value)
+{
+    pthread_mutex_t *lock = &backfill->all->lock;
+    (void)pthread_mutex_lock(lock);
+    enum check_result result = backfill->result;
+    if (result == CHECK_AGAIN)
+        backfill->result = CHECK_WAIT;
+    (void)pthread_mutex_unlock(lock);
+    if (result != CHECK_AGAIN)
+        return result;
+    result = read_more(backfill, at, value);
+    (void)pthread_mutex_lock(lock);
+    backfill->result = result;
+    (void)pthread_mutex_unlock(lock);
+    return result;
+}
+
+const struct buf *backfill_checksums(const struct backfill *backfill)
+{
+    return checksums_output(backfill->sums);
+}

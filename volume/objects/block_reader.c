@@ -1,0 +1,100 @@
+#include "volume/objects/block_reader.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "common/base/planted.h"
+#include "volume/objects/backfill.h"
+#include "volume/objects/checksum_file.h"
+#include "volume/objects/checksums.h"
+
+#define NO_PAGE UINT64_MAX
+
+struct block_reader {
+    struct backfills *backfills;
+    const struct store_at *at;
+    const struct store_value *value;
+    int file;                  /* the checksum file, or -1 */
+    struct backfill *backfill; /* the source of the checksums once the file has proved unusable */
+    uint64_t page_number;      /* of the page below, or NO_PAGE */
+    char page[CHECKSUM_PAGE];
+};
+
+struct block_reader *block_reader_new(struct backfills *backfills, const struct store_at *at,
+                                      const struct store_value *value)
+{
+    struct block_reader *reader = malloc(sizeof *reader);
+    if (reader)
+        *reader = (struct block_reader){
+            .backfills = backfills,
+            .at = at,
+            .value = value,
+            .file = checksum_file_open(at, value->attributes.md5, value->size),
+            .page_number = NO_PAGE};
+    return reader;
+}
+
+void block_reader_free(struct block_reader *reader)
+{
+    if (!reader)
+        return;
+    if (reader->file >= 0)
+        (void)close(reader->file);
+    backfill_leave(reader->backfill);
+    free(reader);
+}
+
+bool block_reader_verified_all(const struct block_reader *reader)
+{
+    return reader->backfill != NULL;
+}
+
+/* Returns false if the page is not available without a backfill. */
+static bool load_page(struct block_reader *reader, uint64_t number)
+{
+    uint64_t offset = number * CHECKSUM_PAGE;
+    if (reader->page_number == number)
+        return true;
+    reader->page_number = NO_PAGE;
+    if (reader->backfill)
+        memcpy(reader->page, backfill_checksums(reader->backfill)->data + offset, CHECKSUM_PAGE);
+    else if (pread(reader->file, reader->page, CHECKSUM_PAGE, (off_t)offset) != CHECKSUM_PAGE ||
+             !checksums_page_is_intact(reader->page, number))
+        return false;
+    reader->page_number = number;
+    return true;
+}
+
+static enum check_result start_backfill(struct block_reader *reader)
+{
+    reader->backfill = backfill_join(reader->backfills, reader->value);
+    return reader->backfill ? CHECK_AGAIN : CHECK_FAILED;
+}
+
+enum check_result block_reader_read(struct block_reader *reader, uint64_t offset, char *to,
+                                    size_t len)
+{
+    if (reader->file < 0 && !reader->backfill)
+        return start_backfill(reader);
+    enum check_result result =
+        reader->backfill ? backfill_step(reader->backfill, reader->at, reader->value) : CHECK_GOOD;
+    if (result == CHECK_GOOD)
+        result = check_read(reader->at, reader->value, offset, to, len);
+    if (result != CHECK_GOOD)
+        return result;
+    for (size_t done = 0; done < len; done += CHECKSUM_BLOCK) {
+        uint64_t block = (offset + done) / CHECKSUM_BLOCK;
+        size_t block_len = len - done < CHECKSUM_BLOCK ? len - done : CHECKSUM_BLOCK;
+        if (!load_page(reader, block / CHECKSUM_PAGE_BLOCKS))
+            return start_backfill(reader);
+        if (!checksums_block_matches(reader->page, block, to + done, block_len) &&
+            !planted("skip-read-check")) {
+            check_log(reader->at, offset + done,
+                      "a block of the object does not match its checksum and is not sent", "");
+            return CHECK_CORRUPT;
+        }
+    }
+    return CHECK_GOOD;
+}

@@ -1,0 +1,135 @@
+#include "volume/objects/checksums.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+/* This header redirects the XXH3 calls to versions that use AVX2 or AVX-512 if the CPU has them. */
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h>
+#endif
+
+#include "common/base/buf.h"
+
+enum { SUM = sizeof(XXH64_canonical_t), PAGE_SUMS = CHECKSUM_PAGE_BLOCKS * SUM };
+
+struct checksums {
+    XXH3_state_t *block; /* the hash of the incomplete block */
+    uint64_t size;       /* bytes added so far */
+    uint64_t blocks;     /* blocks completed so far */
+    char page[CHECKSUM_PAGE];
+    struct buf output;
+};
+
+static void store_sum(char *to, XXH64_hash_t sum)
+{
+    XXH64_canonical_t bytes;
+    XXH64_canonicalFromHash(&bytes, sum);
+    memcpy(to, &bytes, SUM);
+}
+
+static bool sum_equals(const char *stored, XXH64_hash_t sum)
+{
+    char bytes[SUM];
+    store_sum(bytes, sum);
+    return memcmp(stored, bytes, SUM) == 0;
+}
+
+struct checksums *checksums_new(void)
+{
+    struct checksums *sums = calloc(1, sizeof *sums);
+    if (!sums)
+        return NULL;
+    sums->block = XXH3_createState();
+    if (sums->block && XXH3_64bits_reset(sums->block) == XXH_OK)
+        return sums;
+    checksums_free(sums);
+    return NULL;
+}
+
+void checksums_free(struct checksums *sums)
+{
+    if (!sums)
+        return;
+    (void)XXH3_freeState(sums->block);
+    buf_free(&sums->output);
+    free(sums);
+}
+
+/* The page number is the seed, so that a page in the wrong position is noticed too. */
+static void end_page(struct checksums *sums)
+{
+    uint64_t number = (sums->blocks - 1) / CHECKSUM_PAGE_BLOCKS;
+    store_sum(sums->page + PAGE_SUMS, XXH3_64bits_withSeed(sums->page, PAGE_SUMS, number));
+    buf_add(&sums->output, sums->page, CHECKSUM_PAGE);
+    memset(sums->page, 0, CHECKSUM_PAGE);
+}
+
+static void end_block(struct checksums *sums)
+{
+    store_sum(sums->page + sums->blocks % CHECKSUM_PAGE_BLOCKS * SUM,
+              XXH3_64bits_digest(sums->block));
+    (void)XXH3_64bits_reset(sums->block);
+    if (++sums->blocks % CHECKSUM_PAGE_BLOCKS == 0)
+        end_page(sums);
+}
+
+void checksums_add(struct checksums *sums, const void *data, size_t len)
+{
+    const char *next = data;
+    while (len > 0) {
+        size_t missing = CHECKSUM_BLOCK - (size_t)(sums->size % CHECKSUM_BLOCK);
+        size_t piece = len < missing ? len : missing;
+        (void)XXH3_64bits_update(sums->block, next, piece);
+        sums->size += piece;
+        next += piece;
+        len -= piece;
+        if (piece == missing)
+            end_block(sums);
+    }
+}
+
+void checksums_finish(struct checksums *sums, const char *md5)
+{
+    char trailer[CHECKSUM_TRAILER_MAX];
+    if (sums->size % CHECKSUM_BLOCK)
+        end_block(sums);
+    if (sums->blocks % CHECKSUM_PAGE_BLOCKS)
+        end_page(sums);
+    buf_add(&sums->output, trailer, checksums_trailer(md5, sums->size, trailer));
+}
+
+struct buf *checksums_output(struct checksums *sums)
+{
+    return &sums->output;
+}
+
+size_t checksums_trailer(const char *md5, uint64_t size, char trailer[CHECKSUM_TRAILER_MAX])
+{
+    return (size_t)snprintf(trailer, CHECKSUM_TRAILER_MAX, "larder-checksums 1 %.32s %" PRIu64 "\n",
+                            md5, size);
+}
+
+uint64_t checksums_trailer_offset(uint64_t size)
+{
+    const uint64_t bytes_per_page = (uint64_t)CHECKSUM_PAGE_BLOCKS * CHECKSUM_BLOCK;
+    return (size + bytes_per_page - 1) / bytes_per_page * CHECKSUM_PAGE;
+}
+
+bool checksums_page_is_intact(const char page[CHECKSUM_PAGE], uint64_t number)
+{
+    return sum_equals(page + PAGE_SUMS, XXH3_64bits_withSeed(page, PAGE_SUMS, number));
+}
+
+bool checksums_block_matches(const char page[CHECKSUM_PAGE], uint64_t block, const void *data,
+                             size_t len)
+{
+    return sum_equals(page + block % CHECKSUM_PAGE_BLOCKS * SUM, XXH3_64bits(data, len));
+}
+
+void checksums_name(const char *path, char name[CHECKSUM_NAME])
+{
+    XXH128_hash_t hash = XXH3_128bits(path, strlen(path));
+    (void)snprintf(name, CHECKSUM_NAME, "%016" PRIx64 "%016" PRIx64, hash.high64, hash.low64);
+}

@@ -1,0 +1,138 @@
+#include "volume/requests/response.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/access/secret.h"
+#include "common/base/buf.h"
+#include "common/format/key.h"
+#include "common/format/scheme.h"
+#include "common/format/stored_headers.h"
+#include "common/http/conditions.h"
+#include "common/http/http_server.h"
+#include "volume/masters/access_list.h"
+#include "volume/requests/flow.h"
+#include "volume/service.h"
+
+void answer_plan(struct answer *answer, const struct http_request *req,
+                 const struct store_value *value)
+{
+    const struct conditions conditions = conditions_of(http_request_head(req));
+    /* The digest where it is known, else what nginx takes. */
+    if (value->attributes.md5[0])
+        (void)snprintf(answer->etag, ANSWER_ETAG, "\"%s\"", value->attributes.md5);
+    else
+        (void)snprintf(answer->etag, ANSWER_ETAG, "\"%" PRIx64 "-%" PRIx64 "\"",
+                       (uint64_t)value->modified, value->size);
+    answer->offset = 0;
+    answer->length = value->size;
+    answer->status = conditions_status(&conditions, answer->etag, value->modified, value->size,
+                                       &answer->offset, &answer->length);
+    answer->sends = answer->status / 100 == 2 && http_request_method(req) == HTTP_GET;
+}
+
+/* Only what is in the list goes out, and only whole lines: anybody may have written the attribute.
+ * `cached`: those alone that tell a cache about what it has (RFC 9110, 15.4.5). */
+static void add_kept(struct http_request *req, const struct store_value *value, bool cached)
+{
+    char lines[sizeof value->fields];
+    char *at = memcpy(lines, value->fields, strlen(value->fields) + 1);
+    for (const char *name, *text; kept_fields_next(&at, &name, &text);) {
+        bool wanted = !cached || !strcmp(name, "Cache-Control") || !strcmp(name, "Expires");
+        if (wanted && kept_fields_has(name) && store_is_field_value(name) &&
+            store_is_field_value(text))
+            http_reply_field(req, name, text);
+    }
+}
+
+void answer_fields(const struct answer *answer, struct http_request *req,
+                   const struct store_value *value)
+{
+    const struct store_attributes *attributes = &value->attributes;
+    char date[DATE_SIZE];
+    date_format(value->modified, date);
+    http_reply_field(req, "ETag", answer->etag);
+    http_reply_field(req, "Last-Modified", date);
+    if (answer->status == 206)
+        http_reply_fieldf(req, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
+                          answer->offset, answer->offset + answer->length - 1, value->size);
+    if (answer->status == 416)
+        http_reply_fieldf(req, "Content-Range", "bytes */%" PRIu64, value->size);
+    if (answer->status < 400 && value->fields[0])
+        add_kept(req, value, answer->status == 304);
+    if (answer->status >= 300)
+        return;
+    http_reply_field(req, "Content-Type",
+                     attributes->type[0] ? attributes->type : STORE_TYPE_USUAL);
+    http_reply_field(req, "Accept-Ranges", "bytes");
+    if (attributes->md5[0] && answer->status == 200) /* of what is sent: a part's is not known */
+        http_reply_field(req, "Content-MD5", attributes->md5);
+}
+
+/* --- Another copy ---
+ *
+ * The trap is a circle: a reader who is sent to and fro between a volume and a master that knows
+ * nothing better. So the places that have failed him go along (?avoid=), and whoever names this
+ * volume among them gets a 404 here. What comes from larder itself asks about this very copy.
+ *
+ * The place is told as the reader has it: by the Host of his request and the path before the key.
+ * The master knows it by its address.
+ */
+
+/* A list of places of more bytes than this does not come from a master. */
+enum { AVOID_MAX = 4096 };
+
+/* Goes through the places of `avoid`, percent-decoded, and appends them to the Location, encoded
+ * one by one. False where `here` is among them. */
+static bool add_avoided(struct buf *location, const char *avoid, const char *here)
+{
+    while (*avoid) {
+        size_t len = strcspn(avoid, ",");
+        if (len == strlen(here) && !memcmp(avoid, here, len))
+            return false;
+        if (len > 0) {
+            key_encode(location, avoid, len);
+            buf_addc(location, ',');
+        }
+        avoid += len + (avoid[len] == ',');
+    }
+    return true;
+}
+
+bool answer_elsewhere(struct flow *flow)
+{
+    char master[ACCESS_LIST_ADDRESS];
+    char avoid[AVOID_MAX];
+    const char *internal = http_request_field(flow->req, "Larder-Internal");
+    const char *host = http_request_field(flow->req, "Host");
+    struct key key;
+    size_t prefix, query_len;
+    const char *query = http_request_query(flow->req, &query_len);
+    long avoid_len = key_query(query, query_len, "avoid", avoid, sizeof avoid);
+    if (avoid_len < 0)
+        avoid[0] = '\0';
+    /* Below -1: too long, or a broken escape, and so not from a master. */
+    if (avoid_len < -1 || (internal && !strcmp(internal, "1")) || !host || !host[0] ||
+        path_key(flow->path, &key, &prefix) || !access_list_living(flow->service->masters, master))
+        return false;
+
+    struct buf here = BUF_INIT, location = BUF_INIT;
+    buf_adds(&here, host);
+    buf_add(&here, flow->path->text, prefix);
+    buf_addf(&location, "%s%s", url_scheme(), master);
+    key_encode(&location, key.bytes, key.len);
+    buf_adds(&location, "?avoid=");
+    bool sent = add_avoided(&location, avoid, buf_text(&here));
+    key_encode(&location, buf_text(&here), here.len);
+    secret_add_ticket(&location, TICKET_FOR_MASTER, http_request_head(flow->req));
+    sent = sent && buf_ok(&here) && buf_ok(&location);
+    if (sent) {
+        atomic_fetch_add(&flow->service->counters.holes, 1);
+        http_reply_field(flow->req, "Location", buf_text(&location));
+        http_reply(flow->req, 302, NULL, 0);
+    }
+    buf_free(&here);
+    buf_free(&location);
+    return sent;
+}
