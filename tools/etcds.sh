@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the etcds that tests/cluster/test_21_etcds.py tries beside the installed one, as Go modules, into
+# Builds the etcds that tests/cluster/test_etcd_versions.py tries beside the installed one, as Go modules, into
 # ${XDG_CACHE_HOME:-~/.cache}/larder-tests. What is there stays. Without Go, or without its modules,
 # they are left out, which is said and no error. The limits keep a machine without a way out from waiting.
 set -u

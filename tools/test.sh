@@ -144,7 +144,7 @@ waiting()
     with san-address,undefined step counted cluster "${plain_addresses[@]}" tools/run-cluster.sh together
     # Those in which most goes on at the same time; `make tsan` runs all of them.
     with san-thread step one tsan-cluster "${plain_addresses[@]}" tools/run-cluster.sh test_06_overwrite test_07_crash \
-        test_35_shard_lists
+        test_shard_lists
 }
 
 step needed deps tools/deps.sh test

@@ -16,7 +16,7 @@ ALONE = {"test_05_latency", "test_09_memory", "test_12_standstill"}
 ON_DISK = ALONE | {"test_12_reads"}  # what is in memory never leaves the page cache
 # Those that take longest begin first, so that none of them goes on when all the others are over.
 LONG = ("test_14_masters", "test_11_healing", "test_15_members", "test_13_restored", "test_08_tools",
-        "test_36_upgrade")
+        "test_upgrade")
 LIMIT = int(os.environ.get("CLUSTER_LIMIT", "1800"))  # seconds for one file: a longer one hangs
 
 

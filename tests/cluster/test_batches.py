@@ -7,7 +7,7 @@ import batches
 from access import Secret
 from batches import Objects, batched_requests, frames, request, together
 from harness import SLOW, ClusterTest, Raw, fetch, free_port, md5, nginx_server, poll
-from test_20_disks import Disk, need_disks
+from test_hanging_disks import Disk, need_disks
 
 
 def statuses(responses):

@@ -1,15 +1,15 @@
 /* DELETE, over fakes: the tombstone is durable before any volume is asked for anything. */
 #include "master/api/flows.h"
 #include "master/objects/edit.h"
-#include "tests/flow/fake_ask.h"
-#include "tests/flow/fake_bury.h"
+#include "tests/flow/fake_fanout.h"
+#include "tests/flow/fake_health.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_keylock.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
+#include "tests/flow/fake_purge.h"
 #include "tests/flow/fake_route.h"
-#include "tests/flow/fake_verdict.h"
 #include "tests/flow/fake_volumes.h"
 
 #define VALUE     "HASH00000000000000000000000000000001v1:1,v2:1,v3:1"

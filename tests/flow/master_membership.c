@@ -3,11 +3,11 @@
 #include "master/shards/broadcast.h"
 #include "master/shards/members.h"
 #include "master/shards/route.h"
+#include "tests/flow/fake_health.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_members.h"
 #include "tests/flow/fake_pool.h"
-#include "tests/flow/fake_verdict.h"
 
 /* --- there are no other shards --- */
 

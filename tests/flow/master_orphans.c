@@ -1,8 +1,8 @@
 /* Files that no record knows are found and removed, and no others, over fakes. */
 #include "master/repair/orphans.h"
 #include "master/shards/map/state.h"
-#include "tests/flow/fake_ask.h"
 #include "tests/flow/fake_client.h"
+#include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_keylock.h"
 #include "tests/flow/fake_loop.h"

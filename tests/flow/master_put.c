@@ -5,7 +5,8 @@
 #include "master/api/flows.h"
 #include "master/objects/edit.h"
 #include "master/objects/reader.h"
-#include "tests/flow/fake_ask.h"
+#include "tests/flow/fake_fanout.h"
+#include "tests/flow/fake_health.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_keylock.h"
@@ -13,7 +14,6 @@
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_replicate.h"
 #include "tests/flow/fake_route.h"
-#include "tests/flow/fake_verdict.h"
 #include "tests/flow/fake_volumes.h"
 
 #define OLD_MD5   "00000000000000000000000000000001"

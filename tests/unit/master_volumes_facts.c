@@ -223,5 +223,5 @@ int main(void)
                                    {copies_cease_to_count, 1},
                                    {wanted_is_where_copies_count, 1},
                                    {NULL, 0}};
-    return play_all("master_facts", tests, setup, teardown);
+    return play_all("master_volumes_facts", tests, setup, teardown);
 }

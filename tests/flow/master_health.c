@@ -215,5 +215,5 @@ int main(void)
         {not_asked_yet, 1},         {down, 1},    {full_disks, 1},
         {full_volumes, 1},          {drained, 1}, {disks_that_need_a_look, 1},
         {the_worst_comes_first, 1}, {NULL, 0}};
-    return play_all("master_verdict", tests, setup, no_volumes);
+    return play_all("master_health", tests, setup, no_volumes);
 }

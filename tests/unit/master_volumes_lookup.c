@@ -71,5 +71,5 @@ int main(void)
     const struct played tests[] = {{stamps_are_of_the_volumes_that_keep_copies, 1},
                                    {it_hesitates_while_an_answer_is_late, 1},
                                    {NULL, 0}};
-    return play_all("master_volumes_look", tests, three_volumes, no_volumes);
+    return play_all("master_volumes_lookup", tests, three_volumes, no_volumes);
 }

@@ -4,7 +4,7 @@ import shutil
 import unittest
 
 from harness import SLOW, fetch, file_path, poll
-from test_29_findings import ToolTest
+from test_operator_mistakes import ToolTest
 
 
 class WrongIndexTest(ToolTest):

@@ -243,7 +243,7 @@ int main(void)
                                   turns_of_another_copy_are_learnt,
                                   each_term_of_a_writer_is_a_turn,
                                   NULL};
-    Suite *suite = suite_create("master_index_turn");
+    Suite *suite = suite_create("master_index_epoch");
     tcase_add_checked_fixture(suite_case(suite, "turns", tests), setup, teardown);
     return suite_run(suite);
 }

@@ -1,6 +1,6 @@
 /* Questions to several volumes at once: the test looks at them in the trace, and answers. */
-#ifndef LARDER_TESTS_FLOW_FAKE_ASK_H
-#define LARDER_TESTS_FLOW_FAKE_ASK_H
+#ifndef LARDER_TESTS_FLOW_FAKE_FANOUT_H
+#define LARDER_TESTS_FLOW_FAKE_FANOUT_H
 
 #include "master/copies/fanout.h"
 #include "tests/flow/fake_base.h"

@@ -1,6 +1,6 @@
 /* The store as a whole is no reason for any refusal. */
-#ifndef LARDER_TESTS_FLOW_FAKE_VERDICT_H
-#define LARDER_TESTS_FLOW_FAKE_VERDICT_H
+#ifndef LARDER_TESTS_FLOW_FAKE_HEALTH_H
+#define LARDER_TESTS_FLOW_FAKE_HEALTH_H
 
 #include "common/base/attr.h"
 #include "master/objects/health.h"

@@ -82,7 +82,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume_called");
+    Suite *suite = suite_create("volume_store_name");
     TCase *tcase = tcase_create("called");
     tcase_add_checked_fixture(tcase, store_name_begins, store_name_ends);
     tcase_add_test(tcase, it_is_kept);

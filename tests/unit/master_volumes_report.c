@@ -54,5 +54,5 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{tallies, 1}, {pages, 1}, {NULL, 0}};
-    return play_all("master_volumes_page", tests, three_volumes, no_volumes);
+    return play_all("master_volumes_report", tests, three_volumes, no_volumes);
 }

@@ -140,5 +140,5 @@ int main(void)
     const struct played tests[] = {
         {all_are_asked_at_once, 1},   {silence_is_an_answer, 1},        {nobody_is_asked, 1},
         {calls_cannot_be_started, 1}, {memory_may_run_out_anywhere, 1}, {NULL, 0}};
-    return play_all("master_ask", tests, setup, teardown);
+    return play_all("master_fanout", tests, setup, teardown);
 }

@@ -1,7 +1,7 @@
 /* Burying, as far as the flows that start it see it: it is under way until the test says that it
  * has ended. */
-#ifndef LARDER_TESTS_FAKE_BURY_H
-#define LARDER_TESTS_FAKE_BURY_H
+#ifndef LARDER_TESTS_FAKE_PURGE_H
+#define LARDER_TESTS_FAKE_PURGE_H
 
 #include "master/copies/purge.h"
 #include "tests/flow/fake_base.h"

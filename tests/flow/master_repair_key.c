@@ -2,11 +2,11 @@
 #include "master/copies/place_copies.h"
 #include "master/repair/census.h"
 #include "master/repair/repair_key.h"
-#include "tests/flow/fake_bury.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_keylock.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
+#include "tests/flow/fake_purge.h"
 
 #define VALUE "HASH00000000000000000000000000000001v1:1,v2:1"
 
@@ -387,5 +387,5 @@ int main(void)
                                    {a_key_with_much_garbage_is_waited_for, 2},
                                    {memory_may_run_out_anywhere, 1},
                                    {NULL, 0}};
-    return play_all("master_tend", tests, setup, teardown);
+    return play_all("master_repair_key", tests, setup, teardown);
 }

@@ -205,5 +205,5 @@ int main(void)
                                    {a_new_one_is_made, 1},
                                    {memory_may_run_out_anywhere, 1},
                                    {NULL, 0}};
-    return play_all("master_roll", tests, setup, teardown);
+    return play_all("master_registry", tests, setup, teardown);
 }

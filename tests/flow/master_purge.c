@@ -1,7 +1,7 @@
 /* Removing garbage and settling tombstones, with volumes that are away, refuse, or are others'. */
 #include "common/format/record.h"
 #include "master/copies/purge.h"
-#include "tests/flow/fake_ask.h"
+#include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
@@ -322,5 +322,5 @@ int main(void)
                                    {questions_that_cannot_be_asked, 1},
                                    {memory_may_run_out_anywhere, 2},
                                    {NULL, 0}};
-    return play_all("master_bury", tests, setup, teardown);
+    return play_all("master_purge", tests, setup, teardown);
 }
