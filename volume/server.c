@@ -291,7 +291,7 @@ static enum status make_masters(struct service *service)
 
 static enum status make_memory(struct service *service)
 {
-    service->trusted = trusted_new();
+    service->trusted = verified_cache_new();
     service->room = memory_budget_new(MEMORY_BUDGET_BYTES);
     service->chunks = put_chunks_new();
     service->backfills = backfills_new();
@@ -423,7 +423,7 @@ void server_free(struct server *server)
     scrub_free(server->service.scrub);
     shard_list_free(server->service.shards);
     access_list_free(server->service.masters);
-    trusted_free(server->service.trusted);
+    verified_cache_free(server->service.trusted);
     backfills_free(server->service.backfills);
     memory_budget_free(server->service.room);
     buffer_pool_free(server->service.chunks);

@@ -26,7 +26,7 @@ struct scrub;
 struct shard_list;
 struct buffer_pool;
 struct subvolumes;
-struct trusted;
+struct verified_cache;
 
 /* What requests count, for /admin/metrics, and for the scrub, which gives way where they go up. Any
  * thread, by atomics. */
@@ -59,7 +59,7 @@ struct service {
     struct lookups *lookups;     /* asks them about files without an MD5 attribute */
     struct shard_list *shards;
     struct scrub *scrub;
-    struct trusted *trusted;          /* values that were verified lately: verified_cache.h */
+    struct verified_cache *trusted;   /* values that were verified lately: verified_cache.h */
     struct backfills *backfills;      /* block checksums that are being computed for readers */
     struct memory_budget *room;       /* memory for answers that do not come from the page cache */
     struct buffer_pool *chunks;       /* for values that pass by the page cache */

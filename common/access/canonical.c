@@ -20,7 +20,7 @@ static const char subresources[] =
 
 /* Sorted, and escaped in the one canonical way. */
 struct query {
-    struct http_field parameters[PARAMETERS_MAX];
+    struct http_header parameters[PARAMETERS_MAX];
     size_t count;
     char text[3 * HTTP_URI_MAX + 2 * PARAMETERS_MAX];
 };
@@ -64,7 +64,7 @@ static char *recode(char *to, const char *from, const char *end, bool is_name)
 
 static int by_name_and_value(const void *left, const void *right)
 {
-    const struct http_field *a = left, *b = right;
+    const struct http_header *a = left, *b = right;
     int order = strcmp(a->name, b->name);
     return order ? order : strcmp(a->value, b->value);
 }
@@ -84,7 +84,7 @@ static bool parse_query(struct query *query, const struct http_head *head)
             return false;
         const char *end = name + len, *equals = memchr(name, '=', len);
         char *value = recode(to, name, equals ? equals : end, true);
-        query->parameters[query->count++] = (struct http_field){to, value};
+        query->parameters[query->count++] = (struct http_header){to, value};
         if (!value || !(to = recode(value, equals ? equals + 1 : end, end, false)))
             return false;
     }
@@ -97,8 +97,8 @@ static void add_values(struct buf *out, const struct http_head *head, const char
                        bool squeeze)
 {
     const char *comma = "";
-    for (size_t i = 0; i < head->field_count; i++) {
-        const struct http_field *field = &head->fields[i];
+    for (size_t i = 0; i < head->header_count; i++) {
+        const struct http_header *field = &head->fields[i];
         if (strncasecmp(field->name, name, len) != 0 || field->name[len])
             continue;
         buf_adds(out, comma);
@@ -123,7 +123,7 @@ static bool add_target(struct buf *out, const struct http_head *head)
     key_encode(out, path, (size_t)len);
     buf_addc(out, '\n');
     for (size_t i = 0, added = 0; i < query.count; i++) {
-        const struct http_field *p = &query.parameters[i];
+        const struct http_header *p = &query.parameters[i];
         if (strcmp(p->name, "X-Amz-Signature") != 0)
             buf_addf(out, "%s%s=%s", added++ ? "&" : "", p->name, p->value);
     }
@@ -141,7 +141,7 @@ enum status canonical_v4(struct buf *out, const struct http_head *head, const ch
         return ST_BAD_REQUEST;
     size_t count = 0, limit = out->len + HTTP_HEAD_MAX; /* against one long field named often */
     for (const char *name = names; *name; name += *name == ';') {
-        if (++count > HTTP_FIELDS_MAX || out->len > limit)
+        if (++count > HTTP_HEADERS_MAX || out->len > limit)
             return ST_BAD_REQUEST;
         size_t len = strcspn(name, ";");
         buf_addc(out, '\n');
@@ -163,11 +163,11 @@ static void add_decoded(struct buf *out, const char *value)
 }
 
 /* Of `first` and the x-amz- fields that sort behind `after`, the one that sorts first. */
-static const struct http_field *first_amz(const struct http_field *first,
-                                          const struct http_field *fields, size_t count,
-                                          const char *after)
+static const struct http_header *first_amz(const struct http_header *first,
+                                           const struct http_header *fields, size_t count,
+                                           const char *after)
 {
-    for (const struct http_field *f = fields; f < fields + count; f++)
+    for (const struct http_header *f = fields; f < fields + count; f++)
         if (strncasecmp(f->name, "x-amz-", 6) == 0 && strcasecmp(f->name, after) > 0 &&
             (!first || strcasecmp(f->name, first->name) < 0))
             first = f;
@@ -180,13 +180,13 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
     struct query query;
     if (!parse_query(&query, head))
         return ST_BAD_REQUEST;
-    const char *md5 = http_head_field(head, "Content-MD5");
-    const char *type = http_head_field(head, "Content-Type");
+    const char *md5 = http_head_header(head, "Content-MD5");
+    const char *type = http_head_header(head, "Content-Type");
     buf_addf(out, "%s\n%s\n%s\n%s\n", head->method_name, md5 ? md5 : "", type ? type : "", date);
     /* A signed URL may carry its x-amz- fields as parameters. */
     for (const char *name = "";;) {
-        const struct http_field *field = first_amz(NULL, head->fields, head->field_count, name);
-        const struct http_field *next = first_amz(field, query.parameters, query.count, name);
+        const struct http_header *field = first_amz(NULL, head->fields, head->header_count, name);
+        const struct http_header *next = first_amz(field, query.parameters, query.count, name);
         if (!next)
             break;
         name = next->name;
@@ -208,7 +208,7 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
         !memchr(head->path + 1, '/', head->path_len - 1))
         buf_addc(out, '/');
     for (size_t i = 0, added = 0; i < query.count; i++) {
-        const struct http_field *p = &query.parameters[i];
+        const struct http_header *p = &query.parameters[i];
         if (!canonical_lists(subresources, p->name))
             continue;
         if (strncmp(p->name, "response-", 9) != 0 && strstr(p->value, "%26"))

@@ -153,7 +153,7 @@ enum status checksum_read_request(struct checksum_request *request, const struct
     enum checksum_algorithm preferred = CHECKSUM_NONE;
     enum status st = ST_OK;
     *request = (struct checksum_request){0};
-    for (size_t i = 0; i < head->field_count && !st; i++) {
+    for (size_t i = 0; i < head->header_count && !st; i++) {
         const char *name = head->fields[i].name, *text = head->fields[i].value;
         const char *suffix = header_suffix(name);
         if (!*text) /* some clients send options that are not set as empty headers */

@@ -88,7 +88,8 @@ static enum status read_header(struct digests **made, const struct http_head *he
                                const char *name, const char **why)
 {
     bool present = false, known = false;
-    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++) {
+    for (const struct http_header *at = head->fields; at < head->fields + head->header_count;
+         at++) {
         if (!*at->value || strcasecmp(at->name, name) != 0)
             continue;
         if (!*made && !(*made = calloc(1, sizeof **made)))

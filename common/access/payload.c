@@ -189,7 +189,7 @@ static void source_resume(struct http_source *source)
 
 static enum status read_proof(struct payload *p, const struct http_head *head)
 {
-    const char *form = http_head_field(head, "x-amz-content-sha256");
+    const char *form = http_head_header(head, "x-amz-content-sha256");
     if (!form || strcmp(form, UNSIGNED_PAYLOAD) == 0)
         return ST_OK;
     if (crypto_unhex(form, p->body_hash))
@@ -207,7 +207,7 @@ static enum status read_proof(struct payload *p, const struct http_head *head)
 
 static enum status read_length(struct payload *p, const struct http_head *head)
 {
-    const char *decoded = http_head_field(head, "x-amz-decoded-content-length");
+    const char *decoded = http_head_header(head, "x-amz-decoded-content-length");
     p->source.length = p->framed || head->chunked ? -1 : (int64_t)head->length;
     if (!p->framed || !decoded)
         return ST_OK;
@@ -222,12 +222,12 @@ static enum status read_length(struct payload *p, const struct http_head *head)
  * clients repeat a stored "aws-chunked" with a plain body, which they sign with its hash. */
 static bool has_unannounced_framing(const struct payload *p, const struct http_head *head)
 {
-    const char *decoded = http_head_field(head, "x-amz-decoded-content-length");
+    const char *decoded = http_head_header(head, "x-amz-decoded-content-length");
     if (p->framed)
         return false;
     if (decoded && !head->chunked && strtoull(decoded, NULL, 10) != head->length)
         return true;
-    for (size_t i = 0; i < head->field_count; i++)
+    for (size_t i = 0; i < head->header_count; i++)
         if (!strcasecmp(head->fields[i].name, "Content-Encoding") &&
             strcasestr(head->fields[i].value, "aws-chunked"))
             return p->proof != BODY_HASH || decoded;

@@ -82,13 +82,13 @@ static enum status add_header(struct http_head *head, char **space,
     char *decoded = decode(space, parameter->value, parameter->value_len);
     if (!name || !decoded || !is_header_name(name))
         return ST_BAD_REQUEST;
-    const char *value = trim(decoded), *existing = http_head_field(head, name);
+    const char *value = trim(decoded), *existing = http_head_header(head, name);
     if (existing)
         return !strcmp(existing, value) || allow_list_has(defaults, parameter) ? ST_OK
                                                                                : ST_BAD_REQUEST;
-    if (head->field_count == HTTP_FIELDS_MAX)
-        return ST_FIELDS_TOO_LARGE;
-    head->fields[head->field_count++] = (struct http_field){name, value};
+    if (head->header_count == HTTP_HEADERS_MAX)
+        return ST_METADATA_TOO_LARGE;
+    head->fields[head->header_count++] = (struct http_header){name, value};
     return ST_OK;
 }
 

@@ -58,7 +58,7 @@ static bool is_covered(const char *name)
     if (strncasecmp(name, "Larder-", 7) == 0)
         return strcasecmp(name, SIGNATURE) != 0;
     return !strcasecmp(name, "Host") || !strcasecmp(name, "Content-MD5") ||
-           !strcasecmp(name, "Content-Type") || kept_fields_has(name);
+           !strcasecmp(name, "Content-Type") || stored_headers_has(name);
 }
 
 /* The path is decoded, since clients escape a Location in ways of their own; so it comes last. */
@@ -72,8 +72,8 @@ static bool prove(const struct subject *s, char proof[PROOF_SIZE])
     struct buf text = BUF_INIT;
     buf_addf(&text, "%s\n%" PRIu64 "\n%s\n%.*s\n", s->kind, s->until, s->method, (int)s->query_len,
              s->query);
-    for (size_t i = 0; s->fields && i < s->fields->field_count; i++) {
-        const struct http_field *field = &s->fields->fields[i];
+    for (size_t i = 0; s->fields && i < s->fields->header_count; i++) {
+        const struct http_header *field = &s->fields->fields[i];
         if (is_covered(field->name))
             buf_addf(&text, "%s:%s\n", field->name, field->value);
     }
@@ -145,13 +145,13 @@ bool secret_is_claimed(const struct http_head *head)
 {
     char proof[PROOF_SIZE];
     size_t len = head->query_len;
-    return http_head_field(head, SIGNATURE) || take_ticket(head->query, &len, proof);
+    return http_head_header(head, SIGNATURE) || take_ticket(head->query, &len, proof);
 }
 
 const char *secret_refusal(const struct http_head *head, enum ticket_for here)
 {
     char given[PROOF_SIZE] = "", right[PROOF_SIZE] = "";
-    const char *signature = http_head_field(head, SIGNATURE);
+    const char *signature = http_head_header(head, SIGNATURE);
     struct subject s = subject_of(head);
     uint64_t now = s.until - LIFE_S, latest = s.until + LIFE_S;
     if (signature) {

@@ -15,10 +15,10 @@
 #include "common/base/text.h"
 #include "common/format/key.h"
 
-#define V4         "AWS4-HMAC-SHA256"
-#define V4_TIME    "%Y%m%dT%H%M%SZ"
-#define EMPTY_HASH "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-#define HASH_FIELD "x-amz-content-sha256"
+#define V4          "AWS4-HMAC-SHA256"
+#define V4_TIME     "%Y%m%dT%H%M%SZ"
+#define EMPTY_HASH  "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+#define HASH_HEADER "x-amz-content-sha256"
 
 enum { SKEW_MAX_S = 15 * 60, EXPIRES_MAX_S = 7 * 24 * 3600, DAY_LENGTH = 8 };
 
@@ -80,8 +80,8 @@ static bool parse_seconds(const char *text, long long *seconds)
 
 static enum status time_of_head(const struct check *c, time_t *when)
 {
-    const char *date = http_head_field(c->head, "x-amz-date");
-    if (!parse_time(date ? date : http_head_field(c->head, "Date"), when))
+    const char *date = http_head_header(c->head, "x-amz-date");
+    if (!parse_time(date ? date : http_head_header(c->head, "Date"), when))
         return ST_UNDATED;
     return llabs(*when - c->now) > SKEW_MAX_S ? ST_SKEWED : ST_OK;
 }
@@ -160,9 +160,9 @@ static bool matches(const struct signer *s, const char *given)
 /* Returns the name of a header that must be signed but is not among `names`, or NULL. */
 static const char *find_unsigned(const struct http_head *head, const char *names)
 {
-    for (size_t i = 0; i < head->field_count; i++) {
+    for (size_t i = 0; i < head->header_count; i++) {
         const char *name = head->fields[i].name;
-        if (strncasecmp(name, "x-amz-", 6) == 0 && strcasecmp(name, HASH_FIELD) != 0 &&
+        if (strncasecmp(name, "x-amz-", 6) == 0 && strcasecmp(name, HASH_HEADER) != 0 &&
             !canonical_lists(names, name))
             return name;
     }
@@ -178,7 +178,7 @@ static enum status check_v4(struct check *c, const struct claim *claim)
         !set_scope(s, scope))
         return ST_AUTHORIZATION;
     if (find_unsigned(c->head, claim->names))
-        return ST_FIELD_UNSIGNED;
+        return ST_HEADER_UNSIGNED;
     if (!derive_key(s, find_secret(c, access_key)))
         return ST_NO_MEMORY;
     for (int as_sent = 0; as_sent <= 1; as_sent++) {
@@ -192,7 +192,7 @@ static enum status check_v4(struct check *c, const struct claim *claim)
 static enum status check_v4_field(struct check *c, char *rest)
 {
     /* curl 7 names no hash. It signs that of nothing, also for an upload; but that of --data. */
-    const char *hash = http_head_field(c->head, HASH_FIELD);
+    const char *hash = http_head_header(c->head, HASH_HEADER);
     struct claim claim = {.body_hash = hash ? hash : EMPTY_HASH};
     while (rest) {
         char *value = strsep(&rest, ", ");
@@ -214,7 +214,7 @@ static enum status check_v4_field(struct check *c, char *rest)
 
 static enum status check_v4_query(struct check *c)
 {
-    struct claim claim = {.body_hash = http_head_field(c->head, HASH_FIELD)};
+    struct claim claim = {.body_hash = http_head_header(c->head, HASH_HEADER)};
     c->signer->in_url = true;
     claim.credential = parameter(c, "X-Amz-Credential");
     claim.names = parameter(c, "X-Amz-SignedHeaders");
@@ -229,7 +229,7 @@ static enum status check_v4_query(struct check *c)
         return ST_EXPIRED;
     if (claim.when > c->now + SKEW_MAX_S)
         return ST_SKEWED;
-    if (!claim.body_hash || !canonical_lists(claim.names, HASH_FIELD))
+    if (!claim.body_hash || !canonical_lists(claim.names, HASH_HEADER))
         claim.body_hash = UNSIGNED_PAYLOAD;
     return check_v4(c, &claim);
 }
@@ -248,14 +248,14 @@ enum status signature_check_chunk(struct signer *signer, bool trailer,
 void signature_sign(struct buf *lines, const char *access_key, const char *secret,
                     const char *method, const char *host, const char *target, uint64_t now_ms)
 {
-    static const char names[] = "host;" HASH_FIELD ";x-amz-date";
+    static const char names[] = "host;" HASH_HEADER ";x-amz-date";
     struct signer s = {0};
     struct http_head head = {
         .method_name = method,
         .path = target,
         .path_len = strcspn(target, "?"),
-        .fields = {{"host", host}, {HASH_FIELD, UNSIGNED_PAYLOAD}, {"x-amz-date", s.date}},
-        .field_count = 3,
+        .fields = {{"host", host}, {HASH_HEADER, UNSIGNED_PAYLOAD}, {"x-amz-date", s.date}},
+        .header_count = 3,
     };
     head.query = target[head.path_len] ? target + head.path_len + 1 : "";
     head.query_len = strlen(head.query);
@@ -300,7 +300,7 @@ static enum status check_v2_field(struct check *c, char *rest)
 {
     const char *access_key = strsep(&rest, ":");
     const char *date =
-        http_head_field(c->head, "x-amz-date") ? "" : http_head_field(c->head, "Date");
+        http_head_header(c->head, "x-amz-date") ? "" : http_head_header(c->head, "Date");
     time_t when;
     enum status st = rest ? time_of_head(c, &when) : ST_AUTHORIZATION;
     return st ? st : check_v2(c, access_key, rest, date);
@@ -347,7 +347,7 @@ static enum status check_any(struct check *c)
         return check_v4_query(c);
     if (key_query_has(head->query, head->query_len, "AWSAccessKeyId"))
         return check_v2_query(c);
-    const char *field = http_head_field(head, "Authorization");
+    const char *field = http_head_header(head, "Authorization");
     if (!field || !*field)
         return credentials_find(c->credentials, NULL, &c->signer->account) ? ST_OK : ST_UNSIGNED;
     char *rest = c->room;
@@ -389,7 +389,7 @@ static bool read_signed_names(const struct http_head *head, char *names, size_t 
 {
     if (key_query_has(head->query, head->query_len, "X-Amz-Credential"))
         return key_query(head->query, head->query_len, "X-Amz-SignedHeaders", names, size) > 0;
-    const char *field = http_head_field(head, "Authorization");
+    const char *field = http_head_header(head, "Authorization");
     const char *list = field ? strstr(field, "SignedHeaders=") : NULL;
     if (!list)
         return false;
@@ -401,7 +401,7 @@ static bool read_signed_names(const struct http_head *head, char *names, size_t 
 const char *signature_explain(const struct http_head *head, enum status st, char why[SIGNATURE_WHY])
 {
     char names[HTTP_HEAD_MAX];
-    if ((st != ST_SIGNATURE && st != ST_BODY_SIGNED && st != ST_FIELD_UNSIGNED) ||
+    if ((st != ST_SIGNATURE && st != ST_BODY_SIGNED && st != ST_HEADER_UNSIGNED) ||
         !read_signed_names(head, names, sizeof names))
         return NULL;
     const char *name = find_unsigned(head, names);
@@ -413,7 +413,7 @@ const char *signature_explain(const struct http_head *head, enum status st, char
         return why;
     }
     for (char *rest = names; (name = strsep(&rest, ";"));)
-        if (*name && !http_head_field(head, name)) {
+        if (*name && !http_head_header(head, name)) {
             snprintf(why, SIGNATURE_WHY,
                      "the signature does not match, because the signed header '%.64s' is missing "
                      "from the request. Send it, or check whether a proxy removes it",

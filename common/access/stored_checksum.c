@@ -10,26 +10,26 @@ static size_t word_length(const char *text)
     return strcspn(text, " \n");
 }
 
-static struct kept_checksum in_old_format(const char *lines)
+static struct stored_checksum in_old_format(const char *lines)
 {
-    struct kept_checksum kept = {.parts = ""};
+    struct stored_checksum kept = {.parts = ""};
     for (enum checksum_algorithm i = CHECKSUM_CRC32; i < CHECKSUM_ALGORITHMS; i++) {
         size_t len;
-        const char *text = kept_fields_find(lines, checksum_header(i), &len);
+        const char *text = stored_headers_find(lines, checksum_header(i), &len);
         if (text && checksum_parse(&kept.value, i, text, len))
             kept.type = CHECKSUM_FULL_OBJECT;
     }
     return kept;
 }
 
-struct kept_checksum kept_checksum_of(const char *lines)
+struct stored_checksum stored_checksum_of(const char *lines)
 {
     size_t len;
-    const char *at = kept_fields_find(lines, KEPT_CHECKSUM, &len);
+    const char *at = stored_headers_find(lines, STORED_CHECKSUM, &len);
     if (!at)
         return in_old_format(lines);
-    struct kept_checksum kept = {.value.algorithm = checksum_named(at, word_length(at)),
-                                 .parts = ""};
+    struct stored_checksum kept = {.value.algorithm = checksum_named(at, word_length(at)),
+                                   .parts = ""};
     at += word_length(at);
     if (*at++ != ' ')
         return kept;
@@ -43,7 +43,7 @@ struct kept_checksum kept_checksum_of(const char *lines)
     return kept;
 }
 
-bool kept_checksum_next_part(struct kept_checksum *kept, struct checksum_value *part)
+bool stored_checksum_next_part(struct stored_checksum *kept, struct checksum_value *part)
 {
     if (*kept->parts != ' ')
         return false;
@@ -52,42 +52,42 @@ bool kept_checksum_next_part(struct kept_checksum *kept, struct checksum_value *
     return checksum_parse(part, kept->value.algorithm, at, word_length(at));
 }
 
-bool kept_checksum_is_line(const char *name)
+bool stored_checksum_is_line(const char *name)
 {
-    return !strcmp(name, KEPT_CHECKSUM) ||
+    return !strcmp(name, STORED_CHECKSUM) ||
            !strncmp(name, CHECKSUM_HEADERS, strlen(CHECKSUM_HEADERS));
 }
 
-void kept_checksum_add(struct buf *lines, const struct checksum_value *value, const char *parts)
+void stored_checksum_add(struct buf *lines, const struct checksum_value *value, const char *parts)
 {
-    char text[KEPT_FIELDS_MAX], formatted[CHECKSUM_TEXT];
+    char text[STORED_HEADERS_MAX], formatted[CHECKSUM_TEXT];
     if (!value->base64[0])
         return;
     int len = snprintf(text, sizeof text, "%s %s", checksum_name(value->algorithm),
                        checksum_format(value, formatted));
     if (parts && (size_t)len + strlen(parts) < sizeof text) {
         memcpy(text + len, parts, strlen(parts) + 1);
-        if (!kept_fields_add(lines, KEPT_CHECKSUM, text))
+        if (!stored_headers_add(lines, STORED_CHECKSUM, text))
             return;
         text[len] = 0;
     }
-    (void)kept_fields_add(lines, KEPT_CHECKSUM, text);
+    (void)stored_headers_add(lines, STORED_CHECKSUM, text);
 }
 
-void kept_checksum_add_to_index(struct buf *lines, const struct checksum_value *value)
+void stored_checksum_add_to_index(struct buf *lines, const struct checksum_value *value)
 {
     char formatted[CHECKSUM_TEXT];
     size_t len;
-    if (value->base64[0] && !kept_fields_find(buf_text(lines), KEPT_CHECKSUM, &len))
-        buf_addf(lines, KEPT_CHECKSUM ": %s %s\n", checksum_name(value->algorithm),
+    if (value->base64[0] && !stored_headers_find(buf_text(lines), STORED_CHECKSUM, &len))
+        buf_addf(lines, STORED_CHECKSUM ": %s %s\n", checksum_name(value->algorithm),
                  checksum_format(value, formatted));
 }
 
-enum status kept_checksum_add_choice(struct buf *lines, enum checksum_algorithm algorithm,
-                                     enum checksum_type type)
+enum status stored_checksum_add_choice(struct buf *lines, enum checksum_algorithm algorithm,
+                                       enum checksum_type type)
 {
     char text[32];
     (void)snprintf(text, sizeof text, "%s%s%s", checksum_name(algorithm), type ? " " : "",
                    type ? checksum_type_name(type) : "");
-    return algorithm ? kept_fields_add(lines, KEPT_CHECKSUM, text) : ST_OK;
+    return algorithm ? stored_headers_add(lines, STORED_CHECKSUM, text) : ST_OK;
 }

@@ -19,25 +19,26 @@
 
 struct buf;
 
-struct kept_checksum {
+struct stored_checksum {
     struct checksum_value value; /* all zero if there is none */
     enum checksum_type type;
     const char *parts; /* points into the lines, at the next part's checksum */
 };
 
-struct kept_checksum kept_checksum_of(const char *lines);
+struct stored_checksum stored_checksum_of(const char *lines);
 /* Reads the checksum of the next part. Returns false if there is none, or if it was not stored. */
-bool kept_checksum_next_part(struct kept_checksum *kept, struct checksum_value *part) MUST_CHECK;
+bool stored_checksum_next_part(struct stored_checksum *kept,
+                               struct checksum_value *part) MUST_CHECK;
 /* Whether a line with this name holds a checksum, in either format. */
-bool kept_checksum_is_line(const char *name);
+bool stored_checksum_is_line(const char *name);
 
 /* Appends the line if there is a checksum and the volumes have space for it. `parts` is NULL, or
  * the checksums of the parts, each preceded by a space. */
-void kept_checksum_add(struct buf *lines, const struct checksum_value *value, const char *parts);
+void stored_checksum_add(struct buf *lines, const struct checksum_value *value, const char *parts);
 /* Appends the line unless it is there already. This is for the index, which has no size limit. */
-void kept_checksum_add_to_index(struct buf *lines, const struct checksum_value *value);
+void stored_checksum_add_to_index(struct buf *lines, const struct checksum_value *value);
 /* Appends the line for the marker of an upload, if `algorithm` is set. */
-enum status kept_checksum_add_choice(struct buf *lines, enum checksum_algorithm algorithm,
-                                     enum checksum_type type) MUST_CHECK;
+enum status stored_checksum_add_choice(struct buf *lines, enum checksum_algorithm algorithm,
+                                       enum checksum_type type) MUST_CHECK;
 
 #endif

@@ -35,7 +35,7 @@
     X(ST_BODY_SIGNED, 403,                                                                         \
       "the signature does not match: the secret is wrong, or the body was signed, as by curl "     \
       "--data; then add the header 'x-amz-content-sha256: UNSIGNED-PAYLOAD'")                      \
-    X(ST_FIELD_UNSIGNED, 403, "Host and all x-amz- headers of the request must be signed")         \
+    X(ST_HEADER_UNSIGNED, 403, "Host and all x-amz- headers of the request must be signed")        \
     X(ST_UNDATED, 403, "a signed request needs a valid X-Amz-Date or Date header")                 \
     X(ST_SKEWED, 403,                                                                              \
       "the time of the request is more than 15 minutes from the server's; check both clocks")      \
@@ -57,7 +57,7 @@
     X(ST_RANGE, 416, "the range is outside of the value")                                          \
     X(ST_DIGEST, 422, "the value does not match the Content-MD5 that came with it")                \
     X(ST_HEAD_TOO_LARGE, 431, "the request head is too large")                                     \
-    X(ST_FIELDS_TOO_LARGE, 431,                                                                    \
+    X(ST_METADATA_TOO_LARGE, 431,                                                                  \
       "the fields that are kept with a value (Cache-Control, Content-Disposition, "                \
       "Content-Encoding, Content-Language, Expires) may have 2048 bytes together")                 \
     X(ST_INTERNAL, 500, "internal error")                                                          \
@@ -67,8 +67,8 @@
     X(ST_NOT_IMPLEMENTED, 501, "not implemented")                                                  \
     X(ST_PEER, 502, "a volume gave an answer that was not expected")                               \
     X(ST_UNAVAILABLE, 503, "not enough volumes are up; try again later")                           \
-    X(ST_NOT_WRITER, 503, "this master does not take changes at the moment; try again")            \
-    X(ST_UNKNOWN, 503, "the change may have been made or not; look before trying again")           \
+    X(ST_NOT_LEADER, 503, "this master does not take changes at the moment; try again")            \
+    X(ST_OUTCOME_UNKNOWN, 503, "the change may have been made or not; look before trying again")   \
     X(ST_LAGGING, 503, "this master is not up to date; try again, or another, or with ?stale")     \
     X(ST_SHARD, 503, "a shard is down, or keys are moving; try again, or see 'larder status'")     \
     X(ST_BUSY, 503, "too many requests at once; try again later")                                  \

@@ -11,17 +11,17 @@
 #include "common/base/text.h"
 #include "common/format/query.h"
 
-bool key_is_own(const char *bytes, size_t len)
+bool key_is_internal(const char *bytes, size_t len)
 {
-    return len >= strlen(KEY_OWN) && memcmp(bytes, KEY_OWN, strlen(KEY_OWN)) == 0;
+    return len >= strlen(KEY_INTERNAL) && memcmp(bytes, KEY_INTERNAL, strlen(KEY_INTERNAL)) == 0;
 }
 
 static bool fits(const char *bytes, size_t len)
 {
-    if (len <= KEY_MAX || len > KEY_ROOM)
+    if (len <= KEY_MAX || len > KEY_CAPACITY)
         return len <= KEY_MAX;
     const char *slash = memchr(bytes + 1, '/', KEY_BUCKET_MAX + 1);
-    return key_is_own(bytes, len) || (slash && bytes + len - (slash + 1) <= KEY_MAX);
+    return key_is_internal(bytes, len) || (slash && bytes + len - (slash + 1) <= KEY_MAX);
 }
 
 /* The one place that says what a key is. No NUL, because keys stand in names of files and in C
@@ -74,7 +74,7 @@ long key_decode(char *to, size_t max, const char *from, size_t len)
 
 enum status key_from_path(struct key *key, const char *path, size_t len)
 {
-    char bytes[KEY_ROOM];
+    char bytes[KEY_CAPACITY];
     long n = decode(bytes, sizeof bytes, path, len);
     return n < 0 ? ST_BAD_REQUEST : key_from_bytes(key, bytes, (size_t)n);
 }

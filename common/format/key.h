@@ -17,14 +17,14 @@ enum {
     KEY_MIN = 2,
     KEY_MAX = 1024, /* or so many behind a first part, "/BUCKET/", as S3 counts */
     KEY_BUCKET_MAX = 63,
-    KEY_ROOM = 1152 /* of any key: the store's own have a client's in them */
+    KEY_CAPACITY = 1152 /* of any key: the store's own have a client's in them */
 };
 
 /* The store's own keys begin so: buckets and uploads. They are kept as all others are, and clients
  * neither see nor change them. */
-#define KEY_OWN     "/admin/s3/"
-#define KEY_UPLOADS KEY_OWN "u" /* the marks of open uploads */
-bool key_is_own(const char *bytes, size_t len) MUST_CHECK;
+#define KEY_INTERNAL "/admin/s3/"
+#define KEY_UPLOADS  KEY_INTERNAL "u" /* the marks of open uploads */
+bool key_is_internal(const char *bytes, size_t len) MUST_CHECK;
 
 /* The order of the index, of any bytes: below, at or above 0, as with memcmp(). */
 static inline int key_order(const char *a, size_t a_len, const char *b, size_t b_len)
@@ -37,7 +37,7 @@ struct buf;
 
 struct key {
     size_t len;
-    char bytes[KEY_ROOM +
+    char bytes[KEY_CAPACITY +
                1]; /* a NUL follows the last byte, for the convenience of logs and tests */
 };
 

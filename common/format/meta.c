@@ -18,7 +18,7 @@ void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, 
 
 void meta_add_type(struct buf *fields, const char *type)
 {
-    if (type && type[0] && strlen(type) <= META_TYPE_MAX && strcmp(type, META_TYPE_USUAL) != 0)
+    if (type && type[0] && strlen(type) <= META_TYPE_MAX && strcmp(type, META_TYPE_DEFAULT) != 0)
         buf_addf(fields, "Content-Type: %s\n", type);
 }
 
@@ -50,7 +50,7 @@ bool meta_look(struct meta *meta, const char *text, uint64_t generation, const c
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])
 {
     size_t len;
-    const char *joined = kept_fields_find(meta->fields, KEPT_JOINED, &len);
+    const char *joined = stored_headers_find(meta->fields, STORED_MULTIPART, &len);
     const char *tag = joined ? joined : md5;
     len = strspn(tag, "0123456789abcdef-");
     if (len && len <= META_ETAG - sizeof "\"\"")

@@ -13,7 +13,7 @@
 
 struct buf;
 
-#define META_TYPE_USUAL "application/octet-stream" /* of a value without a Content-Type */
+#define META_TYPE_DEFAULT "application/octet-stream" /* of a value without a Content-Type */
 enum { META_TYPE_MAX = 255, META_ETAG = 44 };
 
 struct meta {

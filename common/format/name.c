@@ -20,7 +20,7 @@
 enum {
     COMPONENT_MAX = 255, /* bytes of a file's name on every common file system */
     CUT = 250,           /* of which a cut directory takes so many, and a '-' */
-    BASE64_MAX = BASE64_LENGTH(KEY_ROOM),
+    BASE64_MAX = BASE64_LENGTH(KEY_CAPACITY),
     GUESS_MAX = 40, /* slashes in an old name; see parse_mkv() */
     SUFFIX_MAX = 21 /* '.' and 20 digits */
 };
@@ -113,7 +113,7 @@ enum naming name_naming(const struct key *key, uint64_t generation)
 static enum status decode_key(const char *text, size_t len, const unsigned char aabb[2],
                               struct key *key)
 {
-    char bytes[KEY_ROOM];
+    char bytes[KEY_CAPACITY];
     unsigned char digest[MD5_SIZE];
     long n = base64_decode(bytes, sizeof bytes, text, len);
     if (n < 0 || key_from_bytes(key, bytes, (size_t)n))

@@ -38,7 +38,7 @@ static bool take_number(const char **text, uint64_t *to)
     return number[0] >= '0' && number[0] <= '9' && !*end && !errno;
 }
 
-static bool take_turn(const char **text, struct turn *to)
+static bool take_turn(const char **text, struct epoch *to)
 {
     return take_identity(text, to->id) && take_number(text, &to->number);
 }
@@ -48,7 +48,7 @@ static bool is_over(const char *text)
     return text[strspn(text, " \r\n")] == '\0';
 }
 
-bool owner_parse_turn(struct turn *to, const char *text)
+bool owner_parse_epoch(struct epoch *to, const char *text)
 {
     if (take_turn(&text, to) && is_over(text))
         return true;
@@ -66,7 +66,7 @@ bool owner_parse(struct owner *to, const char *text)
     return false;
 }
 
-void owner_write_turn(const struct turn *turn, struct buf *out)
+void owner_write_epoch(const struct epoch *turn, struct buf *out)
 {
     buf_addf(out, "%s %" PRIu64, turn->id, turn->number);
 }
@@ -74,7 +74,7 @@ void owner_write_turn(const struct turn *turn, struct buf *out)
 void owner_write(const struct owner *owner, struct buf *out)
 {
     buf_addf(out, "%s ", owner->store);
-    owner_write_turn(&owner->turn, out);
+    owner_write_epoch(&owner->turn, out);
     buf_addf(out, " %s %s", owner->place, owner->master);
 }
 

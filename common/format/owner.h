@@ -22,14 +22,14 @@
 struct buf;
 
 /* One run of one index, and how far that has come, as requests say it ("TURN NUMBER"). */
-struct turn {
+struct epoch {
     char id[IDENTITY_SIZE + 1]; /* "": none */
     uint64_t number;            /* of its last change that no power loss can take */
 };
 
 struct owner {
     char store[IDENTITY_SIZE + 1]; /* "": nobody owns it */
-    struct turn turn;
+    struct epoch turn;
     char place[VOLUME_NAME_MAX + 16]; /* where the store has this disk: VOLUME[/svXX] */
     char master[VOLUME_NAME_MAX + 1]; /* host:port; OWNER_GONE: it has let go of the disk */
 };
@@ -39,12 +39,12 @@ struct owner {
 
 /* Without what is around it: white space at the end may follow. False, and *to is empty, where it
  * is no such text. */
-bool owner_parse_turn(struct turn *to, const char *text) MUST_CHECK;
+bool owner_parse_epoch(struct epoch *to, const char *text) MUST_CHECK;
 bool owner_parse(struct owner *to, const char *text) MUST_CHECK;
-void owner_write_turn(const struct turn *turn, struct buf *out);
+void owner_write_epoch(const struct epoch *turn, struct buf *out);
 void owner_write(const struct owner *owner, struct buf *out);
 
-static inline bool owner_has_let_go(const struct owner *owner)
+static inline bool owner_has_released(const struct owner *owner)
 {
     return owner->master[0] == '-';
 }
@@ -53,7 +53,7 @@ static inline bool owner_has_let_go(const struct owner *owner)
 
 #define OWNER_LIST_FILE "shards" /* in .larder */
 /* Of a line that only says whose store it is: nothing was written in this turn. */
-#define OWNER_NO_TURN "00000000000000000000000000000000"
+#define OWNER_NO_EPOCH "00000000000000000000000000000000"
 
 enum {
     OWNER_FILE_SIZE = 24,

@@ -262,7 +262,7 @@ bool record_has_place(const struct record *rec, const char *place)
 
 /* What volumes keep of an earlier deletion says an older generation, and would not cover this one
  * in an index made anew; so they are asked again. */
-enum status record_entomb(struct record *rec)
+enum status record_mark_deleted(struct record *rec)
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < rec->place_count && !st; i++)

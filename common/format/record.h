@@ -103,7 +103,7 @@ struct record_view {
 /* Reads the value under KEY as record_decode() does, with the same errors, and writes NULs into it:
  * the text is the caller's, and the view is good as long as it stays. `value` has room for a NUL
  * behind its `len` bytes. */
-enum status record_look(struct record_view *view, char *value, size_t len) MUST_CHECK;
+enum status record_view_decode(struct record_view *view, char *value, size_t len) MUST_CHECK;
 
 /* Appends the value under KEY to `out` (ask buf_ok()); nothing is written, and false returned,
  * where there is none to write (PENDING, DELETED, absent). `key` decides whether minikeyvalue's
@@ -119,7 +119,7 @@ void record_move(struct record *rec, enum key_state to);
 
 /* The key is deleted: its copies become garbage that may go at once, under a tombstone that covers
  * every version so far. */
-enum status record_entomb(struct record *rec) MUST_CHECK;
+enum status record_mark_deleted(struct record *rec) MUST_CHECK;
 
 /* The generation for a next version: 0 for a key without any record, else more than any generation
  * that the record knows, and at least `now_ms`, so that it is not one that a lost index once gave.

@@ -96,7 +96,7 @@ static enum status decode_v1(struct record_view *view, char **text)
 
 /* The hot path of a GET: nothing is allocated. A record without a place is damaged: whoever is
  * visible has a copy somewhere. */
-enum status record_look(struct record_view *view, char *value, size_t len)
+enum status record_view_decode(struct record_view *view, char *value, size_t len)
 {
     memset(view, 0, offsetof(struct record_view, places)); /* which are written before they are
                                                               counted */
@@ -255,7 +255,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
 static enum status decode_version(struct record *rec, char *value, size_t len)
 {
     struct record_view view;
-    enum status st = record_look(&view, value, len);
+    enum status st = record_view_decode(&view, value, len);
     if (!st)
         st = record_set_places(rec, view.places, view.place_count);
     if (st)

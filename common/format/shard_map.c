@@ -117,7 +117,7 @@ struct shard_way shard_map_way(const struct shard_map *map, const char *key, siz
 }
 
 /* Most keys stay when a shard joins, and two scores tell that, however many shards there are. */
-unsigned shard_map_taker(const struct shard_map *map, const char *key, size_t len)
+unsigned shard_map_destination(const struct shard_map *map, const char *key, size_t len)
 {
     if (map->joins) {
         unsigned char ours[MD5_SIZE], theirs[MD5_SIZE];
@@ -185,7 +185,7 @@ void shard_news_of(struct shard_news *news, const struct shard_report *report, u
         (struct shard_news){.number = report->map->number,
                             .roll = report->roll,
                             .owning_ms = report->owning_ms,
-                            .our_life = us ? us->life : 0,
+                            .our_incarnation = us ? us->life : 0,
                             .astray = report->astray,
                             .ready = report->ready,
                             .has_given = !report->astray && report->map->standing == SHARD_WHOLE &&
@@ -207,7 +207,7 @@ unsigned shard_map_place(struct shard_map *map, const struct shard_news *news)
         bool gives = shard_map_gives(map, other->name, map->self);
         if (other == self)
             continue;
-        if (news[i].number != map->number || news[i].our_life != self->life ||
+        if (news[i].number != map->number || news[i].our_incarnation != self->life ||
             (gives && news[i].astray))
             return other->name;
         if (gives)

@@ -21,7 +21,7 @@ enum {
     SHARD_ADDRESS = 280, /* "host:port" */
     SHARD_MASTERS = 1024,
     SHARD_SETTINGS = 512,
-    SHARD_POSITION = KEY_ROOM + 2
+    SHARD_POSITION = KEY_CAPACITY + 2
 };
 
 #define SHARD_MAP_ENTRY "!shards" /* of the index */
@@ -40,7 +40,7 @@ struct shard {
 /* An index that was restored goes through these in turn, and back to the first. */
 enum shard_standing {
     SHARD_WHOLE,
-    SHARD_ASTRAY,  /* its positions mean nothing */
+    SHARD_STALE,   /* its positions mean nothing */
     SHARD_SEEKING, /* it has a new life, and asks the others for them */
     SHARD_PLACED   /* they hold; its records do not yet */
 };
@@ -113,7 +113,7 @@ struct shard_way {
 struct shard_way shard_map_way(const struct shard_map *map, const char *key, size_t len);
 
 /* To whom this shard gives a key in this move; 0: to nobody. */
-unsigned shard_map_taker(const struct shard_map *map, const char *key, size_t len);
+unsigned shard_map_destination(const struct shard_map *map, const char *key, size_t len);
 
 /* Who answers for a key: `self`, or the one to ask next. 0: it is in flight from here. */
 unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t len);
@@ -159,7 +159,7 @@ bool shard_report_read(struct shard_report *report, const struct json *json) MUS
 /* What of a report concerns one other shard. */
 struct shard_news {
     uint64_t number, roll, owning_ms;
-    uint64_t our_life; /* as it is known there */
+    uint64_t our_incarnation; /* as it is known there */
     bool astray, ready, has_given;
     char sent[SHARD_POSITION], taken[SHARD_POSITION]; /* to us; from us */
 };

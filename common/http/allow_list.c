@@ -75,7 +75,7 @@ bool allow_parameter(const char *list, const struct parameter *parameter)
            allow_list_has(list, parameter) || allow_list_has(cache_busters, parameter);
 }
 
-bool allow_list_has_header(const char *list, const struct http_field *header)
+bool allow_list_has_header(const char *list, const struct http_header *header)
 {
     const struct parameter item = {.name = header->name,
                                    .name_len = strlen(header->name),
@@ -84,7 +84,7 @@ bool allow_list_has_header(const char *list, const struct http_field *header)
     return find(list, &item, strncasecmp);
 }
 
-bool allow_header(const char *list, const struct http_field *header)
+bool allow_header(const char *list, const struct http_header *header)
 {
     return !*header->value || allow_list_has_header(harmless_headers, header) ||
            allow_list_has_header(list, header);
@@ -117,11 +117,12 @@ const char *allow_find_ambiguous(const struct http_head *head)
     static const char single[] =
         "If-Unmodified-Since Content-MD5 x-amz-content-sha256 "
         "x-amz-copy-source* x-amz-metadata-directive x-amz-mp-object-size ";
-    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++) {
+    for (const struct http_header *at = head->fields; at < head->fields + head->header_count;
+         at++) {
         bool empty = !at->value[strspn(at->value, ", \t")];
         if ((empty && allow_list_has_header(never_empty, at)) ||
             (allow_list_has_header(single, at) &&
-             strcmp(http_head_field(head, at->name), at->value) != 0))
+             strcmp(http_head_header(head, at->name), at->value) != 0))
             return at->name;
     }
     return ambiguous_parameter(head);

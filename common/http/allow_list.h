@@ -24,7 +24,7 @@ enum { ALLOW_NAME_SHOWN = 64 }; /* An error message repeats at most this many by
 bool allow_list_has(const char *list, const struct parameter *parameter) MUST_CHECK;
 
 /* Returns whether the header is on the list. Names are not case-sensitive. */
-bool allow_list_has_header(const char *list, const struct http_field *header) MUST_CHECK;
+bool allow_list_has_header(const char *list, const struct http_header *header) MUST_CHECK;
 
 /* Returns whether the parameter is on the list, or cannot change the meaning of any request. The
  * latter are cache busters, and labels that start with "x-" but not with "x-amz-". */
@@ -32,7 +32,7 @@ bool allow_parameter(const char *list, const struct parameter *parameter) MUST_C
 
 /* Returns whether the header is on the list, is empty, or is an x-amz- header that is harmless in
  * every request. Names are not case-sensitive. */
-bool allow_header(const char *list, const struct http_field *header) MUST_CHECK;
+bool allow_header(const char *list, const struct http_header *header) MUST_CHECK;
 
 /* Returns the name of a parameter or header that selects or restricts a change, but is empty or has
  * two different values. Returns NULL if there is none. An empty one usually comes from a variable

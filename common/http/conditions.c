@@ -45,12 +45,12 @@ bool date_parse(const char *text, time_t *when)
 struct conditions conditions_of(const struct http_head *head)
 {
     return (struct conditions){
-        .if_match = http_head_field(head, "If-Match"),
-        .if_none_match = http_head_field(head, "If-None-Match"),
-        .if_modified_since = http_head_field(head, "If-Modified-Since"),
-        .if_unmodified_since = http_head_field(head, "If-Unmodified-Since"),
-        .if_range = http_head_field(head, "If-Range"),
-        .range = http_head_field(head, "Range"),
+        .if_match = http_head_header(head, "If-Match"),
+        .if_none_match = http_head_header(head, "If-None-Match"),
+        .if_modified_since = http_head_header(head, "If-Modified-Since"),
+        .if_unmodified_since = http_head_header(head, "If-Unmodified-Since"),
+        .if_range = http_head_header(head, "If-Range"),
+        .range = http_head_header(head, "Range"),
     };
 }
 

@@ -323,7 +323,7 @@ static void begin(struct http_conn *conn, size_t len, enum status refusal)
         req->body = HTTP_BODY_BROKEN;
         bool plain = !conn->tls && url_scheme_is_tls() && !http_conn_is_embedded(conn);
         if (plain)
-            http_reply_field(req, HTTP_TLS_FIELD, "required");
+            http_reply_header(req, HTTP_TLS_HEADER, "required");
         const char *why = st == ST_BAD_REQUEST ? http_malformed_why(&req->head) : NULL;
         http_reply_status(req, st, plain ? "this port speaks TLS only: use https://" : why);
         return;

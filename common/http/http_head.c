@@ -295,16 +295,16 @@ static bool join_repeated(struct http_head *head, char *line, const char *value)
 {
     char copy[HTTP_HEAD_MAX];
     size_t i = 0, len = strlen(value) + 1;
-    while (i < head->field_count && strcasecmp(head->fields[i].name, line) != 0)
+    while (i < head->header_count && strcasecmp(head->fields[i].name, line) != 0)
         i++;
-    if (i == head->field_count || len > sizeof copy)
+    if (i == head->header_count || len > sizeof copy)
         return false;
     memcpy(copy, value, len);
     char *end = line - (line - head->fields[i].value) + strlen(head->fields[i].value);
     memmove(end + len, end, (size_t)(line - end));
     *end = ',';
     memcpy(end + 1, copy, len);
-    while (++i < head->field_count) {
+    while (++i < head->header_count) {
         head->fields[i].name += len;
         head->fields[i].value += len;
     }
@@ -321,7 +321,7 @@ static enum status parse_field(struct http_head *head, char *line, size_t len)
      * servers see two different requests. */
     if (name == 0 || name == len || line[name] != ':')
         return ST_BAD_REQUEST;
-    if (head->field_count == HTTP_FIELDS_MAX)
+    if (head->header_count == HTTP_HEADERS_MAX)
         return ST_HEAD_TOO_LARGE;
     char *value = line + name + 1;
     char *end = line + len;
@@ -335,7 +335,7 @@ static enum status parse_field(struct http_head *head, char *line, size_t len)
     line[name] = 0;
     *end = 0;
     if (!is_tag_list(line) || !join_repeated(head, line, value))
-        head->fields[head->field_count++] = (struct http_field){line, value};
+        head->fields[head->header_count++] = (struct http_header){line, value};
     return ST_OK;
 }
 
@@ -383,7 +383,7 @@ struct framing {
 };
 
 /* Names know no case. The first letter tells most fields that mean nothing here. */
-static bool is_named(const struct http_field *field, const char *name)
+static bool is_named(const struct http_header *field, const char *name)
 {
     return (field->name[0] | 0x20) == (name[0] | 0x20) && strcasecmp(field->name, name) == 0;
 }
@@ -391,7 +391,7 @@ static bool is_named(const struct http_field *field, const char *name)
 /* Takes one field into account; most are none of these. Only a length is refused at once: the
  * others may come twice, or in a combination that decides with which status. */
 static enum status note_field(struct http_head *head, struct framing *seen,
-                              const struct http_field *field)
+                              const struct http_header *field)
 {
     const char *value = field->value;
     if (is_named(field, "Content-Length"))
@@ -416,7 +416,7 @@ static enum status note_field(struct http_head *head, struct framing *seen,
 static enum status check_framing(struct http_head *head)
 {
     struct framing seen = {0};
-    for (size_t i = 0; i < head->field_count; i++) {
+    for (size_t i = 0; i < head->header_count; i++) {
         enum status st = note_field(head, &seen, &head->fields[i]);
         if (st)
             return st;
@@ -445,12 +445,12 @@ static enum status check_framing(struct http_head *head)
 
 /* --- */
 
-/* `fields` is left as it is: only the first field_count of them mean anything. */
+/* `fields` is left as it is: only the first header_count of them mean anything. */
 static void clear(struct http_head *head)
 {
     head->method = HTTP_OTHER;
     head->method_name = head->path = head->query = "";
-    head->path_len = head->query_len = head->field_count = 0;
+    head->path_len = head->query_len = head->header_count = 0;
     head->minor = 1;
     head->keep_alive = head->chunked = head->has_length = head->expects_continue = false;
     head->length = 0;
@@ -484,9 +484,9 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
 }
 
 /* A walk over at most a hundred; a table would cost more for the few that are asked for. */
-const char *http_head_field(const struct http_head *head, const char *name)
+const char *http_head_header(const struct http_head *head, const char *name)
 {
-    for (size_t i = 0; i < head->field_count; i++)
+    for (size_t i = 0; i < head->header_count; i++)
         if (strcasecmp(head->fields[i].name, name) == 0)
             return head->fields[i].value;
     return NULL;

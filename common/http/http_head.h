@@ -17,7 +17,7 @@
 enum {
     HTTP_HEAD_MAX = 16 * 1024, /* bytes of a head, with its empty line */
     HTTP_URI_MAX = 8 * 1024,   /* of the target: a key of 1024 bytes is 3 KiB when all is escaped */
-    HTTP_FIELDS_MAX = 100
+    HTTP_HEADERS_MAX = 100
 };
 
 enum http_method {
@@ -32,7 +32,7 @@ enum http_method {
     HTTP_OTHER /* any other token: answered 405 */
 };
 
-struct http_field {
+struct http_header {
     const char *name;  /* as sent; NUL-terminated in place */
     const char *value; /* without white space around it; NUL-terminated in place */
 };
@@ -52,8 +52,8 @@ struct http_head {
     bool has_length;       /* a Content-Length was sent */
     uint64_t length;       /* its value */
     bool expects_continue; /* HTTP/1.1 and Expect: 100-continue */
-    struct http_field fields[HTTP_FIELDS_MAX];
-    size_t field_count;
+    struct http_header fields[HTTP_HEADERS_MAX];
+    size_t header_count;
 };
 
 /*
@@ -72,7 +72,7 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len) MUS
 
 /* The value of the first field of that name, in any case of letters; NULL without one. Host,
  * Content-Length and Transfer-Encoding are there once at most, or the head was refused. */
-const char *http_head_field(const struct http_head *head, const char *name);
+const char *http_head_header(const struct http_head *head, const char *name);
 
 /* True where a body follows that must be read before the next request. False for a length of 0. */
 bool http_head_has_body(const struct http_head *head);

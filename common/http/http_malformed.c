@@ -10,14 +10,14 @@
 static size_t count_of(const struct http_head *head, const char *name)
 {
     size_t count = 0;
-    for (size_t i = 0; i < head->field_count; i++)
+    for (size_t i = 0; i < head->header_count; i++)
         count += !strcasecmp(head->fields[i].name, name);
     return count;
 }
 
 const char *http_malformed_why(const struct http_head *head)
 {
-    const char *length = http_head_field(head, "Content-Length");
+    const char *length = http_head_header(head, "Content-Length");
     size_t codings = count_of(head, "Transfer-Encoding");
     if (!head->path_len)
         return MALFORMED "it must start with METHOD /PATH HTTP/1.1, and every line must end with "

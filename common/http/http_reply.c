@@ -28,7 +28,7 @@ enum {
 
 /* --- Fields --- */
 
-void http_reply_field(struct http_request *req, const char *name, const char *value)
+void http_reply_header(struct http_request *req, const char *name, const char *value)
 {
     /* Values come from keys and clients: none may begin a line of its own. */
     if (strpbrk(value, "\r\n")) {
@@ -45,13 +45,13 @@ void http_reply_field(struct http_request *req, const char *name, const char *va
     (void)mempcpy(mempcpy(at, value, value_len), "\r\n", 2);
 }
 
-void http_reply_fieldf(struct http_request *req, const char *name, const char *format, ...)
+void http_reply_headerf(struct http_request *req, const char *name, const char *format, ...)
 {
     char *text = NULL;
     va_list values;
     va_start(values, format);
     if (vasprintf(&text, format, values) >= 0)
-        http_reply_field(req, name, text);
+        http_reply_header(req, name, text);
     else
         req->fields.failed = true; /* an answer without the field would be another answer */
     va_end(values);
@@ -163,9 +163,9 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
 {
     int status = status_http(st);
     if (status == 503 && !has_field(req, "Retry-After: "))
-        http_reply_field(req, "Retry-After", "1");
+        http_reply_header(req, "Retry-After", "1");
     if (status == 405 && !has_field(req, "Allow: "))
-        http_reply_field(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK");
+        http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK");
     if (st == ST_NOT_FOUND || is_bodiless(status)) {
         http_reply(req, status, NULL, 0);
         return;
@@ -173,7 +173,7 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
     struct buf text = BUF_INIT;
     buf_adds(&text, detail ? detail : status_text(st));
     buf_addc(&text, '\n');
-    http_reply_field(req, "Content-Type", "text/plain");
+    http_reply_header(req, "Content-Type", "text/plain");
     http_reply(req, status, buf_text(&text), text.len);
     buf_free(&text);
 }

@@ -44,9 +44,9 @@ bool http_request_has(const struct http_request *req, const char *name)
     return key_query_has(req->head.query, req->head.query_len, name);
 }
 
-const char *http_request_field(const struct http_request *req, const char *name)
+const char *http_request_header(const struct http_request *req, const char *name)
 {
-    return http_head_field(&req->head, name);
+    return http_head_header(&req->head, name);
 }
 
 const struct http_head *http_request_head(const struct http_request *req)

@@ -36,7 +36,7 @@ const char *http_request_query(const struct http_request *req, size_t *len);
 bool http_request_has(const struct http_request *req, const char *name) MUST_CHECK;
 /* The first field of that name, in any case of letters, without white space around it. NULL where
  * it was not sent. */
-const char *http_request_field(const struct http_request *req, const char *name);
+const char *http_request_header(const struct http_request *req, const char *name);
 /* All of the head, for who goes through its fields. */
 const struct http_head *http_request_head(const struct http_request *req);
 /* A short id, unique in this process; it is in the logs and in the answer's Larder-Request-Id. */
@@ -98,8 +98,8 @@ void http_request_resume_body(struct http_request *req);
 
 /* Adds a header to the answer, before the answer is begun. Strings are copied. A value with CR or
  * LF is left out (logged): it could add headers of its own. */
-void http_reply_field(struct http_request *req, const char *name, const char *value);
-void http_reply_fieldf(struct http_request *req, const char *name, const char *format, ...)
+void http_reply_header(struct http_request *req, const char *name, const char *value);
+void http_reply_headerf(struct http_request *req, const char *name, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
 /* Answers with `len` bytes, which are copied. Content-Length is set; for HEAD the bytes are not

@@ -7,8 +7,8 @@ struct http_head;
 
 /* The field in which a volume says why it does not take a signature, or the lack of one. To the
  * HTTP client such a volume is out of reach, for a reason that begins with HTTP_REFUSED_FAULT. */
-#define HTTP_REFUSED_FIELD "Larder-Refused"
-#define HTTP_REFUSED_FAULT "refused: "
+#define HTTP_REFUSED_HEADER "Larder-Refused"
+#define HTTP_REFUSED_FAULT  "refused: "
 
 struct http_signer {
     /* Appends lines "Name: value\r\n"; a failure is the buffer's. Any thread. */

@@ -9,6 +9,6 @@ void http_text_reply(struct http_request *req, int status, const char *type, con
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    http_reply_field(req, "Content-Type", type);
+    http_reply_header(req, "Content-Type", type);
     http_reply(req, status, buf_text(text), text->len);
 }

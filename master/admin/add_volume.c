@@ -243,7 +243,7 @@ static void join_met(struct join *join, const struct volume_report *report, enum
     join->unowned = report->owners && !report->owners->owner.store[0];
     memcpy(join->id, report->id, sizeof join->id);
     /* A volume that registers itself must be found where it says that it is. */
-    const char *claim = http_request_field(join->req, "Larder-Identity");
+    const char *claim = http_request_header(join->req, "Larder-Identity");
     join->registers = claim != NULL;
     bool misplaced = claim && strlen(claim) == IDENTITY_SIZE && strcmp(claim, join->id) != 0;
     bool known = join->id[0] && volumes_with_id(volumes, join->id, join->name);
@@ -314,9 +314,9 @@ static void join_compared(struct join *join, const struct volume_report *report,
  * them. One that was just started says so, too, but not for long. */
 static void join_heard(struct join *join, const struct volume_report *report, enum status st UNUSED)
 {
-    struct turn turn;
+    struct epoch turn;
     bool same = false;
-    if (index_turn(join->worker->master->index, &turn) && strcmp(report->id, join->id) == 0)
+    if (index_epoch(join->worker->master->index, &turn) && strcmp(report->id, join->id) == 0)
         for (size_t i = 0; report->owners && i < report->subvolume_count; i++)
             same = same || (report->owners[i].heard &&
                             strcmp(report->owners[i].owner.turn.id, turn.id) == 0);

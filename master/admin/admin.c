@@ -42,11 +42,11 @@ static void health(struct worker *worker, struct http_request *req)
 /* For load balancers: ready is a master that would accept a PUT. */
 static void ready(struct worker *worker, struct http_request *req)
 {
-    struct verdict verdict;
-    char text[VERDICT_TEXT];
-    verdict_look(worker->master, &verdict);
-    verdict_sentence(&verdict, text);
-    http_reply_status(req, verdict_is_ready(&verdict) ? ST_OK : ST_UNAVAILABLE, text);
+    struct health verdict;
+    char text[HEALTH_TEXT];
+    health_assess(worker->master, &verdict);
+    health_sentence(&verdict, text);
+    http_reply_status(req, health_is_ready(&verdict) ? ST_OK : ST_UNAVAILABLE, text);
 }
 
 /* To a shard that was removed they all look read-only. */
@@ -79,7 +79,7 @@ static void demand(struct worker *worker, struct http_request *req, const char *
 {
     enum { ANSWER_MS = 4000 };
     if (shards_are_meant(worker, req)) {
-        shards_ask_all(worker, "PUT", own_path, ANSWER_MS, demanded, req);
+        shards_broadcast(worker, "PUT", own_path, ANSWER_MS, demanded, req);
         return;
     }
     begin(worker->master->janitor);
@@ -251,7 +251,7 @@ static const struct {
 /* Allow is a must with 405 (RFC 9110, 15.5.6). */
 static void refuse_method(struct http_request *req, bool post)
 {
-    http_reply_field(req, "Allow", post ? "POST, PUT" : "GET, HEAD");
+    http_reply_header(req, "Allow", post ? "POST, PUT" : "GET, HEAD");
     http_reply_status(req, ST_METHOD, post ? "use POST here" : "use GET here");
 }
 

@@ -192,9 +192,9 @@ static void checkpoint_block_read(void *arg)
     }
     if (!checkpoint->started) {
         const struct checkpoint_head *head = &checkpoint->snapshot->head;
-        http_reply_field(checkpoint->req, "Content-Type", "application/octet-stream");
-        http_reply_field(checkpoint->req, "Larder-Checkpoint", head->id);
-        http_reply_fieldf(checkpoint->req, "Larder-Sequence", "%" PRIu64, head->sequence);
+        http_reply_header(checkpoint->req, "Content-Type", "application/octet-stream");
+        http_reply_header(checkpoint->req, "Larder-Checkpoint", head->id);
+        http_reply_headerf(checkpoint->req, "Larder-Sequence", "%" PRIu64, head->sequence);
         http_reply_start(checkpoint->req, 200);
         checkpoint->started = true;
     }

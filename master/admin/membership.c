@@ -270,7 +270,7 @@ static void count_everywhere(struct member *member)
         member_finish(member, ST_SHARD, "all shards must know of the draining, and %s",
                       shards_why(shards, unaware, why));
     else if (buf_ok(&path))
-        shards_ask_all(member->worker, "GET", buf_text(&path), COUNT_MS, member_summed, member);
+        shards_broadcast(member->worker, "GET", buf_text(&path), COUNT_MS, member_summed, member);
     else
         member_finish(member, ST_NO_MEMORY, NULL);
     buf_free(&path);
@@ -288,7 +288,7 @@ static void member_count(struct member *member)
     else if (sharded && index_restored(master->index))
         member_finish(member, ST_SHARD, "its index is out of date: run 'larder verify --repair'");
     else if (sharded && member->with_work && !master_may_write(master))
-        member_finish(member, ST_NOT_WRITER, NULL);
+        member_finish(member, ST_NOT_LEADER, NULL);
     else if (member->with_work)
         flush_loops_start(&member->flush, master, worker->loop, member_flushed, member);
     else
@@ -428,7 +428,7 @@ static void member_recorded(void *arg, enum status st)
                                "the disk is given up; what it held is copied to other volumes"}};
     struct member *member = arg;
     struct master *master = member->worker->master;
-    struct verdict verdict = {.count = 0};
+    struct health verdict = {.count = 0};
     if (st) {
         member_finish(member, st,
                       st == ST_CONFLICT    ? "it is not drained any more: drain it first"
@@ -442,7 +442,7 @@ static void member_recorded(void *arg, enum status st)
               member->disk ? " disk=" : "", disks_name(member->disk, disk),
               done[member->wish].event);
     if (member->wish == WISH_DRAIN)
-        verdict_of_draining(master->volumes, master->config->replicas, &verdict);
+        health_of_draining(master->volumes, master->config->replicas, &verdict);
     if (member->disk && volumes_keeping(master->volumes) <= master->config->replicas)
         member_finish(member, ST_OK,
                       "the disk is given up, but every other volume already has a replica of its "
@@ -457,7 +457,7 @@ static void member_recorded(void *arg, enum status st)
 /* `format`: the text of the answer; NULL: that of the status. */
 static void member_finish(struct member *member, enum status st, const char *format, ...)
 {
-    char text[VERDICT_TEXT + 128];
+    char text[HEALTH_TEXT + 128];
     va_list values;
     va_start(values, format);
     if (format)

@@ -44,8 +44,8 @@ struct reconcile {
     struct worker *worker;
     struct http_request *req;
     char busy[VOLUME_NAME_MAX + 1]; /* a volume that another master is using; "": none */
-    struct turn *turns;             /* whose the disks were, each with its highest number */
-    size_t turn_count;
+    struct epoch *turns;            /* whose the disks were, each with its highest number */
+    size_t epoch_count;
     struct loop_timer *timer; /* while such a one is waited for, */
     uint64_t until_ms;        /* but not for long */
     bool again;               /* ?end has done a part */
@@ -71,7 +71,7 @@ static struct {
 
 static const char *who(const struct http_request *req)
 {
-    const char *name = http_request_field(req, "Larder-Repair");
+    const char *name = http_request_header(req, "Larder-Repair");
     return name ? name : "";
 }
 
@@ -132,7 +132,7 @@ static void change_state(struct reconcile *reconcile, bool restored)
     index_commit(reconcile->worker->master->index, &reconcile->change);
 }
 
-static void note_busy(void *arg, const char *volume, const struct turn *owner UNUSED, bool heard)
+static void note_busy(void *arg, const char *volume, const struct epoch *owner UNUSED, bool heard)
 {
     struct reconcile *reconcile = arg;
     if (heard)
@@ -141,19 +141,19 @@ static void note_busy(void *arg, const char *volume, const struct turn *owner UN
 
 /* Whose the disks were last, before their files are read: so all that was written up to now is
  * known when those have been gone through. */
-static void note_owner(void *arg, const char *volume UNUSED, const struct turn *owner,
+static void note_owner(void *arg, const char *volume UNUSED, const struct epoch *owner,
                        bool heard UNUSED)
 {
     struct reconcile *reconcile = arg;
     size_t i = 0;
-    while (i < reconcile->turn_count && strcmp(reconcile->turns[i].id, owner->id) != 0)
+    while (i < reconcile->epoch_count && strcmp(reconcile->turns[i].id, owner->id) != 0)
         i++;
-    if (i == reconcile->turn_count) {
-        struct turn *more = realloc(reconcile->turns, (i + 1) * sizeof *more);
+    if (i == reconcile->epoch_count) {
+        struct epoch *more = realloc(reconcile->turns, (i + 1) * sizeof *more);
         if (!more)
             return; /* its disks are not ours then, and the repair has to be made once more */
         reconcile->turns = more;
-        more[reconcile->turn_count++] = *owner;
+        more[reconcile->epoch_count++] = *owner;
     } else if (owner->number > reconcile->turns[i].number) {
         reconcile->turns[i].number = owner->number;
     }
@@ -190,8 +190,8 @@ static void reconcile_begin(void *arg)
                                                             : detail);
     } else {
         volumes_each_owner(master->volumes, note_owner, reconcile);
-        for (size_t i = 0; i < reconcile->turn_count; i++)
-            index_change_known_turn(master->index, &reconcile->change, &reconcile->turns[i]);
+        for (size_t i = 0; i < reconcile->epoch_count; i++)
+            index_change_known_epoch(master->index, &reconcile->change, &reconcile->turns[i]);
         change_state(reconcile, true);
     }
 }

@@ -130,12 +130,12 @@ static void write_status(struct master *master, const struct shard_answers *all,
     uint64_t waiting;
     uint64_t settled;
     char id[IDENTITY_SIZE + 1];
-    struct verdict verdict;
+    struct health verdict;
     struct census_report census;
     struct capacity capacity;
     janitor_counters(master->janitor, &waiting, &settled);
     index_id(master->index, id);
-    (all || part ? verdict_of_master : verdict_look)(master, &verdict);
+    (all || part ? health_of_master : health_assess)(master, &verdict);
     census_look(master->census, &census);
     look_at_room(master, &census, &capacity);
     if (all) {
@@ -147,10 +147,10 @@ static void write_status(struct master *master, const struct shard_answers *all,
                                       capacity.at_most ? STATUS_MOST : STATUS_SUM);
         status_sum_census(all, &census);
         status_add_problems(all, &verdict);
-        verdict_of_copies(master->volumes, &census, config->replicas, &verdict);
+        health_of_copies(master->volumes, &census, config->replicas, &verdict);
     }
     buf_addc(out, '{');
-    verdict_json(&verdict, out);
+    health_json(&verdict, out);
     buf_addf(out,
              "\"version\":\"%s\",\"id\":\"%s\",\"sequence\":%" PRIu64 ",\"uptime\":%" PRIu64
              ",\"restored\":%s,\"restored_made\":%" PRIu64
@@ -222,7 +222,7 @@ void status_page_start(struct worker *worker, struct http_request *req)
         reply_status(worker->master, req, NULL);
     } else if ((request = malloc(sizeof *request))) {
         *request = (struct status_request){worker->master, req};
-        shards_ask_all(worker, "GET", STATUS_PART, SHARD_MS, status_gathered, request);
+        shards_broadcast(worker, "GET", STATUS_PART, SHARD_MS, status_gathered, request);
     } else {
         http_reply_status(req, ST_NO_MEMORY, NULL);
     }
@@ -325,17 +325,17 @@ static void add_census_metrics(const struct census_report *census, unsigned shar
 
 static void add_store_metrics(struct master *master, struct buf *out)
 {
-    struct verdict verdict;
+    struct health verdict;
     struct census_report census;
     struct capacity capacity;
-    verdict_look(master, &verdict);
+    health_assess(master, &verdict);
     census_look(master->census, &census);
     look_at_room(master, &census, &capacity);
     struct shard_view view;
     if (shards_view(master->shards, &view))
         add_shard_metrics(&view, out);
     add_metric(out, "larder_ready", "gauge", "1 where this master takes PUTs.",
-               verdict_is_ready(&verdict));
+               health_is_ready(&verdict));
     add_census_metrics(&census, view.name, master->config->replicas, out);
     add_metric(out, "larder_room_bytes", "gauge", "Room of the volumes within reach.",
                capacity.total);

@@ -122,20 +122,20 @@ static void write_upkeep(const struct shard_answers *all, struct buf *out)
 
 /* --- each shard --- */
 
-void status_add_problems(const struct shard_answers *all, struct verdict *verdict)
+void status_add_problems(const struct shard_answers *all, struct health *verdict)
 {
     for (size_t i = 0; i < all->map->count; i++) {
         const struct shard_answer *answer = &all->list[i];
         unsigned name = all->map->shards[i].name;
         if (answer->json)
-            verdict_adopt(verdict, json_member(answer->json, "problems"), name, answer->address);
+            health_adopt(verdict, json_member(answer->json, "problems"), name, answer->address);
         else
-            verdict_add(verdict, VERDICT_SOME_KEYS,
-                        "Start its master; if it runs, look at its --advertise and --db. For a "
-                        "lost index see larder-recovery(7)",
-                        "shard %u (%s) does not answer: its keys and all lists are out of reach, "
-                        "and counts are partial",
-                        name, answer->address);
+            health_add(verdict, HEALTH_SOME_KEYS,
+                       "Start its master; if it runs, look at its --advertise and --db. For a "
+                       "lost index see larder-recovery(7)",
+                       "shard %u (%s) does not answer: its keys and all lists are out of reach, "
+                       "and counts are partial",
+                       name, answer->address);
     }
 }
 

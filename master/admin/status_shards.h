@@ -6,9 +6,9 @@
 
 struct census_report;
 struct master;
-struct verdict;
+struct health;
 
-/* As ?own, with "part", and with the problems of verdict_of_master() alone. */
+/* As ?own, with "part", and with the problems of health_of_master() alone. */
 #define STATUS_PART "/admin/status?own&part"
 
 /* How the shards' numbers become one. `true` counts as 1. */
@@ -19,7 +19,7 @@ uint64_t status_fold(const struct shard_answers *all, const char *group, const c
 
 void status_sum_census(const struct shard_answers *all, struct census_report *census);
 /* Adds what the shards have found and `verdict` has not, and who does not answer. */
-void status_add_problems(const struct shard_answers *all, struct verdict *verdict);
+void status_add_problems(const struct shard_answers *all, struct health *verdict);
 
 /* Both append members of a JSON object, with a comma behind: "part"; and "repair", "sweep",
  * "audit", "partial", "shards", "move". */

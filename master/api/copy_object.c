@@ -1,6 +1,6 @@
 /*
- * The path: duplicate_start → duplicate_found: the original is known → a PUT that reads it →
- * duplicate_stored.
+ * The path: copy_object_start → copy_object_found: the original is known → a PUT that reads it →
+ * copy_object_stored.
  */
 #include "master/api/copy_object.h"
 
@@ -21,19 +21,19 @@
 #include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 
-enum status duplicate_fields(struct put_order *put, const struct stored *of,
-                             const struct checksum_value *checksum, struct buf *text)
+enum status copy_object_headers(struct put_operation *put, const struct stored *of,
+                                const struct checksum_value *checksum, struct buf *text)
 {
     size_t len = 0;
-    const char *type = kept_fields_find(of->meta.fields, "Content-Type", &len);
+    const char *type = stored_headers_find(of->meta.fields, "Content-Type", &len);
     char *lines = strdup(of->meta.fields);
     char *at = lines;
     buf_clear(text);
-    for (const char *name, *value; kept_fields_next(&at, &name, &value);)
-        if (!kept_fields_is_internal(name)) /* the copy comes in one piece */
-            kept_fields_collect(text, name, value);
+    for (const char *name, *value; stored_headers_next(&at, &name, &value);)
+        if (!stored_headers_is_internal(name)) /* the copy comes in one piece */
+            stored_headers_collect(text, name, value);
     if (checksum)
-        kept_checksum_add(text, checksum, NULL);
+        stored_checksum_add(text, checksum, NULL);
     buf_addc(text, 0);
     buf_add(text, type ? type : "", len);
     enum status st = lines && buf_ok(text) ? ST_OK : ST_NO_MEMORY;
@@ -48,12 +48,12 @@ struct duplicate {
     struct http_request *req;
     struct key key;
     struct stored original;
-    struct put_order put;
+    struct put_operation put;
     enum reader_failure failure;
     struct buf fields, merged; /* the original's lines, and those that the copy gets */
 };
 
-static void duplicate_stored(void *arg, enum status st, const char *why, const char *md5)
+static void copy_object_stored(void *arg, enum status st, const char *why, const char *md5)
 {
     struct duplicate *copy = arg;
     char text[SHARDS_WHY];
@@ -62,7 +62,7 @@ static void duplicate_stored(void *arg, enum status st, const char *why, const c
     if (st == ST_UNAVAILABLE && copy->failure)
         why = copy->failure == READER_LOST ? STORED_LOST : STORED_OUT_OF_REACH;
     if (!st) {
-        http_reply_field(copy->req, "Content-Md5", md5);
+        http_reply_header(copy->req, "Content-Md5", md5);
         http_reply(copy->req, 201, NULL, 0);
     } else if (st != ST_SHARD || !route_if_gone(copy->worker, copy->req, &copy->key)) {
         bool corrupt = st == ST_DIGEST && !strcmp(copy->put.md5, copy->original.rec.md5);
@@ -86,13 +86,13 @@ static bool is_default_type(const char *type)
 static enum status apply_headers(struct duplicate *copy)
 {
     const struct http_head *head = http_request_head(copy->req);
-    const char *type = http_head_field(head, "Content-Type");
+    const char *type = http_head_header(head, "Content-Type");
     char *at = copy->fields.data;
-    enum status st = put_read_fields(&copy->merged, head);
-    for (const char *name, *value; !st && kept_fields_next(&at, &name, &value);) {
-        const char *named = http_head_field(head, name);
-        if (!named || !*named || kept_fields_is_internal(name))
-            st = kept_fields_add(&copy->merged, name, value);
+    enum status st = put_read_headers(&copy->merged, head);
+    for (const char *name, *value; !st && stored_headers_next(&at, &name, &value);) {
+        const char *named = http_head_header(head, name);
+        if (!named || !*named || stored_headers_is_internal(name))
+            st = stored_headers_add(&copy->merged, name, value);
     }
     copy->put.fields = buf_text(&copy->merged);
     if (type && !is_default_type(type))
@@ -100,12 +100,12 @@ static enum status apply_headers(struct duplicate *copy)
     return st || buf_ok(&copy->merged) ? st : ST_NO_MEMORY;
 }
 
-static void duplicate_found(void *arg, enum status st)
+static void copy_object_found(void *arg, enum status st)
 {
     struct duplicate *copy = arg;
-    struct edit_order order = edit_order_of(copy->req);
+    struct edit_operation order = edit_operation_of(copy->req);
     order.put = &copy->put;
-    order.done = duplicate_stored;
+    order.done = copy_object_stored;
     order.arg = copy;
     const struct reader_spec spec = {.worker = copy->worker,
                                      .request = order.request,
@@ -120,22 +120,22 @@ static void duplicate_found(void *arg, enum status st)
     copy->put.original = &copy->original;
     copy->put.overwrite = copy->worker->master->config->overwrite;
     if (!st) { /* A composite checksum does not apply to the copy, which has no parts. */
-        const struct checksum_value checksum = kept_checksum_of(copy->original.meta.fields).value;
-        st = duplicate_fields(&copy->put, &copy->original, checksum.parts ? NULL : &checksum,
-                              &copy->fields);
+        const struct checksum_value checksum = stored_checksum_of(copy->original.meta.fields).value;
+        st = copy_object_headers(&copy->put, &copy->original, checksum.parts ? NULL : &checksum,
+                                 &copy->fields);
     }
     if (!st)
         st = apply_headers(copy);
     if (!st && !(copy->put.source = reader_new(&spec)))
         st = ST_NO_MEMORY;
     if (!st)
-        st = edit_order(copy->worker, &copy->key, &put_flow, &order);
+        st = edit_submit(copy->worker, &copy->key, &put_flow, &order);
     if (st)
-        duplicate_stored(copy, st, NULL, NULL);
+        copy_object_stored(copy, st, NULL, NULL);
 }
 
-void duplicate_start(struct worker *worker, struct http_request *req, const struct key *key,
-                     const struct key *from)
+void copy_object_start(struct worker *worker, struct http_request *req, const struct key *key,
+                       const struct key *from)
 {
     struct duplicate *copy = malloc(sizeof *copy);
     if (!copy) {
@@ -143,9 +143,10 @@ void duplicate_start(struct worker *worker, struct http_request *req, const stru
         return;
     }
     *copy = (struct duplicate){.worker = worker, .req = req, .key = *key, .original.key = *from};
-    const char *md5 = http_request_field(req, "Content-MD5");
+    const char *md5 = http_request_header(req, "Content-MD5");
     if (md5 && md5_parse(md5, copy->put.md5))
-        duplicate_stored(copy, ST_BAD_REQUEST, "Content-MD5 must be an MD5 in hex or base64", NULL);
+        copy_object_stored(copy, ST_BAD_REQUEST, "Content-MD5 must be an MD5 in hex or base64",
+                           NULL);
     else
-        stored_find(worker, &copy->original, duplicate_found, copy);
+        stored_find(worker, &copy->original, copy_object_found, copy);
 }

@@ -9,15 +9,15 @@ struct buf;
 struct checksum_value;
 struct http_request;
 struct key;
-struct put_order;
+struct put_operation;
 struct stored;
 struct worker;
 
-void duplicate_start(struct worker *worker, struct http_request *req, const struct key *key,
-                     const struct key *from);
+void copy_object_start(struct worker *worker, struct http_request *req, const struct key *key,
+                       const struct key *from);
 /* Gives the order the type and the kept fields of a stored value; they point into `text`.
  * The value's checksum is replaced by `checksum`, which may be NULL. */
-enum status duplicate_fields(struct put_order *put, const struct stored *of,
-                             const struct checksum_value *checksum, struct buf *text) MUST_CHECK;
+enum status copy_object_headers(struct put_operation *put, const struct stored *of,
+                                const struct checksum_value *checksum, struct buf *text) MUST_CHECK;
 
 #endif

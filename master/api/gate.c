@@ -46,7 +46,7 @@ static bool is_own_page(const struct http_request *req)
 static bool redirect(struct worker *worker, struct http_request *req)
 {
     char writer[CLUSTER_ADDRESS_MAX];
-    if (!cluster_writer(worker->master->cluster, writer))
+    if (!cluster_leader(worker->master->cluster, writer))
         return false;
     route_to_master(worker, req, writer);
     return true;
@@ -57,9 +57,9 @@ static void add_sequence(const struct master *master, struct http_request *req, 
 {
     unsigned self = shards_self(master->shards);
     if (self == 1)
-        http_reply_fieldf(req, "Larder-Sequence", "%" PRIu64, sequence);
+        http_reply_headerf(req, "Larder-Sequence", "%" PRIu64, sequence);
     else
-        http_reply_fieldf(req, "Larder-Sequence", "%u:%" PRIu64, self, sequence);
+        http_reply_headerf(req, "Larder-Sequence", "%u:%" PRIu64, self, sequence);
 }
 
 /* 0 for one of another shard. False: it is none. */
@@ -133,7 +133,7 @@ static void wait_for(struct worker *worker, struct http_request *req, uint64_t l
 static void pass_read(struct worker *worker, struct http_request *req, gate_route *route)
 {
     const struct master *master = worker->master;
-    const char *seen = http_request_field(req, "Larder-Sequence"); /* and is to be seen again */
+    const char *seen = http_request_header(req, "Larder-Sequence"); /* and is to be seen again */
     const char *empty = cluster_why_void(master->cluster);
     /* Stale rows could lack keys that their giver has no more. */
     bool stale = (master->config->stale_reads || http_request_has(req, "stale")) &&
@@ -159,11 +159,11 @@ static void pass_read(struct worker *worker, struct http_request *req, gate_rout
 void gate_start(struct worker *worker, struct http_request *req, gate_route *route)
 {
     struct master *master = worker->master;
-    char text[VERDICT_TEXT];
+    char text[HEALTH_TEXT];
     if (reads(req) && !is_own_page(req))
         pass_read(worker, req, route);
     else if (reads(req) || cluster_may_write(master->cluster))
         route(worker, req);
     else if (!redirect(worker, req))
-        http_reply_status(req, ST_NOT_WRITER, verdict_why(master, ST_NOT_WRITER, text));
+        http_reply_status(req, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
 }

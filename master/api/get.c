@@ -92,7 +92,7 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
     buf_adds(&url, fallback);
     key_encode(&url, key->bytes, key->len);
     if (buf_ok(&url)) {
-        http_reply_field(req, "Location", buf_text(&url));
+        http_reply_header(req, "Location", buf_text(&url));
         http_reply(req, 302, NULL, 0);
     } else {
         http_reply_status(req, ST_NO_MEMORY, NULL);
@@ -123,9 +123,9 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
 {
     const struct volume_copy *copy = choose_copy(worker, found);
     if (found->view.md5[0])
-        http_reply_field(req, "Content-Md5", found->view.md5);
-    http_reply_field(req, "Key-Volumes", buf_text(found->places));
-    http_reply_field(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
+        http_reply_header(req, "Content-Md5", found->view.md5);
+    http_reply_header(req, "Key-Volumes", buf_text(found->places));
+    http_reply_header(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
     if (!copy) {
         http_reply_status(req, ST_UNAVAILABLE,
                           avoids_copy(found)
@@ -144,7 +144,7 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
         http_reply_status(req, st, NULL);
         return;
     }
-    http_reply_field(req, "Location", buf_text(url));
+    http_reply_header(req, "Location", buf_text(url));
     http_reply(req, 302, NULL, 0);
 }
 

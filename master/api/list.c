@@ -114,7 +114,7 @@ static bool add_key(struct list *list, const char *key, size_t len, bool piece_i
 static bool take_key(void *arg, const char *key, size_t len, enum key_state state)
 {
     struct list *list = arg;
-    return state != list->wanted || key_is_own(key, len) ||
+    return state != list->wanted || key_is_internal(key, len) ||
            add_key(list, key, len, list->keys.len >= PIECE);
 }
 
@@ -203,7 +203,7 @@ static void list_send(void *arg, enum status st, const char *why)
         list_end(list);
     } else {
         if (!list->started) {
-            http_reply_field(list->req, "Content-Type", HTTP_TEXT_JSON);
+            http_reply_header(list->req, "Content-Type", HTTP_TEXT_JSON);
             http_reply_start(list->req, 200);
             list->started = true;
         }

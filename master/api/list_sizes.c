@@ -66,7 +66,7 @@ static enum status parse_part(const struct http_request *req, struct catalog *pa
 {
     uint64_t tail = 0;
     enum status st = input_text(req, "prefix", &page->prefix);
-    if (!input_number(req, "tail", &tail) || tail > KEY_ROOM || *buf_text(&page->prefix) != '/')
+    if (!input_number(req, "tail", &tail) || tail > KEY_CAPACITY || *buf_text(&page->prefix) != '/')
         return st ? st : ST_BAD_REQUEST;
     page->tail = (size_t)tail;
     page->names_only = http_request_has(req, "names");

@@ -63,7 +63,7 @@ static enum status check_account(struct credentials *credentials, const struct h
     enum status st = signature_check(credentials, head, &context, &signer);
     if (st)
         return st;
-    char path[KEY_ROOM];
+    char path[KEY_CAPACITY];
     long len = key_decode(path, sizeof path, head->path, head->path_len);
     if (signer.in_url) {
         st = ST_DENIED;
@@ -84,7 +84,7 @@ static enum status check_account(struct credentials *credentials, const struct h
 /* For the requests that servers send, which have no access keys; else NULL. */
 static const char *advice_to_unsigned(const struct http_head *head)
 {
-    if (is_page(head, "/admin/add-volume") && http_head_field(head, "Larder-Identity"))
+    if (is_page(head, "/admin/add-volume") && http_head_header(head, "Larder-Identity"))
         return "it has --credentials: give master and volume the same --secret FILE, or use "
                "'larder add-volume'";
     if (is_page(head, "/admin/checkpoint"))
@@ -116,8 +116,8 @@ bool permit_request(const struct master *master, struct http_request *req)
     if (st == ST_UNSIGNED) {
         why = advice_to_unsigned(head);
         /* No client is invited to send its secret where others can read it. */
-        http_reply_fieldf(req, "WWW-Authenticate", "%s realm=\"larder\"",
-                          http_request_is_private(req) ? "Basic" : "AWS4-HMAC-SHA256");
+        http_reply_headerf(req, "WWW-Authenticate", "%s realm=\"larder\"",
+                           http_request_is_private(req) ? "Basic" : "AWS4-HMAC-SHA256");
     }
     if (st)
         http_reply_status(req, st, why);

@@ -32,7 +32,7 @@ static void route_copy(struct worker *worker, struct http_request *req, const st
 {
     struct key from;
     if (input_key(req, "from", &from))
-        duplicate_start(worker, req, key, &from);
+        copy_object_start(worker, req, key, &from);
     else
         http_reply_status(req, ST_BAD_REQUEST, "from= takes the key that is to be copied");
 }
@@ -58,7 +58,7 @@ static void route_change(struct worker *worker, struct http_request *req, const 
         flow = &rebalance_flow;
         break;
     default:
-        http_reply_field(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK, REBALANCE");
+        http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK, REBALANCE");
         http_reply_status(req, ST_METHOD, NULL);
         return;
     }
@@ -89,11 +89,11 @@ static void route(struct worker *worker, struct http_request *req)
     enum http_method method = http_request_method(req);
     bool reads = method == HTTP_GET || method == HTTP_HEAD;
     /* The tools that look after all keys come to the store's own, too. */
-    bool tends_own = key_is_own(path, len) &&
+    bool tends_own = key_is_internal(path, len) &&
                      (reads ? http_request_has(req, "record") : method == HTTP_REBALANCE);
     if (len >= 7 && memcmp(path, "/admin/", 7) == 0 && !tends_own) {
-        if (!strncmp(path, FOREIGN_PATH "/", strlen(FOREIGN_PATH "/")))
-            anywhere_asked(worker, req);
+        if (!strncmp(path, SHARD_RPC_PATH "/", strlen(SHARD_RPC_PATH "/")))
+            shard_rpc_handle(worker, req);
         else if (supported_on_admin(req))
             admin_start(worker, req);
         return;

@@ -1,6 +1,6 @@
 /*
- * An order: anywhere_order → tried_here → where the key is another shard's: order_end.
- * At that shard: anywhere_asked → serve → visit_end. It answers for its own keys
+ * An order: shard_edit_submit → tried_here → where the key is another shard's: order_end.
+ * At that shard: shard_rpc_handle → serve → visit_end. It answers for its own keys
  * only, and redirects for others.
  */
 #include "master/api/shard_rpc.h"
@@ -24,7 +24,7 @@
 struct ordering {
     struct worker *worker;
     struct key key;
-    struct edit_order order;
+    struct edit_operation order;
 };
 
 static void order_end(void *arg, enum status st, const char *why)
@@ -36,7 +36,7 @@ static void order_end(void *arg, enum status st, const char *why)
 
 static enum status send_order(struct ordering *ordering)
 {
-    const struct edit_order *order = &ordering->order;
+    const struct edit_operation *order = &ordering->order;
     struct buf lines = BUF_INIT;
     if (order->match)
         buf_addf(&lines, "If-Match: %s\n", order->match);
@@ -50,8 +50,8 @@ static enum status send_order(struct ordering *ordering)
     }
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&lines))
-        st = foreign_ask(ordering->worker, order->put ? "PUT" : "DELETE", &ordering->key,
-                         buf_text(&lines), order_end, ordering);
+        st = shard_client_request(ordering->worker, order->put ? "PUT" : "DELETE", &ordering->key,
+                                  buf_text(&lines), order_end, ordering);
     buf_free(&lines);
     return st;
 }
@@ -64,16 +64,16 @@ static void tried_here(void *arg, enum status st, const char *why, const char *m
         order_end(arg, ST_NO_MEMORY, NULL);
 }
 
-static enum status order_here(struct worker *worker, const struct key *key, struct edit_order order,
-                              edit_done *done, void *arg)
+static enum status order_here(struct worker *worker, const struct key *key,
+                              struct edit_operation order, edit_done *done, void *arg)
 {
     order.done = done;
     order.arg = arg;
-    return edit_order(worker, key, order.put ? &put_flow : &delete_flow, &order);
+    return edit_submit(worker, key, order.put ? &put_flow : &delete_flow, &order);
 }
 
-enum status anywhere_order(struct worker *worker, const struct key *key,
-                           const struct edit_order *order)
+enum status shard_edit_submit(struct worker *worker, const struct key *key,
+                              const struct edit_operation *order)
 {
     struct ordering *ordering = malloc(sizeof *ordering);
     if (!ordering)
@@ -94,7 +94,7 @@ struct visit {
     struct http_request *req;
     struct stored value;
     struct read_index_wait wait;
-    struct put_order put;
+    struct put_operation put;
     struct buf text; /* the fields of that, or the answer */
 };
 
@@ -102,7 +102,7 @@ static void visit_end(void *arg, enum status st, const char *text, const char *m
 {
     struct visit *visit = arg;
     if (st != ST_SHARD || !route_if_gone(visit->worker, visit->req, &visit->value.key))
-        foreign_reply(visit->req, st, text);
+        shard_client_reply(visit->req, st, text);
     stored_free(&visit->value);
     buf_free(&visit->text);
     free(visit);
@@ -148,10 +148,10 @@ static void read_fresh(struct visit *visit)
 static void change(struct visit *visit)
 {
     const struct http_head *head = http_request_head(visit->req);
-    struct edit_order order = edit_order_of(visit->req);
-    for (size_t i = 0; i < head->field_count; i++)
-        kept_fields_collect(&visit->text, head->fields[i].name, head->fields[i].value);
-    visit->put.type = http_head_field(head, "Content-Type");
+    struct edit_operation order = edit_operation_of(visit->req);
+    for (size_t i = 0; i < head->header_count; i++)
+        stored_headers_collect(&visit->text, head->fields[i].name, head->fields[i].value);
+    visit->put.type = http_head_header(head, "Content-Type");
     visit->put.fields = visit->text.data;
     order.put = head->method == HTTP_PUT ? &visit->put : NULL;
     if (!buf_ok(&visit->text) ||
@@ -164,13 +164,13 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
     enum http_method method = http_request_method(req);
     struct visit *visit = malloc(sizeof *visit);
     if (!visit) {
-        foreign_reply(req, ST_NO_MEMORY, NULL);
+        shard_client_reply(req, ST_NO_MEMORY, NULL);
         return;
     }
     *visit = (struct visit){.worker = worker, .req = req, .value.key = *key};
     if (method == HTTP_GET)
         read_fresh(visit);
-    else if (method == HTTP_DELETE || (method == HTTP_PUT && key_is_own(key->bytes, key->len)))
+    else if (method == HTTP_DELETE || (method == HTTP_PUT && key_is_internal(key->bytes, key->len)))
         change(visit);
     else if (method == HTTP_POST)
         visit_end(visit, flag_start(worker, key, FLAG_SUSPECT, NULL, NULL) ? ST_OK : ST_NO_MEMORY,
@@ -179,14 +179,15 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         visit_end(visit, ST_BAD_REQUEST, NULL, NULL);
 }
 
-void anywhere_asked(struct worker *worker, struct http_request *req)
+void shard_rpc_handle(struct worker *worker, struct http_request *req)
 {
     size_t len;
     struct key key;
     const char *path = http_request_path(req, &len);
-    enum status st = key_from_path(&key, path + strlen(FOREIGN_PATH), len - strlen(FOREIGN_PATH));
+    enum status st =
+        key_from_path(&key, path + strlen(SHARD_RPC_PATH), len - strlen(SHARD_RPC_PATH));
     if (st)
-        foreign_reply(req, st, NULL);
+        shard_client_reply(req, st, NULL);
     else
         route_by_key(worker, req, &key, serve);
 }

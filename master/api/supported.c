@@ -90,8 +90,8 @@ static bool check_s3_features(struct http_request *req)
 /* S3 clients say it in one of two places, or in both. */
 static bool has_own_chunks(const struct http_request *req)
 {
-    const char *digest = http_request_field(req, "x-amz-content-sha256");
-    const char *encoding = http_request_field(req, "Content-Encoding");
+    const char *digest = http_request_header(req, "x-amz-content-sha256");
+    const char *encoding = http_request_header(req, "Content-Encoding");
     return (digest && strncmp(digest, "STREAMING-", strlen("STREAMING-")) == 0) ||
            (encoding && strcasestr(encoding, "aws-chunked"));
 }
@@ -105,7 +105,7 @@ static bool check_headers(struct http_request *req)
         (void)snprintf(why, sizeof why, ALLOW_AMBIGUOUS, ALLOW_NAME_SHOWN, ambiguous);
         return refuse(req, ST_BAD_REQUEST, why);
     }
-    if (http_request_field(req, "Content-Range") || http_request_field(req, "Range"))
+    if (http_request_header(req, "Content-Range") || http_request_header(req, "Range"))
         return refuse(req, ST_BAD_REQUEST, /* RFC 9110, 14.5 */
                       "a value can only be written whole, and this is a part of one "
                       "(Content-Range or Range): send all of it (curl: without -C and -r)");
@@ -114,7 +114,8 @@ static bool check_headers(struct http_request *req)
                       "the body has a framing of its own (aws-chunked), which is not known here: "
                       "send the value as it is (S3 clients: x-amz-content-sha256: "
                       "UNSIGNED-PAYLOAD)");
-    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++) {
+    for (const struct http_header *at = head->fields; at < head->fields + head->header_count;
+         at++) {
         if (!allow_is_amz(at->name, strlen(at->name)) || allow_header("", at))
             continue;
         (void)snprintf(why, sizeof why,
@@ -129,11 +130,11 @@ static bool check_headers(struct http_request *req)
 static bool check_put(struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
-    const char *type = http_head_field(head, "Content-Type");
+    const char *type = http_head_header(head, "Content-Type");
     const char *why = NULL;
     struct digests *digests = NULL;
     if (type && strlen(type) > META_TYPE_MAX)
-        return refuse(req, ST_FIELDS_TOO_LARGE,
+        return refuse(req, ST_METADATA_TOO_LARGE,
                       "the Content-Type is longer than 255 bytes, so it cannot be stored. Send a "
                       "shorter one");
     enum status st = http_head_has_body(head) ? digests_new(&digests, head, &why)

@@ -68,7 +68,7 @@ static enum status parse(struct watch *watch, struct watch_id *since)
     size_t len;
     char text[WATCH_ID_TEXT];
     const char *query = http_request_query(watch->req, &len);
-    const char *last = http_request_field(watch->req, "Last-Event-ID");
+    const char *last = http_request_header(watch->req, "Last-Event-ID");
     long n = key_query(query, len, "since", text, sizeof text);
     if ((last || n != -1) && (n == -2 || !watch_id_parse(since, last ? last : text)))
         return ST_BAD_REQUEST;
@@ -173,10 +173,10 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
         follow_start(worker, req, &watch->prefix, since.last ? &since : NULL, false);
         watch_free(watch);
     } else {
-        http_reply_field(req, "Content-Type",
-                         kind == WATCH_FEED ? MERGE_ROWS : "text/event-stream");
-        http_reply_field(req, "Cache-Control", "no-store");
-        http_reply_fieldf(req, "Larder-Sequence", "%" PRIu64, watch->watcher.seen);
+        http_reply_header(req, "Content-Type",
+                          kind == WATCH_FEED ? MERGE_ROWS : "text/event-stream");
+        http_reply_header(req, "Cache-Control", "no-store");
+        http_reply_headerf(req, "Larder-Sequence", "%" PRIu64, watch->watcher.seen);
         http_reply_start(req, 200);
         add_comment(watch, "watching");
         watch->last = http_request_method(req) == HTTP_HEAD;

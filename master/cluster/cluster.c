@@ -55,11 +55,11 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     struct entry entry = {
         .first = first, .count = count, .ops = buf_text(ops), .ops_len = ops->len};
     if (!holds(&of, &claim.lease))
-        return ST_NOT_WRITER;
+        return ST_NOT_LEADER;
     enum status st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
     if (!st)
         log_gc_count(cluster, entry_last(&entry), ENTRY_HEAD + ops->len);
-    if (st == ST_UNKNOWN || st == ST_NOT_WRITER)
+    if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER)
         thread_wake(&cluster->threads[ELECTION]); /* the index ends the term */
     return st;
 }
@@ -196,10 +196,10 @@ bool cluster_may_write(struct cluster *cluster)
 }
 
 /* What changes before its turn has begun would be nobody's on the volumes. */
-bool cluster_has_turn(struct cluster *cluster)
+bool cluster_has_epoch(struct cluster *cluster)
 {
-    struct turn turn;
-    return cluster_may_write(cluster) && index_turn(cluster->master->index, &turn);
+    struct epoch turn;
+    return cluster_may_write(cluster) && index_epoch(cluster->master->index, &turn);
 }
 
 /* What was seen long ago may lead clients to a master that is gone: better they wait and ask again.
@@ -212,7 +212,7 @@ bool election_is_fresh(const struct cluster *cluster)
 /* Not ourselves: who asks is not the writer at this moment, so to name us would send a client
  * in a circle. That is so while our own term is about to begin, and while the key is there that we
  * had before a restart, or under a lease that could not be given back. */
-bool cluster_writer(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
+bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 {
     (void)pthread_mutex_lock(&cluster->lock);
     bool known = cluster->writer[0] && strcmp(cluster->writer, cluster->address) != 0 &&
@@ -243,7 +243,7 @@ enum status cluster_ready(struct cluster *cluster)
         return ST_OK;
     if (cluster->state != REPLICA_GOING || !cluster->caught_up)
         return ST_LAGGING;
-    return cluster_may_write(cluster) || cluster_writer(cluster, other) ? ST_OK : ST_NOT_WRITER;
+    return cluster_may_write(cluster) || cluster_leader(cluster, other) ? ST_OK : ST_NOT_LEADER;
 }
 
 bool cluster_hears_etcd(struct cluster *cluster)
@@ -275,7 +275,7 @@ void cluster_json(struct cluster *cluster, struct buf *out)
     struct progress at = progress_of(cluster);
     if (cluster_may_write(cluster))
         writer = cluster->address;
-    else if (cluster_writer(cluster, other))
+    else if (cluster_leader(cluster, other))
         writer = other;
     buf_addf(out, "\"cluster\":{\"role\":\"%s\",\"address\":", replica_role(cluster));
     json_add_string(out, cluster->address, strlen(cluster->address));

@@ -43,11 +43,11 @@ enum { CLUSTER_ADDRESS_MAX = 280 }; /* "host:port" of a master */
  * question for who does not know whether there are several). */
 bool cluster_may_write(struct cluster *cluster);
 /* … and volumes may be told to change something: its turn has begun (health.c). */
-bool cluster_has_turn(struct cluster *cluster);
+bool cluster_has_epoch(struct cluster *cluster);
 /* The term in which it writes; 0: it does not. */
 uint64_t cluster_term(struct cluster *cluster);
 /* Another master that may; false where none is known. */
-bool cluster_writer(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
+bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
 /* Why it has no index that could be read, not even an old one; NULL where it has. */
 const char *cluster_why_void(struct cluster *cluster);
 /* True as long as it is not known whether its index belongs to the log: not for linearizable reads.

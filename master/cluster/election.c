@@ -118,7 +118,7 @@ static void campaign(struct election *election)
         drop_lease(election, "etcd has let the lease expire");
     /* What came of it is seen at the next look: at once, but where it was certainly not done, and
      * asked for again and again it would be a load. */
-    if (!st || st == ST_UNKNOWN)
+    if (!st || st == ST_OUTCOME_UNKNOWN)
         thread_wake(&cluster->threads[ELECTION]);
 }
 

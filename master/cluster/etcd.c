@@ -117,7 +117,7 @@ static void note(const char *endpoint, enum request kind, enum status st, int ht
                  const struct etcd_answer *answer)
 {
     static int said; /* 0: nothing, 1, 2 */
-    bool silent = st == ST_UNAVAILABLE || st == ST_UNKNOWN || answer->code == ETCD_INVALID;
+    bool silent = st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN || answer->code == ETCD_INVALID;
     if (kind == READ_LOCAL)
         return;
     (void)pthread_mutex_lock(&trouble_lock);
@@ -196,7 +196,7 @@ static enum status refused(const struct etcd_answer *answer)
     case ETCD_OUT_OF_RANGE:
         return ST_PEER;
     default: /* no leader, timed out, leader changed: a proposal may be under way */
-        return ST_UNKNOWN;
+        return ST_OUTCOME_UNKNOWN;
     }
 }
 
@@ -238,14 +238,15 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
             explain(answer, endpoint, st, 0);
         if (st == ST_CLOSED)
             return st;
-        return st == ST_UNAVAILABLE || st == ST_NO_MEMORY ? ST_UNAVAILABLE : ST_UNKNOWN;
+        return st == ST_UNAVAILABLE || st == ST_NO_MEMORY ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
     }
     st = etcd_answer_parse(answer, buf_text(&etcd->body), etcd->body.len);
     if (!st)
         return answer->code ? refused(answer) : ST_OK;
     int http = http_fetch_status(etcd->fetcher);
     explain(answer, endpoint, ST_OK, http);
-    return http == 404 ? ST_UNAVAILABLE : ST_UNKNOWN; /* nobody is there who could have done it */
+    return http == 404 ? ST_UNAVAILABLE
+                       : ST_OUTCOME_UNKNOWN; /* nobody is there who could have done it */
 }
 
 /* Sends etcd->request to one endpoint after the other, each at most once. A change that may have
@@ -268,16 +269,16 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
         endpoint = etcd->endpoints[etcd->current];
         st = try_endpoint(etcd, path, share ? share : 1);
         if (st == ST_CLOSED)
-            return reads ? ST_UNAVAILABLE : ST_UNKNOWN;
-        if (st == ST_UNAVAILABLE || st == ST_UNKNOWN)
+            return reads ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
+        if (st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN)
             etcd->current = (etcd->current + 1) % etcd->count;
-        if (st != ST_UNAVAILABLE && !(reads && st == ST_UNKNOWN))
+        if (st != ST_UNAVAILABLE && !(reads && st == ST_OUTCOME_UNKNOWN))
             break;
     }
     if (st && !etcd->answer.message[0])
         explain(&etcd->answer, endpoint, ST_PEER_TIMEOUT, 0); /* there was no time to ask it */
     note(endpoint, kind, st, http_fetch_status(etcd->fetcher), &etcd->answer);
-    return reads && st == ST_UNKNOWN ? ST_UNAVAILABLE : st;
+    return reads && st == ST_OUTCOME_UNKNOWN ? ST_UNAVAILABLE : st;
 }
 
 /* --- requests as JSON --- */

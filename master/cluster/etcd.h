@@ -19,8 +19,9 @@ struct etcd;
  * NULL: no memory. */
 struct etcd *etcd_new(char *const *endpoints, size_t count) MUST_CHECK;
 void etcd_free(struct etcd *etcd);
-/* From any thread: what is asked at the moment, and from now on, is given up at once (ST_UNKNOWN; a
- * read is ST_UNAVAILABLE), until the client's own thread resumes, for a last word. */
+/* From any thread: what is asked at the moment, and from now on, is given up at once
+ * (ST_OUTCOME_UNKNOWN; a read is ST_UNAVAILABLE), until the client's own thread resumes, for a last
+ * word. */
 void etcd_interrupt(struct etcd *etcd);
 void etcd_resume(struct etcd *etcd);
 
@@ -43,11 +44,10 @@ bool etcd_is_emptied(void);
  * All requests take `ms` milliseconds at most, and return
  *   ST_OK           it was done
  *   ST_UNAVAILABLE  it was not done: nobody took it
- *   ST_UNKNOWN      it may have been done, now or later: no answer, or one that does not tell
- *   ST_NO_SPACE     it was not done: etcd is out of space
- *   ST_NOT_FOUND    it was not done: there is no such lease
- *   ST_PEER         it was not done: refused for another reason
- * A change is sent once, but for endpoints that do not take it.
+ *   ST_OUTCOME_UNKNOWN      it may have been done, now or later: no answer, or one that does not
+ * tell ST_NO_SPACE     it was not done: etcd is out of space ST_NOT_FOUND    it was not done: there
+ * is no such lease ST_PEER         it was not done: refused for another reason A change is sent
+ * once, but for endpoints that do not take it.
  */
 
 /* The answer to the last request, valid until the next one; where that was not ST_OK `message` has
@@ -64,7 +64,8 @@ struct etcd_range {
 
 /* etcd above its quota answers this and etcd_delete(), but refuses every transaction (3.4 before
  * 3.4.20, 3.5 before 3.5.7; later ones those that write). The answer's revision is the one that was
- * read, if the range named none. Never ST_UNKNOWN: a read is simply sent to the next endpoint. */
+ * read, if the range named none. Never ST_OUTCOME_UNKNOWN: a read is simply sent to the next
+ * endpoint. */
 enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsigned ms) MUST_CHECK;
 /* Deletes a key, or with `end` all from `key` up to it. */
 enum status etcd_delete(struct etcd *etcd, const char *key, const char *end,

@@ -138,7 +138,7 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
     };
     st = etcd_txn(etcd, &txn, ASK_MS);
     /* Who was it? The next look at PREFIX/store tells: with our own identity, we were. */
-    if (st == ST_UNKNOWN || (!st && !etcd_last(etcd)->succeeded))
+    if (st == ST_OUTCOME_UNKNOWN || (!st && !etcd_last(etcd)->succeeded))
         return ST_CONFLICT;
     if (!st)
         log_event(LOG_INFO, "cluster", "event=store-published id=%s base=%s", id, head);

@@ -138,10 +138,10 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
     const struct etcd_answer *answer = etcd_last(etcd);
     enum status st = etcd_txn(etcd, &txn, TRY_MS);
     if (!st)
-        return answer->succeeded || is_ours(append, answer) ? ST_OK : ST_NOT_WRITER;
+        return answer->succeeded || is_ours(append, answer) ? ST_OK : ST_NOT_LEADER;
     log_event(LOG_WARN, "oplog", "first=%" PRIu64 " count=%u event=append-%s error=\"%s\"",
               append->entry->first, append->entry->count,
-              st == ST_UNKNOWN ? "unanswered" : "refused", answer->message);
+              st == ST_OUTCOME_UNKNOWN ? "unanswered" : "refused", answer->message);
     if (st != ST_NO_SPACE)
         return st;
     /* At its quota etcd may refuse a transaction that it has made all the same: it looks at the
@@ -149,7 +149,7 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
      * each time. With its answer here the change is settled, so what is there tells. */
     const struct etcd_range range = {.key = append->key};
     if (etcd_range(etcd, &range, TRY_MS))
-        return ST_UNKNOWN;
+        return ST_OUTCOME_UNKNOWN;
     return is_ours(append, answer) ? ST_OK : ST_NO_SPACE;
 }
 
@@ -162,20 +162,20 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
     for (bool again = false; !st; again = true) {
         /* Also before the first try: a queue may have waited here for long. */
         if (!claim->may_try(claim->arg, again)) {
-            st = doubtful ? ST_UNKNOWN : ST_NOT_WRITER;
+            st = doubtful ? ST_OUTCOME_UNKNOWN : ST_NOT_LEADER;
             break;
         }
         st = try_append(&append, etcd);
         /* With a try in doubt, no other answer settles what becomes of that one. */
-        if (st == ST_OK || st == ST_NOT_WRITER)
+        if (st == ST_OK || st == ST_NOT_LEADER)
             break;
-        if (st == ST_UNKNOWN && !doubtful)
+        if (st == ST_OUTCOME_UNKNOWN && !doubtful)
             doubtful = loop_now_ms();
         if (st != ST_UNAVAILABLE && !doubtful)
             break;
         /* Else everybody would wait as long as etcd keeps the lease alive. */
         bool over = doubtful && loop_now_ms() - doubtful >= DOUBT_MS;
-        st = over ? ST_UNKNOWN : ST_OK;
+        st = over ? ST_OUTCOME_UNKNOWN : ST_OK;
     }
     buf_free(&append.bytes);
     return st;

@@ -62,9 +62,9 @@ struct oplog_claim {
  * Appends an entry behind the head `first - 1`; its token is made here. An answer that is lost is
  * asked for again, for as long as the claim holds.
  *   ST_OK          it is in the log
- *   ST_NOT_WRITER  it never will be: another master writes, or the log has gone on
+ *   ST_NOT_LEADER  it never will be: another master writes, or the log has gone on
  *   ST_NO_SPACE    it never will be: etcd is out of space
- *   ST_UNKNOWN     the claim has run out before it could be told
+ *   ST_OUTCOME_UNKNOWN     the claim has run out before it could be told
  *   ST_TOO_LARGE, ST_NO_MEMORY, ST_INTERNAL  nothing was sent
  */
 enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,

@@ -132,13 +132,13 @@ static bool targets_check(const struct copy_spec *spec)
 /* As the source announces it. */
 static bool start_replicas(struct copy_job *job)
 {
-    const char *length = http_call_field(job->call, "Content-Length");
-    const char *type = http_call_field(job->call, "Content-Type");
+    const char *length = http_call_header(job->call, "Content-Length");
+    const char *type = http_call_header(job->call, "Content-Type");
     bool checked_there = targets_check(&job->spec);
     buf_clear(&job->type);
     buf_clear(&job->fields);
     buf_adds(&job->type, type ? type : "");
-    http_call_each_field(job->call, kept_fields_collect, &job->fields);
+    http_call_each_header(job->call, stored_headers_collect, &job->fields);
     const struct replicate_spec spec = {
         .worker = job->spec.worker,
         .request = job->spec.request,

@@ -55,8 +55,8 @@ static void finish(struct fanout *fanout)
 
 static void read_answer(struct fanout_answer *answer, const struct http_call *call)
 {
-    const char *length = http_call_field(call, "Content-Length");
-    const char *md5 = http_call_field(call, "Content-MD5");
+    const char *length = http_call_header(call, "Content-Length");
+    const char *md5 = http_call_header(call, "Content-MD5");
     answer->http = http_call_status(call);
     answer->length = length ? strtoll(length, NULL, 10) : -1;
     if (!md5 || md5_parse(md5, answer->md5))
@@ -134,7 +134,7 @@ static enum status launch(struct question *question, const char *method, const s
     struct buf path = BUF_INIT;
     enum status st = name_path(&path, key, item->generation, item->naming);
     if (!st && strcmp(method, "HEAD") != 0 && !master_may_write(worker->master))
-        st = ST_NOT_WRITER;
+        st = ST_NOT_LEADER;
     if (!st && !(question->call = reach_call(worker, item->place, buf_text(&path), &spec)))
         st = ST_NO_MEMORY;
     buf_free(&path);

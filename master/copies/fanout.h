@@ -39,7 +39,7 @@ struct fanout_answer {
  * items it is called too. Silence longer than `timeout_ms` is an answer with ST_PEER_TIMEOUT; the
  * place's volume then counts as down, but for a PUT: it may wait for the source. ST_NO_MEMORY:
  * nothing was begun, and nothing will be called. Where another master may write by now, only HEAD
- * is sent: else each answer is ST_NOT_WRITER.
+ * is sent: else each answer is ST_NOT_LEADER.
  */
 enum status
 fanout_start(struct worker *worker, const char *request, const char *method, const struct key *key,

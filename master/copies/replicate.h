@@ -32,7 +32,7 @@ struct replicate_spec {
     const char *fields; /* others to keep, as lines (stored_headers.h); or NULL */
     /* If not NULL, replicate_end() replaces `fields` with these, unless they were sent already.
      * `type` must then stay valid until that call. */
-    const char *const *last_fields;
+    const char *const *last_headers;
     bool digest; /* compute the MD5, and compare it with what the volumes say they stored */
     const char
         *expected_md5;  /* 32 hex digits, or NULL. The last byte is held back until it matched */
@@ -49,7 +49,7 @@ struct replicate_spec {
      * inside a function of this module. */
     void (*room)(void *arg);
     /* Once: it is over. ST_OK where at least `minimum` copies are durable. Else ST_DIGEST,
-     * ST_UNAVAILABLE, ST_NO_SPACE, ST_TOO_LARGE (for the volumes), ST_NOT_WRITER, ST_PEER (the
+     * ST_UNAVAILABLE, ST_NO_SPACE, ST_TOO_LARGE (for the volumes), ST_NOT_LEADER, ST_PEER (the
      * volumes do not agree on what it is). Ask what was stored where, then replicate_free(). */
     void (*done)(void *arg, enum status st);
     void *arg;

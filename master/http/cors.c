@@ -31,15 +31,15 @@ static bool is_named(const struct config *config, const char *origin)
 
 const char *cors_origin(const struct config *config, const struct http_request *req)
 {
-    const char *origin = config->cors.count ? http_request_field(req, "Origin") : NULL;
+    const char *origin = config->cors.count ? http_request_header(req, "Origin") : NULL;
     return origin && (is_listed(config, "*") || is_named(config, origin)) ? origin : NULL;
 }
 
 void cors_expose(const struct config *config, struct http_request *req, const char *name)
 {
-    const char *origin = config->cors.count ? http_request_field(req, "Origin") : NULL;
+    const char *origin = config->cors.count ? http_request_header(req, "Origin") : NULL;
     if (origin && is_named(config, origin))
-        http_reply_field(req, "Access-Control-Expose-Headers", name);
+        http_reply_header(req, "Access-Control-Expose-Headers", name);
 }
 
 bool cors_answer(const struct config *config, struct http_request *req)
@@ -47,15 +47,15 @@ bool cors_answer(const struct config *config, struct http_request *req)
     if (!config->cors.count)
         return false;
     const char *origin = cors_origin(config, req);
-    const char *fields = http_request_field(req, "Access-Control-Request-Headers");
-    http_reply_field(req, "Vary", "Origin");
+    const char *fields = http_request_header(req, "Access-Control-Request-Headers");
+    http_reply_header(req, "Vary", "Origin");
     if (origin) {
-        http_reply_field(req, "Access-Control-Allow-Origin", origin);
+        http_reply_header(req, "Access-Control-Allow-Origin", origin);
         bool named = is_named(config, origin);
-        http_reply_field(req, "Access-Control-Expose-Headers", named ? EXPOSED : "*");
+        http_reply_header(req, "Access-Control-Expose-Headers", named ? EXPOSED : "*");
         /* With "*", any site could act with the credentials that a browser has remembered. */
         if (named)
-            http_reply_field(req, "Access-Control-Allow-Credentials", "true");
+            http_reply_header(req, "Access-Control-Allow-Credentials", "true");
     }
     if (http_request_method(req) != HTTP_OPTIONS)
         return false;
@@ -63,10 +63,10 @@ bool cors_answer(const struct config *config, struct http_request *req)
         http_reply_status(req, ST_FORBIDDEN, "the page's origin is not among those of --cors");
         return true;
     }
-    http_reply_field(req, "Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, UNLINK");
+    http_reply_header(req, "Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, UNLINK");
     if (fields)
-        http_reply_field(req, "Access-Control-Allow-Headers", fields);
-    http_reply_field(req, "Access-Control-Max-Age", "600");
+        http_reply_header(req, "Access-Control-Allow-Headers", fields);
+    http_reply_header(req, "Access-Control-Max-Age", "600");
     http_reply(req, 200, NULL, 0);
     return true;
 }

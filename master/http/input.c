@@ -51,10 +51,10 @@ enum status input_text(const struct http_request *req, const char *name, struct 
 
 bool input_key(const struct http_request *req, const char *name, struct key *key)
 {
-    char text[1 + KEY_ROOM] = "/";
+    char text[1 + KEY_CAPACITY] = "/";
     size_t len;
     const char *query = http_request_query(req, &len);
-    long n = key_query(query, len, name, text + 1, KEY_ROOM);
+    long n = key_query(query, len, name, text + 1, KEY_CAPACITY);
     size_t skip = text[1] == '/';
     return n > 0 && !key_from_bytes(key, text + skip, (size_t)n + 1 - skip) &&
            strncmp(key->bytes, "/admin/", 7) != 0;
@@ -62,7 +62,7 @@ bool input_key(const struct http_request *req, const char *name, struct key *key
 
 enum status input_prefix(const struct http_request *req, struct buf *out)
 {
-    char text[KEY_ROOM];
+    char text[KEY_CAPACITY];
     size_t len;
     const char *path = http_request_path(req, &len);
     long n = key_decode(text, sizeof text, path, len);

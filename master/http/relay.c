@@ -27,7 +27,7 @@ enum { TRIES = 3 }; /* with a key that is replaced under the reader's hands */
 struct relay {
     struct worker *worker;
     struct http_request *req;
-    const struct relay_door *door;
+    const struct relay_endpoint *door;
     void *arg;
     struct stored value;
     char etag[META_ETAG];
@@ -58,18 +58,18 @@ static enum status start_answer(struct relay *relay)
     struct buf lines = BUF_INIT;
     char date[DATE_SIZE];
     size_t len;
-    if (!kept_fields_find(meta->fields, "Content-Type", &len))
-        buf_adds(&lines, "Content-Type: " META_TYPE_USUAL "\n");
+    if (!stored_headers_find(meta->fields, "Content-Type", &len))
+        buf_adds(&lines, "Content-Type: " META_TYPE_DEFAULT "\n");
     buf_adds(&lines, meta->fields);
     relay->started = buf_ok(&lines);
     if (relay->started) {
         date_format((time_t)(meta->time_ms / 1000), date);
-        http_reply_field(req, "ETag", relay->etag);
-        http_reply_field(req, "Last-Modified", date);
-        http_reply_field(req, "Accept-Ranges", "bytes");
+        http_reply_header(req, "ETag", relay->etag);
+        http_reply_header(req, "Last-Modified", date);
+        http_reply_header(req, "Accept-Ranges", "bytes");
         if (relay->status == 206)
-            http_reply_fieldf(req, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
-                              relay->offset, relay->offset + relay->length - 1, meta->size);
+            http_reply_headerf(req, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
+                               relay->offset, relay->offset + relay->length - 1, meta->size);
         sandbox_response(relay->worker->master, req, lines.data, relay->door->asks_for_password);
         relay->door->describe(relay->arg, &relay->value, lines.data, relay->status);
         http_reply_start_length(req, relay->status, relay->length);
@@ -129,7 +129,7 @@ static enum status plan(struct relay *relay)
     relay->status = conditions_status(&conditions, relay->etag, (time_t)(meta->time_ms / 1000),
                                       meta->size, &relay->offset, &relay->length);
     if (relay->status == 416)
-        http_reply_fieldf(relay->req, "Content-Range", "bytes */%" PRIu64, meta->size);
+        http_reply_headerf(relay->req, "Content-Range", "bytes */%" PRIu64, meta->size);
     return relay->status == 416 ? ST_RANGE : relay->status == 412 ? ST_CONDITION : ST_OK;
 }
 
@@ -156,7 +156,7 @@ static void relay_found(void *arg, enum status st)
 }
 
 void relay_start(struct worker *worker, struct http_request *req, const struct key *key,
-                 const struct relay_door *door, void *arg)
+                 const struct relay_endpoint *door, void *arg)
 {
     struct relay *relay = malloc(sizeof *relay);
     if (!relay) {
@@ -188,10 +188,10 @@ static void plain_describe(void *arg, const struct stored *value, char *lines, i
 {
     struct http_request *req = ((struct plain *)arg)->req;
     if (status == 200 && value->rec.md5[0])
-        http_reply_field(req, "Content-MD5", value->rec.md5);
-    for (const char *name, *text; kept_fields_next(&lines, &name, &text);)
-        if (kept_fields_has(name) || !strcmp(name, "Content-Type"))
-            http_reply_field(req, name, text);
+        http_reply_header(req, "Content-MD5", value->rec.md5);
+    for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
+        if (stored_headers_has(name) || !strcmp(name, "Content-Type"))
+            http_reply_header(req, name, text);
 }
 
 static void plain_over(void *arg, enum status st)
@@ -209,7 +209,7 @@ static void plain_over(void *arg, enum status st)
 
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    static const struct relay_door door = {
+    static const struct relay_endpoint door = {
         .describe = plain_describe, .over = plain_over, .asks_for_password = true};
     struct plain *plain = malloc(sizeof *plain);
     if (!plain) {

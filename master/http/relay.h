@@ -14,10 +14,10 @@ struct stored;
 struct worker;
 
 /* In what the plain API and S3 differ. */
-struct relay_door {
+struct relay_endpoint {
     /* May change what the request's fields ask for, or refuse; may be NULL. */
     enum status (*narrow)(void *arg, const struct stored *value, struct conditions *conditions);
-    /* Adds the value's own fields to the answer. `lines` has them, for kept_fields_next(). */
+    /* Adds the value's own fields to the answer. `lines` has them, for stored_headers_next(). */
     void (*describe)(void *arg, const struct stored *value, char *lines, int status);
     /* ST_OK: the request was answered. Else the door has to refuse it. */
     void (*over)(void *arg, enum status st);
@@ -25,7 +25,7 @@ struct relay_door {
 };
 
 void relay_start(struct worker *worker, struct http_request *req, const struct key *key,
-                 const struct relay_door *door, void *arg);
+                 const struct relay_endpoint *door, void *arg);
 
 /* Whether a read of the plain API is to be relayed. */
 bool relay_is_wanted(const struct config *config, const struct http_request *req);

@@ -16,7 +16,7 @@
 
 static bool has_password(const struct http_request *req)
 {
-    const char *authorization = http_request_field(req, "Authorization");
+    const char *authorization = http_request_header(req, "Authorization");
     return authorization && strncasecmp(authorization, "Basic", strlen("Basic")) == 0;
 }
 
@@ -26,7 +26,7 @@ static bool is_passive(const char *lines)
 {
     static const char *const prefixes[] = {"video/", "audio/", "application/pdf"};
     size_t len;
-    const char *type = kept_fields_find(lines, "Content-Type", &len);
+    const char *type = stored_headers_find(lines, "Content-Type", &len);
     if (!type || memchr(type, ',', len) || memchr(type, '+', len))
         return false;
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
@@ -39,12 +39,12 @@ static bool is_passive(const char *lines)
  * data. It gets that only for objects that anonymous users may read. */
 static void allow_public_read(const struct master *master, struct http_request *req)
 {
-    const char *origin = http_request_field(req, "Origin");
+    const char *origin = http_request_header(req, "Origin");
     if (!master->config->cors.count)
-        http_reply_field(req, "Vary", "Origin");
+        http_reply_header(req, "Vary", "Origin");
     if (origin && !strcmp(origin, "null") && !cors_origin(master->config, req) &&
-        !http_request_field(req, "Authorization"))
-        http_reply_field(req, "Access-Control-Allow-Origin", origin);
+        !http_request_header(req, "Authorization"))
+        http_reply_header(req, "Access-Control-Allow-Origin", origin);
 }
 
 void sandbox_response(const struct master *master, struct http_request *req, const char *lines,
@@ -53,9 +53,9 @@ void sandbox_response(const struct master *master, struct http_request *req, con
     bool asks = asks_for_password && http_request_is_private(req);
     if (!master->credentials || !(asks || has_password(req)))
         return;
-    http_reply_field(req, "X-Content-Type-Options", "nosniff");
+    http_reply_header(req, "X-Content-Type-Options", "nosniff");
     if (!asks || !is_passive(lines)) /* an S3 request can override the stored type */
-        http_reply_field(req, "Content-Security-Policy", POLICY);
+        http_reply_header(req, "Content-Security-Policy", POLICY);
     if (asks)
         allow_public_read(master, req);
 }
@@ -64,9 +64,9 @@ void sandbox_response(const struct master *master, struct http_request *req, con
  * something. */
 bool sandbox_is_forged(const struct master *master, const struct http_request *req)
 {
-    const char *origin = http_request_field(req, "Origin");
-    const char *host = http_request_field(req, "Host");
-    const char *site = http_request_field(req, "Sec-Fetch-Site");
+    const char *origin = http_request_header(req, "Origin");
+    const char *host = http_request_header(req, "Host");
+    const char *site = http_request_header(req, "Sec-Fetch-Site");
     if (http_request_method(req) != HTTP_POST || !origin || !has_password(req))
         return false;
     if (site && !strcmp(site, "same-origin"))

@@ -149,7 +149,7 @@ static bool decode(struct event *event, const char *value, size_t len)
 void changes_stage(struct changes *changes, const char *key, size_t key_len, const char *value,
                    size_t value_len)
 {
-    struct event *event = key_len > KEY_ROOM ? NULL : calloc(1, sizeof *event + key_len);
+    struct event *event = key_len > KEY_CAPACITY ? NULL : calloc(1, sizeof *event + key_len);
     if (!event || !decode(event, value, value_len)) {
         changes->staged_lost = true;
         free(event);

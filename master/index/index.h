@@ -29,7 +29,8 @@ struct record_cache_ticket;
 /* The log of several masters. All of it is called on the index' own threads. */
 struct index_log {
     /* Makes `count` changes durable that follow the sequence first - 1; blocks. ST_OK: they are in
-     * the log. ST_UNKNOWN: perhaps; the term is over with that. Any other: they never will be. */
+     * the log. ST_OUTCOME_UNKNOWN: perhaps; the term is over with that. Any other: they never will
+     * be. */
     enum status (*append)(void *arg, uint64_t term, uint64_t first, uint32_t count,
                           const struct buf *ops);
     /* The state has come to this sequence. */
@@ -145,8 +146,8 @@ void index_change_store(struct index_change *change, const char *store, uint64_t
 void index_change_free(struct index_change *change);
 
 /* Hands it to the committer. Never calls `committed` before it returns. Of several masters:
- * ST_NOT_WRITER where this one does not write, or not in the change's term any more; ST_UNKNOWN
- * where it cannot be told whether the change was made. */
+ * ST_NOT_LEADER where this one does not write, or not in the change's term any more;
+ * ST_OUTCOME_UNKNOWN where it cannot be told whether the change was made. */
 void index_commit(struct index *index, struct index_change *change);
 
 /* --- Terms, and entries of the log, with several masters (index_log.c). Any thread. --- */
@@ -188,7 +189,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
 
 /* The turn in which changes are made now, with the number of the last one that no power loss can
  * take. False: of several masters, this one has none. */
-bool index_turn(struct index *index, struct turn *turn) MUST_CHECK;
+bool index_epoch(struct index *index, struct epoch *turn) MUST_CHECK;
 /* The identity of the store, by which volumes know it: it stays where an index is made anew. */
 void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
 /* The volumes that were this store's before there were turns, though the index does not say so: an
@@ -200,19 +201,19 @@ enum status index_listed(struct index *index, const char *volumes, struct buf *o
 enum status index_save_disks(struct index *index, const char *volume, const char *value) MUST_CHECK;
 /* For who begins to write, of several masters: a change that begins turn `id`; and, when that is
  * committed, the term in which it is ours. */
-void index_change_turn(struct index *index, struct index_change *change,
-                       const char id[IDENTITY_SIZE + 1]);
-void index_hold_turn(struct index *index, const char *id, uint64_t term);
+void index_change_epoch(struct index *index, struct index_change *change,
+                        const char id[IDENTITY_SIZE + 1]);
+void index_hold_epoch(struct index *index, const char *id, uint64_t term);
 /* The number of the last change in an earlier turn. ST_NOT_FOUND: this index never had it. Reads
  * the disk. */
-enum status index_turn_last(struct index *index, const char *id, uint64_t *last) MUST_CHECK;
+enum status index_epoch_last(struct index *index, const char *id, uint64_t *last) MUST_CHECK;
 /* Returns true if the index has all changes of that turn, earlier or current, up to its number.
  * Reads the disk. */
-bool index_knows_turn(struct index *index, const struct turn *turn) MUST_CHECK;
+bool index_knows_epoch(struct index *index, const struct epoch *turn) MUST_CHECK;
 /* All that was written in this turn of another copy of the index, up to its number, is known when
  * the change is committed. Reads the disk. */
-void index_change_known_turn(struct index *index, struct index_change *change,
-                             const struct turn *turn);
+void index_change_known_epoch(struct index *index, struct index_change *change,
+                              const struct epoch *turn);
 /* Since when volumes tell this store's files from others': unix milliseconds. */
 uint64_t index_owning_ms(const struct index *index);
 

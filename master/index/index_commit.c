@@ -145,7 +145,7 @@ static bool note_own(struct index *index, const struct entry_op *op)
                           op->value_len);
         return true;
     }
-    char *id = is_on(op, INDEX_TURN) ? index->turn : is_on(op, INDEX_STORE) ? index->store : NULL;
+    char *id = is_on(op, INDEX_EPOCH) ? index->turn : is_on(op, INDEX_STORE) ? index->store : NULL;
     if (id && op->value && op->value_len == IDENTITY_SIZE) {
         (void)pthread_mutex_lock(&index->lock);
         *(char *)mempcpy(id, op->value, IDENTITY_SIZE) = '\0';
@@ -386,7 +386,7 @@ static void commit_group(struct index *index, struct index_change *group, uint64
     if (has_room(index))
         st = index->options.log ? index_commit_to_log(index, group, term, count)
                                 : commit_locally(index, group, count);
-    if (st != ST_NOT_WRITER && st != ST_UNKNOWN) /* those say nothing of the log */
+    if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) /* those say nothing of the log */
         index->health = st;
     index->writes++;
     index->changes += count;

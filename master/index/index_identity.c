@@ -27,7 +27,7 @@ enum {
      * at least. (With --sync=none there is no bound.) */
     LOST_MAX = 1 << 20,
     NUMBER = 24, /* as text */
-    TURN_KEY = sizeof INDEX_TURNS + IDENTITY_SIZE
+    EPOCH_KEY = sizeof INDEX_EPOCHS + IDENTITY_SIZE
 };
 
 void index_put_text(struct index *index, const char *key, const char *text)
@@ -47,9 +47,9 @@ static void remove_value(struct index *index, const char *key)
     ldb_batch_delete(index->batch, key, strlen(key));
 }
 
-static const char *turn_key(char key[TURN_KEY], const char *id)
+static const char *turn_key(char key[EPOCH_KEY], const char *id)
 {
-    (void)snprintf(key, TURN_KEY, INDEX_TURNS "%s", id);
+    (void)snprintf(key, EPOCH_KEY, INDEX_EPOCHS "%s", id);
     return key;
 }
 
@@ -79,7 +79,7 @@ static uint64_t load_number(struct index *index, const char *key, struct buf *te
  * the jump. */
 static enum status begin_turn(struct index *index, bool closed)
 {
-    char key[TURN_KEY];
+    char key[EPOCH_KEY];
     if (index->recorded && !closed)
         index->sequence += LOST_MAX;
     index->durable = index->sequence;
@@ -91,7 +91,7 @@ static enum status begin_turn(struct index *index, bool closed)
         index_put_number(index, INDEX_OWNING, index->owning_ms);
     }
     enum status st = durable_new_identity(index->turn);
-    index_put_text(index, INDEX_TURN, index->turn);
+    index_put_text(index, INDEX_EPOCH, index->turn);
     return st;
 }
 
@@ -159,8 +159,8 @@ enum status index_load(struct index *index)
     if (!text.len)
         index_put_number(index, INDEX_SEQUENCE, 0);
     index->owning_ms = load_number(index, INDEX_OWNING, &text, &st);
-    bool has_turn = load_text(index, INDEX_TURN, &text, &st) && text.len == IDENTITY_SIZE;
-    (void)snprintf(index->turn, sizeof index->turn, "%s", has_turn ? buf_text(&text) : "");
+    bool has_epoch = load_text(index, INDEX_EPOCH, &text, &st) && text.len == IDENTITY_SIZE;
+    (void)snprintf(index->turn, sizeof index->turn, "%s", has_epoch ? buf_text(&text) : "");
     index->restored_next = load_text(index, INDEX_RESTORED, &text, &st);
     index->requested = text.len > strlen(INDEX_OUTDATED);
     index->restored = index->restored_next;
@@ -193,34 +193,34 @@ void index_note_end(struct index *index)
 /* --- turns --- */
 
 /* For several masters: through the log, so that all know all turns. */
-void index_change_turn(struct index *index, struct index_change *change,
-                       const char id[IDENTITY_SIZE + 1])
+void index_change_epoch(struct index *index, struct index_change *change,
+                        const char id[IDENTITY_SIZE + 1])
 {
     char number[NUMBER];
-    char key[TURN_KEY];
+    char key[EPOCH_KEY];
     (void)pthread_mutex_lock(&index->lock);
     bool had = index->turn[0] != '\0';
     const char *what = had ? turn_key(key, index->turn) : INDEX_OWNING;
     int len = snprintf(number, sizeof number, "%" PRIu64, had ? index->sequence : loop_wall_ms());
     (void)pthread_mutex_unlock(&index->lock);
     entry_add_op(&change->ops, "", what, strlen(what), number, (size_t)len);
-    entry_add_op(&change->ops, "", INDEX_TURN, strlen(INDEX_TURN), id, IDENTITY_SIZE);
+    entry_add_op(&change->ops, "", INDEX_EPOCH, strlen(INDEX_EPOCH), id, IDENTITY_SIZE);
 }
 
-void index_hold_turn(struct index *index, const char *id, uint64_t term)
+void index_hold_epoch(struct index *index, const char *id, uint64_t term)
 {
     (void)pthread_mutex_lock(&index->lock);
     if (strcmp(index->turn, id) == 0 && index->term == term)
-        index->turn_term = term;
+        index->epoch_term = term;
     (void)pthread_mutex_unlock(&index->lock);
 }
 
 /* What is in the log of several masters is as good as synced. */
-bool index_turn(struct index *index, struct turn *turn)
+bool index_epoch(struct index *index, struct epoch *turn)
 {
     bool shared = index->options.log != NULL;
     (void)pthread_mutex_lock(&index->lock);
-    bool held = !shared || (index->term && index->turn_term == index->term);
+    bool held = !shared || (index->term && index->epoch_term == index->term);
     if (held) {
         memcpy(turn->id, index->turn, sizeof turn->id);
         turn->number = shared ? index->sequence : index->durable;
@@ -229,9 +229,9 @@ bool index_turn(struct index *index, struct turn *turn)
     return held;
 }
 
-enum status index_turn_last(struct index *index, const char *id, uint64_t *last)
+enum status index_epoch_last(struct index *index, const char *id, uint64_t *last)
 {
-    char key[TURN_KEY];
+    char key[EPOCH_KEY];
     struct buf number = BUF_INIT;
     (void)turn_key(key, id);
     (void)pthread_rwlock_rdlock(&index->db_lock);
@@ -242,24 +242,24 @@ enum status index_turn_last(struct index *index, const char *id, uint64_t *last)
     return st;
 }
 
-bool index_knows_turn(struct index *index, const struct turn *turn)
+bool index_knows_epoch(struct index *index, const struct epoch *turn)
 {
     (void)pthread_mutex_lock(&index->lock);
     bool current = strcmp(index->turn, turn->id) == 0;
     uint64_t last = index->sequence;
     (void)pthread_mutex_unlock(&index->lock);
-    return (current || index_turn_last(index, turn->id, &last) == ST_OK) && last >= turn->number;
+    return (current || index_epoch_last(index, turn->id, &last) == ST_OK) && last >= turn->number;
 }
 
-void index_change_known_turn(struct index *index, struct index_change *change,
-                             const struct turn *turn)
+void index_change_known_epoch(struct index *index, struct index_change *change,
+                              const struct epoch *turn)
 {
     char number[NUMBER];
     uint64_t last;
-    if (index_turn_last(index, turn->id, &last) == ST_OK && last >= turn->number)
+    if (index_epoch_last(index, turn->id, &last) == ST_OK && last >= turn->number)
         return;
     int len = snprintf(number, sizeof number, "%" PRIu64, turn->number);
-    entry_add_op(&change->ops, INDEX_TURNS, turn->id, strlen(turn->id), number, (size_t)len);
+    entry_add_op(&change->ops, INDEX_EPOCHS, turn->id, strlen(turn->id), number, (size_t)len);
 }
 
 /* An index that has keys at its first start here; any other has none to remember, for ever. */

@@ -124,7 +124,7 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
     /* A group has one term. That it is still the present one is what makes its records valid;
      * that nobody else appends between this look and the append is etcd's part. */
     if (term == 0 || term != index->term)
-        return ST_NOT_WRITER;
+        return ST_NOT_LEADER;
     buf_clear(ops);
     for (; group; group = group->next)
         buf_add(ops, buf_text(&group->ops), group->ops.len);
@@ -140,7 +140,7 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
         index->logged = entry_last(&entry);
     /* What is in the log is answered 'done'. But who writes goes on from what is here, so the term
      * is over where that is not the same. (Volumes are told of by the flow that changes them.) */
-    if (st == ST_UNKNOWN || st == ST_NOT_WRITER || (!st && apply(index, &entry)))
+    if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER || (!st && apply(index, &entry)))
         index_end_term(index, term);
     return st;
 }

@@ -65,7 +65,7 @@ uint64_t index_damaged(struct index *index)
 static enum status get(struct index *index, const char *prefix, const struct key *key, bool once,
                        struct buf *out)
 {
-    char full[sizeof INDEX_WORK + KEY_ROOM];
+    char full[sizeof INDEX_WORK + KEY_CAPACITY];
     size_t prefix_len = strlen(prefix);
     memcpy(mempcpy(full, prefix, prefix_len), key->bytes, key->len);
     (void)pthread_rwlock_rdlock(&index->db_lock);
@@ -129,7 +129,8 @@ enum status index_look(struct index *index, const struct key *key, struct buf *t
         return ST_NOT_FOUND;
     buf_clear(text);
     enum status st = get(index, "", key, index->record_cache != NULL, text);
-    return st ? st : judge(index, record_look(view, text->data, text->len), key->bytes, key->len);
+    return st ? st
+              : judge(index, record_view_decode(view, text->data, text->len), key->bytes, key->len);
 }
 
 void index_keep(struct index *index, const struct key *key, const struct record_view *view,
@@ -207,7 +208,7 @@ enum status index_scan_states(
         index_cursor_expect(&at, expected);
     for (bool more = true; more && index_cursor_next(&at);) {
         struct record_view view;
-        st = judge(index, record_look(&view, at.value, at.value_len), at.key, at.key_len);
+        st = judge(index, record_view_decode(&view, at.value, at.value_len), at.key, at.key_len);
         more = !st && fn(arg, at.key, at.key_len, view.state);
     }
     enum status end = index_cursor_end(&at);

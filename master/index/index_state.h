@@ -20,8 +20,8 @@
 #define INDEX_CLUSTER  "!mcluster"  /* … it has followed the log without a break */
 #define INDEX_RESTORED "!mrestored" /* there: it was made of a backup, see index_restored() */
 #define INDEX_OUTDATED "{}"         /* its value if a master found the index to be an older copy */
-#define INDEX_TURN     "!mturn"     /* the turn that runs, or ran last */
-#define INDEX_TURNS    "!t"         /* … TURN: the number of the last change in an earlier one */
+#define INDEX_EPOCH    "!mturn"     /* the turn that runs, or ran last */
+#define INDEX_EPOCHS   "!t"         /* … TURN: the number of the last change in an earlier one */
 #define INDEX_STORE    "!mstore"    /* identity of the store, where it is not that of this index */
 #define INDEX_LISTED   "!mlisted" /* … of its --volumes, where the index had keys: they are ours */
 #define INDEX_OWNING   "!mowning" /* unix milliseconds of the first turn */
@@ -84,7 +84,7 @@ struct index {
     _Atomic uint64_t logged;       /* … the last sequence that it has put into the log */
     char store[IDENTITY_SIZE + 1]; /* "": as `id` */
     char turn[IDENTITY_SIZE + 1];  /* that runs, or of several masters the last one's */
-    uint64_t turn_term;            /* … the term in which it is ours */
+    uint64_t epoch_term;           /* … the term in which it is ours */
     _Atomic uint64_t durable;      /* of one master: the last change that was synced */
 
     pthread_mutex_t write_lock;     /* one writes to the database at a time; guards what follows */

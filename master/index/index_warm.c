@@ -29,7 +29,8 @@ static void learn(struct index *index, const struct index_cursor *at, uint64_t t
 {
     struct key name;
     struct record_view view;
-    if (key_from_bytes(&name, at->key, at->key_len) || record_look(&view, at->value, at->value_len))
+    if (key_from_bytes(&name, at->key, at->key_len) ||
+        record_view_decode(&view, at->value, at->value_len))
         return;
     const struct record_cache_ticket ticket = {
         .time = time, .stamp = index->stamp(index->stamp_arg, &name, &view)};

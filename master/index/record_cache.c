@@ -60,7 +60,7 @@ struct entry {
 /* One that has no place among the others yet, and room for any record. */
 union draft {
     struct entry entry;
-    char bytes[sizeof(struct entry) + KEY_ROOM + sizeof(uint64_t) + MD5_SIZE +
+    char bytes[sizeof(struct entry) + KEY_CAPACITY + sizeof(uint64_t) + MD5_SIZE +
                RECORD_COPIES_MAX * sizeof(uint16_t) + UNIT];
 };
 

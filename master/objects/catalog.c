@@ -114,9 +114,9 @@ static bool take(struct scan *scan)
     struct catalog *page = scan->page;
     struct index_cursor *at = &scan->keys;
     struct record_view view;
-    if (key_is_own(at->key, at->key_len) && !page->own)
-        return pass_over(scan, strlen(KEY_OWN));
-    if ((page->st = record_look(&view, at->value, at->value_len)))
+    if (key_is_internal(at->key, at->key_len) && !page->own)
+        return pass_over(scan, strlen(KEY_INTERNAL));
+    if ((page->st = record_view_decode(&view, at->value, at->value_len)))
         return false;
     if (view.state != KEY_LIVE || at->key_len < page->prefix.len + page->tail)
         return index_cursor_next(at);
@@ -204,7 +204,7 @@ static bool merge_pages(struct catalog *page)
     buf_addf(&path, "/admin/catalog?tail=%zu%s%s", page->tail, page->names_only ? "&names" : "",
              page->own ? "&hidden" : "");
     merge_add_key(&path, "prefix", &page->prefix);
-    if (page->prefix.len + page->delimiter.len <= KEY_ROOM) /* else it is in no key */
+    if (page->prefix.len + page->delimiter.len <= KEY_CAPACITY) /* else it is in no key */
         merge_add_key(&path, "delimiter", &page->delimiter);
     clear(page);
     page->merge = (struct merge){.start = &page->start,

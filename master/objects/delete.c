@@ -29,7 +29,7 @@ static enum status delete_check(void *arg)
     if (del->rec.state != KEY_LIVE && del->rec.state != KEY_UNLINKED)
         return ST_NOT_FOUND;
     if (del->rec.state == KEY_LIVE && del->worker->master->config->protect &&
-        !key_is_own(del->key.bytes, del->key.len))
+        !key_is_internal(del->key.bytes, del->key.len))
         return ST_PROTECTED;
     return ST_OK;
 }
@@ -37,7 +37,7 @@ static enum status delete_check(void *arg)
 static void delete_begin(void *arg)
 {
     struct edit *del = arg;
-    enum status st = record_entomb(&del->rec);
+    enum status st = record_mark_deleted(&del->rec);
     if (st)
         edit_end(del, st, NULL);
     else

@@ -62,20 +62,20 @@ void edit_start(struct worker *worker, struct http_request *req, const struct ke
         return;
     }
     edit->req = req;
-    edit->order = edit_order_of(req);
+    edit->order = edit_operation_of(req);
     edit_look(edit);
 }
 
-struct edit_order edit_order_of(const struct http_request *req)
+struct edit_operation edit_operation_of(const struct http_request *req)
 {
-    return (struct edit_order){.request = http_request_id(req),
-                               .match = http_request_field(req, "If-Match"),
-                               .none_match = http_request_field(req, "If-None-Match"),
-                               .unmodified = http_request_field(req, "If-Unmodified-Since")};
+    return (struct edit_operation){.request = http_request_id(req),
+                                   .match = http_request_header(req, "If-Match"),
+                                   .none_match = http_request_header(req, "If-None-Match"),
+                                   .unmodified = http_request_header(req, "If-Unmodified-Since")};
 }
 
-enum status edit_order(struct worker *worker, const struct key *key, const struct edit_flow *flow,
-                       const struct edit_order *order)
+enum status edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
+                        const struct edit_operation *order)
 {
     struct edit *edit = edit_new(worker, key, flow);
     if (!edit)
@@ -302,12 +302,12 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
     begin_change(edit, committed);
     if (meta)
         index_change_meta(&edit->change, &edit->key, &edit->rec, meta);
-    if (!key_is_own(edit->key.bytes, edit->key.len))
+    if (!key_is_internal(edit->key.bytes, edit->key.len))
         index_change_event(&edit->change, event, &edit->key, meta ? meta->size : 0, edit->rec.md5);
     index_commit(edit->worker->master->index, &edit->change);
 }
 
-void edit_give_way(struct edit *edit)
+void edit_yield(struct edit *edit)
 {
     keylock_release(edit->worker->master->locks, &edit->key);
     edit->locked = false;
@@ -319,7 +319,7 @@ void edit_give_way(struct edit *edit)
 void edit_end(struct edit *edit, enum status st, const char *why)
 {
     struct master *master = edit->worker->master;
-    char text[VERDICT_TEXT];
+    char text[HEALTH_TEXT];
     if (edit->locked)
         keylock_release(master->locks, &edit->key);
     if (!st)
@@ -329,7 +329,7 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     if (!why && (held || st == ST_LAGGING))
         why = shards_why_untrusted(master->shards, text);
     if (st && !why)
-        why = verdict_why(master, st, text);
+        why = health_explain(master, st, text);
     if (edit->order.done)
         edit->order.done(edit->order.arg, st, why, edit->rec.md5);
     else if (st == ST_SHARD)

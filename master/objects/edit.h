@@ -20,16 +20,16 @@ struct http_request;
 struct loop_timer;
 struct worker;
 
-struct put_order;
+struct put_operation;
 
 /* Once, when the key is unlocked. `why`: as of edit_end(); `md5`: of the key's value now. */
 typedef void edit_done(void *arg, enum status st, const char *why, const char *md5);
 
 /* Who wants an edit. What it points to stays until `done`. */
-struct edit_order {
+struct edit_operation {
     const char *request;                         /* the id for logs */
     const char *match, *none_match, *unmodified; /* its conditions; NULL: none */
-    const struct put_order *put;                 /* for put_flow */
+    const struct put_operation *put;             /* for put_flow */
     edit_done *done;
     void *arg;
 };
@@ -37,7 +37,7 @@ struct edit_order {
 struct edit {
     struct worker *worker;
     struct http_request *req; /* of the plain API, which gets the answer; or NULL */
-    struct edit_order order;
+    struct edit_operation order;
     struct key key;
     struct record rec; /* of the key, as the index has it or is to have it */
     /* edit.c's own: */
@@ -66,11 +66,11 @@ struct edit_flow {
 void edit_start(struct worker *worker, struct http_request *req, const struct key *key,
                 const struct edit_flow *flow);
 /* The id and the conditions of a request. */
-struct edit_order edit_order_of(const struct http_request *req);
+struct edit_operation edit_operation_of(const struct http_request *req);
 /* An edit for who answers by himself, or not at all: with put_flow or delete_flow. It waits for
  * other changes of the key. Never calls `done` before it returns; after an error not at all. */
-enum status edit_order(struct worker *worker, const struct key *key, const struct edit_flow *flow,
-                       const struct edit_order *order) MUST_CHECK;
+enum status edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
+                        const struct edit_operation *order) MUST_CHECK;
 
 /* Has the index take the record as it is now, then calls committed(edit). `lazy`: it may get lost
  * with the machine's power. */
@@ -81,7 +81,7 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
 
 /* Unlocks, and forgets the record. edit_again() goes the whole way to the flow's `check` and
  * `begin` once more, from the loop's next turn on; the flow must not end it meanwhile. */
-void edit_give_way(struct edit *edit);
+void edit_yield(struct edit *edit);
 void edit_again(struct edit *edit);
 
 /* Unlocks, answers, frees. `why`: of a refusal, for people; NULL: what is wrong with the store as a

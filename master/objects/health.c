@@ -25,17 +25,17 @@
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
-void verdict_add(struct verdict *verdict, enum verdict_effect effect, const char *advice,
-                 const char *format, ...)
+void health_add(struct health *verdict, enum health_effect effect, const char *advice,
+                const char *format, ...)
 {
     va_list values;
-    bool full = verdict->count == VERDICT_FINDINGS;
-    if (full && verdict->list[VERDICT_FINDINGS - 1].effect >= effect)
+    bool full = verdict->count == HEALTH_FINDINGS;
+    if (full && verdict->list[HEALTH_FINDINGS - 1].effect >= effect)
         return;
-    size_t at = full ? VERDICT_FINDINGS - 1 : verdict->count++;
+    size_t at = full ? HEALTH_FINDINGS - 1 : verdict->count++;
     for (; at > 0 && verdict->list[at - 1].effect < effect; at--)
         verdict->list[at] = verdict->list[at - 1];
-    struct verdict_finding *finding = &verdict->list[at];
+    struct health_finding *finding = &verdict->list[at];
     finding->effect = effect;
     va_start(values, format);
     (void)vsnprintf(finding->what, sizeof finding->what, format, values);
@@ -43,17 +43,17 @@ void verdict_add(struct verdict *verdict, enum verdict_effect effect, const char
     (void)snprintf(finding->advice, sizeof finding->advice, "%s", advice ? advice : "");
 }
 
-enum verdict_effect verdict_effect(const struct verdict *verdict)
+enum health_effect health_effect(const struct health *verdict)
 {
-    return verdict->count ? verdict->list[0].effect : VERDICT_WELL;
+    return verdict->count ? verdict->list[0].effect : HEALTH_OK;
 }
 
-bool verdict_is_ready(const struct verdict *verdict)
+bool health_is_ready(const struct health *verdict)
 {
-    return verdict_effect(verdict) < VERDICT_WRITES;
+    return health_effect(verdict) < HEALTH_WRITES;
 }
 
-void verdict_sentence(const struct verdict *verdict, char text[VERDICT_TEXT])
+void health_sentence(const struct health *verdict, char text[HEALTH_TEXT])
 {
     static const char *const beginnings[] = {
         "ready",
@@ -64,7 +64,7 @@ void verdict_sentence(const struct verdict *verdict, char text[VERDICT_TEXT])
         "writes are refused: ",
         "writes and reads are refused: ",
     };
-    (void)snprintf(text, VERDICT_TEXT, "%s%s", beginnings[verdict_effect(verdict)],
+    (void)snprintf(text, HEALTH_TEXT, "%s%s", beginnings[health_effect(verdict)],
                    verdict->count ? verdict->list[0].what : "");
 }
 
@@ -77,15 +77,15 @@ static void add_text(struct buf *out, const char *name, const char *text)
 static const char *const effects[] = {
     "", "nothing", "some reads", "some writes", "some reads and writes", "writes", "all"};
 
-void verdict_json(const struct verdict *verdict, struct buf *out)
+void health_json(const struct health *verdict, struct buf *out)
 {
-    char sentence[VERDICT_TEXT];
-    verdict_sentence(verdict, sentence);
-    buf_addf(out, "\"ready\":%s,", verdict_is_ready(verdict) ? "true" : "false");
+    char sentence[HEALTH_TEXT];
+    health_sentence(verdict, sentence);
+    buf_addf(out, "\"ready\":%s,", health_is_ready(verdict) ? "true" : "false");
     add_text(out, "verdict", sentence);
     buf_adds(out, ",\"problems\":[");
     for (size_t i = 0; i < verdict->count; i++) {
-        const struct verdict_finding *finding = &verdict->list[i];
+        const struct health_finding *finding = &verdict->list[i];
         buf_adds(out, i ? ",\n{" : "\n{");
         add_text(out, "problem", finding->what);
         buf_addc(out, ',');
@@ -95,8 +95,8 @@ void verdict_json(const struct verdict *verdict, struct buf *out)
     buf_adds(out, "],\n");
 }
 
-void verdict_adopt(struct verdict *verdict, const struct json *problems, unsigned shard,
-                   const char *address)
+void health_adopt(struct health *verdict, const struct json *problems, unsigned shard,
+                  const char *address)
 {
     for (size_t i = 0; i < json_count(problems); i++) {
         const struct json *problem = json_item(problems, i);
@@ -107,16 +107,16 @@ void verdict_adopt(struct verdict *verdict, const struct json *problems, unsigne
             news = !strstr(verdict->list[n].what, what);
         if (!news)
             continue;
-        enum verdict_effect effect = VERDICT_CARE;
-        while (effect < VERDICT_ALL && strcmp(effects[effect], refuses) != 0)
+        enum health_effect effect = HEALTH_WARNING;
+        while (effect < HEALTH_ALL && strcmp(effects[effect], refuses) != 0)
             effect++;
-        if (effect >= VERDICT_WRITES)
-            effect = effect == VERDICT_ALL ? VERDICT_SOME_KEYS : VERDICT_SOME_WRITES;
+        if (effect >= HEALTH_WRITES)
+            effect = effect == HEALTH_ALL ? HEALTH_SOME_KEYS : HEALTH_SOME_WRITES;
         const char *advice = json_text(json_member(problem, "advice"));
         if (advice && strstr(advice, "--lost")) /* this master has not found them so */
             advice = "See that its machine reaches the volumes by these names (their --listen and "
                      "--base)";
-        verdict_add(verdict, effect, advice, "shard %u (%s): %s", shard, address, what);
+        health_add(verdict, effect, advice, "shard %u (%s): %s", shard, address, what);
     }
 }
 
@@ -125,140 +125,140 @@ void verdict_adopt(struct verdict *verdict, const struct json *problems, unsigne
 /* A move stands still after so long without a batch: where it waits for a shard; where not. */
 enum { AWAITED_MS = 3000, STILL_MS = 60 * 1000 };
 
-static void look_at_shard(struct master *master, struct verdict *verdict)
+static void look_at_shard(struct master *master, struct health *verdict)
 {
     struct shard_view view;
     char why[SHARDS_WHY];
     if (!shards_view(master->shards, &view))
         return;
     if (!view.serves && !index_restored(master->index))
-        verdict_add(verdict, VERDICT_ALL, "Ask another master meanwhile", "%s",
-                    shards_why(master->shards, 0, why));
+        health_add(verdict, HEALTH_ALL, "Ask another master meanwhile", "%s",
+                   shards_why(master->shards, 0, why));
     if (view.removed)
-        verdict_add(verdict, VERDICT_CARE,
-                    "Give clients and volumes another master, and stop this one",
-                    "this master has no keys: its shard %u was removed", view.name);
+        health_add(verdict, HEALTH_WARNING,
+                   "Give clients and volumes another master, and stop this one",
+                   "this master has no keys: its shard %u was removed", view.name);
     if (view.cramped)
-        verdict_add(verdict, VERDICT_CARE, "Make room there",
-                    "shard %u takes no keys: the disk of its index is nearly full", view.name);
+        health_add(verdict, HEALTH_WARNING, "Make room there",
+                   "shard %u takes no keys: the disk of its index is nearly full", view.name);
     if (view.wanted[0])
-        verdict_add(verdict, VERDICT_CARE,
-                    "Restart that shard's master, without options that differ",
-                    "shard %u runs with '%s', the first shard with '%s'", view.name, view.settings,
-                    view.wanted);
+        health_add(verdict, HEALTH_WARNING,
+                   "Restart that shard's master, without options that differ",
+                   "shard %u runs with '%s', the first shard with '%s'", view.name, view.settings,
+                   view.wanted);
     if (view.awaited && view.still_ms >= AWAITED_MS)
-        verdict_add(
-            verdict, VERDICT_CARE,
+        health_add(
+            verdict, HEALTH_WARNING,
             "It goes on by itself when that shard is up, and reaches the volumes (their --base) "
             "and all masters (their --advertise). A new one that was sent no keys yet can be "
             "removed",
             "the move of keys waits for shard %u", view.awaited);
     else if (view.still_ms >= STILL_MS)
-        verdict_add(verdict, VERDICT_CARE,
-                    "A long upload holds it up until it ends; else that master's log says why",
-                    "the move of keys from shard %u has stood still for over a minute", view.name);
+        health_add(verdict, HEALTH_WARNING,
+                   "A long upload holds it up until it ends; else that master's log says why",
+                   "the move of keys from shard %u has stood still for over a minute", view.name);
 }
 
-static void look_at_other_shards(struct master *master, struct verdict *verdict)
+static void look_at_other_shards(struct master *master, struct health *verdict)
 {
     struct shard_view view;
     char why[SHARDS_WHY];
     if (shards_view(master->shards, &view) && view.away)
-        verdict_add(verdict, view.away < view.count ? VERDICT_SOME_KEYS : VERDICT_ALL, NULL, "%s",
-                    shards_why(master->shards, view.first_away, why));
+        health_add(verdict, view.away < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL, "%s",
+                   shards_why(master->shards, view.first_away, why));
 }
 
 /* --- the index, and other masters --- */
 
-static void look_at_backup(struct master *master, struct verdict *verdict)
+static void look_at_backup(struct master *master, struct health *verdict)
 {
     if (!index_restored(master->index))
         return;
     if (shards_are_unknown(master->shards))
-        verdict_add(verdict, VERDICT_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
+        health_add(verdict, HEALTH_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
     else
-        verdict_add(verdict, shards_active(master->shards) ? VERDICT_ALL : VERDICT_WRITES,
-                    "Where a newer index is left, restart the master that has the old one on that; "
-                    "else run 'larder verify --repair', which brings the two together",
-                    "the index was restored from a backup or is an older copy, %s",
-                    shards_active(master->shards)
-                        ? "and may not be what the volumes have"
-                        : "so only objects that have not changed since then can be read, and lists "
-                          "are incomplete or refused");
+        health_add(verdict, shards_active(master->shards) ? HEALTH_ALL : HEALTH_WRITES,
+                   "Where a newer index is left, restart the master that has the old one on that; "
+                   "else run 'larder verify --repair', which brings the two together",
+                   "the index was restored from a backup or is an older copy, %s",
+                   shards_active(master->shards)
+                       ? "and may not be what the volumes have"
+                       : "so only objects that have not changed since then can be read, and lists "
+                         "are incomplete or refused");
 }
 
 /* `partial` is the effect of the doubts that leave the index readable. */
-static void look_at_doubt(enum index_doubt doubt, enum verdict_effect partial,
-                          struct verdict *verdict)
+static void look_at_doubt(enum index_doubt doubt, enum health_effect partial,
+                          struct health *verdict)
 {
     const char *advice;
     const char *cause = shards_explain_doubt(doubt, &advice);
     if (cause)
-        verdict_add(verdict, doubt < DOUBT_ASKING ? partial : VERDICT_ALL, advice, "%s", cause);
+        health_add(verdict, doubt < DOUBT_ASKING ? partial : HEALTH_ALL, advice, "%s", cause);
 }
 
 /* Another master may write where this one does not: then it is sent all changes. */
-static void look_at_cluster(struct master *master, struct verdict *verdict)
+static void look_at_cluster(struct master *master, struct health *verdict)
 {
     struct cluster *cluster = master->cluster;
     enum status st = cluster_ready(cluster);
     char trouble[ETCD_TROUBLE_MAX];
     const char *empty = st ? cluster_why_void(cluster) : NULL;
     bool silent = st && !cluster_hears_etcd(cluster);
-    enum verdict_effect unusable = master->config->stale_reads ? VERDICT_WRITES : VERDICT_ALL;
+    enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
     if (empty)
-        verdict_add(verdict, VERDICT_ALL, "Ask another master", "%s", empty);
+        health_add(verdict, HEALTH_ALL, "Ask another master", "%s", empty);
     else if (etcd_is_emptied())
-        verdict_add(verdict, unusable, ETCD_EMPTIED_ADVICE, ETCD_EMPTIED);
+        health_add(verdict, unusable, ETCD_EMPTIED_ADVICE, ETCD_EMPTIED);
     else if (silent)
-        verdict_add(verdict, unusable,
-                    "Look whether a majority of etcd's nodes is up. GETs with ?stale are answered "
-                    "meanwhile",
-                    "%s", etcd_trouble(trouble) ? trouble : "etcd has not answered lately");
+        health_add(verdict, unusable,
+                   "Look whether a majority of etcd's nodes is up. GETs with ?stale are answered "
+                   "meanwhile",
+                   "%s", etcd_trouble(trouble) ? trouble : "etcd has not answered lately");
     else if (st == ST_LAGGING)
-        verdict_add(verdict, VERDICT_WRITES, "Wait for it, or ask another master",
-                    "this master has not caught up with the log in etcd yet");
+        health_add(verdict, HEALTH_WRITES, "Wait for it, or ask another master",
+                   "this master has not caught up with the log in etcd yet");
     else if (st)
-        verdict_add(verdict, VERDICT_WRITES,
-                    "Wait for it: another master takes over within --session-ttl", "%s",
-                    etcd_trouble(trouble) ? trouble : "no master writes just now");
+        health_add(verdict, HEALTH_WRITES,
+                   "Wait for it: another master takes over within --session-ttl", "%s",
+                   etcd_trouble(trouble) ? trouble : "no master writes just now");
 }
 
 /* True where the disk has what a change needs (index_commit.c asks the same). */
-static bool index_has_room(struct master *master, struct verdict *verdict)
+static bool index_has_room(struct master *master, struct health *verdict)
 {
     struct statvfs is;
     const char *path = index_path(master->index);
     uint64_t reserve = master->config->reserve_bytes;
     if (statvfs(path, &is) || (uint64_t)is.f_bavail * is.f_frsize >= reserve)
         return true;
-    verdict_add(verdict, master_may_write(master) ? VERDICT_WRITES : VERDICT_CARE,
-                "Make room on that disk; writes go on by themselves then",
-                "the disk of the index, %s, has less than %" PRIu64 " MiB left (--reserve)", path,
-                reserve >> 20);
+    health_add(verdict, master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING,
+               "Make room on that disk; writes go on by themselves then",
+               "the disk of the index, %s, has less than %" PRIu64 " MiB left (--reserve)", path,
+               reserve >> 20);
     return false;
 }
 
 /* For want of room a write fails only as long as there is none: on the index' disk, which is looked
  * at, or, of several masters, in etcd. */
-static void look_at_index(struct master *master, struct verdict *verdict)
+static void look_at_index(struct master *master, struct health *verdict)
 {
     enum status st = index_health(master->index);
     uint64_t damaged = index_damaged(master->index);
     bool room = index_has_room(master, verdict);
     char trouble[ETCD_TROUBLE_MAX];
     if (room && st == ST_NO_SPACE && master->cluster)
-        verdict_add(verdict, VERDICT_WRITES,
-                    "Make room in it: etcdctl compact, etcdctl defrag, etcdctl alarm disarm", "%s",
-                    etcd_trouble(trouble) ? trouble : "etcd is out of space");
+        health_add(verdict, HEALTH_WRITES,
+                   "Make room in it: etcdctl compact, etcdctl defrag, etcdctl alarm disarm", "%s",
+                   etcd_trouble(trouble) ? trouble : "etcd is out of space");
     else if (room && st && st != ST_NO_SPACE)
-        verdict_add(verdict, VERDICT_WRITES, "The master's log has the error",
-                    "the index in %s cannot be written: %s", index_path(master->index),
-                    status_text(st));
+        health_add(verdict, HEALTH_WRITES, "The master's log has the error",
+                   "the index in %s cannot be written: %s", index_path(master->index),
+                   status_text(st));
     if (damaged)
-        verdict_add(verdict, VERDICT_SOME_READS,
-                    "The master's log names them; see larder-recovery(7)",
-                    "the index has damaged records (%" PRIu64 ")", damaged);
+        health_add(verdict, HEALTH_SOME_READS,
+                   "The master's log names them; see larder-recovery(7)",
+                   "the index has damaged records (%" PRIu64 ")", damaged);
 }
 
 /* --- volumes: what they mean for a PUT ---
@@ -270,7 +270,7 @@ static void look_at_index(struct master *master, struct verdict *verdict)
 enum { NAMES_MAX = 4, STALLED = VOLUME_FOREIGN + 1, GIVEN_UP, STATES };
 
 /* What is said is cut where it gets longer, as a finding is. */
-typedef char phrase[VERDICT_TEXT / 2];
+typedef char phrase[HEALTH_TEXT / 2];
 
 static void append(phrase text, const char *format, ...) PRINTF_LIKE(2, 3);
 static void append(phrase text, const char *format, ...)
@@ -471,7 +471,7 @@ static const char *tell_reasons(const struct tally *tally, bool few, phrase text
 }
 
 static void judge(const struct tally *tally, unsigned replicas, unsigned least,
-                  struct verdict *verdict)
+                  struct health *verdict)
 {
     static const char add[] = "Add a volume with 'larder add-volume HOST:PORT'";
     static const char first[] =
@@ -482,53 +482,52 @@ static void judge(const struct tally *tally, unsigned replicas, unsigned least,
     const char *advice = tell_reasons(tally, few, text);
     const char *plural = tally->members == 1 ? "" : "s";
     if (tally->settling)
-        verdict_add(verdict, VERDICT_WRITES, "Wait a moment",
-                    "not every volume was asked yet how it is, or has had its disks claimed");
+        health_add(verdict, HEALTH_WRITES, "Wait a moment",
+                   "not every volume was asked yet how it is, or has had its disks claimed");
     else if (tally->members < least)
-        verdict_add(verdict, VERDICT_WRITES, tally->members ? add : first,
-                    "a write needs %u volumes, and the store has %zu", least, tally->members);
+        health_add(verdict, HEALTH_WRITES, tally->members ? add : first,
+                   "a write needs %u volumes, and the store has %zu", least, tally->members);
     else if (few)
-        verdict_add(verdict,
-                    !tally->readable                     ? VERDICT_ALL
-                    : tally->whole + tally->part < least ? VERDICT_WRITES
-                                                         : VERDICT_SOME_WRITES,
-                    advice ? advice : add, "of %zu volume%s, %s, and a write needs %u",
-                    tally->members, plural, text, least);
+        health_add(verdict,
+                   !tally->readable                     ? HEALTH_ALL
+                   : tally->whole + tally->part < least ? HEALTH_WRITES
+                                                        : HEALTH_SOME_WRITES,
+                   advice ? advice : add, "of %zu volume%s, %s, and a write needs %u",
+                   tally->members, plural, text, least);
     else if (*text)
-        verdict_add(verdict, VERDICT_CARE, advice, "of %zu volume%s, %s", tally->members, plural,
-                    text);
+        health_add(verdict, HEALTH_WARNING, advice, "of %zu volume%s, %s", tally->members, plural,
+                   text);
     if (tally->members >= least && tally->members < replicas)
-        verdict_add(verdict, VERDICT_CARE, add,
-                    "%u copies are wanted, and the store has %zu volume%s", replicas,
-                    tally->members, plural);
+        health_add(verdict, HEALTH_WARNING, add,
+                   "%u copies are wanted, and the store has %zu volume%s", replicas, tally->members,
+                   plural);
 }
 
 #define REPAIR_ADVICE                                                                              \
     "The master is copying the missing replicas; 'larder repair --wait' waits for that"
 
-static void judge_values(const struct tally *tally, struct verdict *verdict)
+static void judge_values(const struct tally *tally, struct health *verdict)
 {
     if (tally->replaced.count)
-        verdict_add(verdict, VERDICT_CARE, REPAIR_ADVICE,
-                    "%s %s replaced or rolled back, so the replicas there count as missing",
-                    tally->replaced.names, tally->replaced.count == 1 ? "was" : "were");
+        health_add(verdict, HEALTH_WARNING, REPAIR_ADVICE,
+                   "%s %s replaced or rolled back, so the replicas there count as missing",
+                   tally->replaced.names, tally->replaced.count == 1 ? "was" : "were");
     if (tally->plain.count)
-        verdict_add(verdict, VERDICT_CARE,
-                    "Use a file system with user attributes for them, such as ext4 or XFS",
-                    "damage is not noticed on disks that keep no user attributes (%s)",
-                    tally->plain.names);
+        health_add(verdict, HEALTH_WARNING,
+                   "Use a file system with user attributes for them, such as ext4 or XFS",
+                   "damage is not noticed on disks that keep no user attributes (%s)",
+                   tally->plain.names);
     if (tally->quarantined)
-        verdict_add(verdict, VERDICT_CARE,
-                    "The master replaces each one if an intact replica exists. Check the disk: it "
-                    "may be failing. To clear this warning, delete the files in .larder/quarantine "
-                    "on that disk once the objects are repaired",
-                    "%" PRIu64 " damaged %s set aside (%s)", tally->quarantined,
-                    tally->quarantined == 1 ? "value was" : "values were",
-                    tally->quarantines.names);
+        health_add(verdict, HEALTH_WARNING,
+                   "The master replaces each one if an intact replica exists. Check the disk: it "
+                   "may be failing. To clear this warning, delete the files in .larder/quarantine "
+                   "on that disk once the objects are repaired",
+                   "%" PRIu64 " damaged %s set aside (%s)", tally->quarantined,
+                   tally->quarantined == 1 ? "value was" : "values were", tally->quarantines.names);
 }
 
 /* What a volume or the master has to say of one, in its own words. */
-static void explain(struct volumes *volumes, struct verdict *verdict)
+static void explain(struct volumes *volumes, struct health *verdict)
 {
     size_t told = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
@@ -538,13 +537,13 @@ static void explain(struct volumes *volumes, struct verdict *verdict)
             continue;
         phrase why = "";
         tell_why(why, volume);
-        verdict_add(verdict, VERDICT_CARE, NULL, "%s", why);
+        health_add(verdict, HEALTH_WARNING, NULL, "%s", why);
         told++;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-static void warn_of_layout(struct volumes *volumes, struct verdict *verdict)
+static void warn_of_layout(struct volumes *volumes, struct health *verdict)
 {
     size_t told = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
@@ -554,14 +553,14 @@ static void warn_of_layout(struct volumes *volumes, struct verdict *verdict)
             const struct layout_warning *warning = &volume->warnings[j];
             if (!*warning->text)
                 continue;
-            verdict_add(verdict, VERDICT_CARE, warning->advice, "%s", warning->text);
+            health_add(verdict, HEALTH_WARNING, warning->advice, "%s", warning->text);
             told++;
         }
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-void verdict_of_draining(struct volumes *volumes, unsigned replicas, struct verdict *verdict)
+void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *verdict)
 {
     size_t draining = 0;
     size_t others = volumes_keeping(volumes);
@@ -570,15 +569,15 @@ void verdict_of_draining(struct volumes *volumes, unsigned replicas, struct verd
         draining += volumes->list[i]->facts.draining && !volumes->list[i]->facts.removed;
     (void)pthread_rwlock_unlock(&volumes->lock);
     if (draining && others < replicas)
-        verdict_add(verdict, VERDICT_CARE,
-                    "Add a volume with 'larder add-volume HOST:PORT'; 'larder drain --stop' takes "
-                    "the draining back",
-                    "what is drained cannot be emptied: %u copies need %u other volumes, and the "
-                    "store has %zu",
-                    replicas, replicas, others);
+        health_add(verdict, HEALTH_WARNING,
+                   "Add a volume with 'larder add-volume HOST:PORT'; 'larder drain --stop' takes "
+                   "the draining back",
+                   "what is drained cannot be emptied: %u copies need %u other volumes, and the "
+                   "store has %zu",
+                   replicas, replicas, others);
 }
 
-static void look_at_volumes(struct master *master, struct verdict *verdict)
+static void look_at_volumes(struct master *master, struct health *verdict)
 {
     struct volumes *volumes = master->volumes;
     unsigned replicas = master->config->replicas;
@@ -588,14 +587,14 @@ static void look_at_volumes(struct master *master, struct verdict *verdict)
     /* Without a quorum the master holds back writes to healthy volumes, so that cause is first. */
     bool held = doubt == DOUBT_NO_QUORUM && tally.whole + tally.part == 0;
     if (held)
-        look_at_doubt(doubt, VERDICT_WRITES, verdict);
+        look_at_doubt(doubt, HEALTH_WRITES, verdict);
     judge(&tally, replicas, master->config->min_replicas, verdict);
-    verdict_of_draining(volumes, replicas, verdict);
+    health_of_draining(volumes, replicas, verdict);
     explain(volumes, verdict);
     judge_values(&tally, verdict);
     warn_of_layout(volumes, verdict);
     if (!held)
-        look_at_doubt(doubt, VERDICT_SOME_READS, verdict);
+        look_at_doubt(doubt, HEALTH_SOME_READS, verdict);
 }
 
 /* --- all of it --- */
@@ -618,13 +617,13 @@ static bool any_is_down(struct volumes *volumes)
 }
 
 static void judge_copies(const struct census_count *count, const char *what, unsigned wanted,
-                         bool down, struct verdict *verdict)
+                         bool down, struct health *verdict)
 {
     uint64_t below = census_below(count, wanted);
     uint64_t none = count->copies[0];
     if (none)
-        verdict_add(
-            verdict, VERDICT_SOME_READS,
+        health_add(
+            verdict, HEALTH_SOME_READS,
             count->doubtful && down ? "Bring back the volumes or disks that are down. The replicas "
                                       "on the others may be missing, outdated or corrupt"
             : count->doubtful
@@ -635,30 +634,30 @@ static void judge_copies(const struct census_count *count, const char *what, uns
                 : "Bring back the volumes or disks that are down: no other has these values",
             "%" PRIu64 " of %" PRIu64 " %s have no copy within reach", none, count->keys, what);
     if (below > none)
-        verdict_add(verdict, VERDICT_CARE,
-                    count->reported > none
-                        ? "Replicas were found to be missing or corrupt; 'larder verify' lists "
-                          "them. Run 'larder repair --wait' to replace them. If an object has no "
-                          "MD5 and its replicas differ, upload it again"
-                    : count->doubtful >= below - none
-                        ? REPAIR_ADVICE
-                        : "Replicas on a volume or disk that is down are copied to other volumes "
-                          "after --down-after, or when it is given up. Each replica of an object "
-                          "needs a different volume",
-                    "%" PRIu64 " of %" PRIu64 " %s have fewer than %u copies within reach",
-                    below - none, count->keys, what, wanted);
+        health_add(verdict, HEALTH_WARNING,
+                   count->reported > none
+                       ? "Replicas were found to be missing or corrupt; 'larder verify' lists "
+                         "them. Run 'larder repair --wait' to replace them. If an object has no "
+                         "MD5 and its replicas differ, upload it again"
+                   : count->doubtful >= below - none
+                       ? REPAIR_ADVICE
+                       : "Replicas on a volume or disk that is down are copied to other volumes "
+                         "after --down-after, or when it is given up. Each replica of an object "
+                         "needs a different volume",
+                   "%" PRIu64 " of %" PRIu64 " %s have fewer than %u copies within reach",
+                   below - none, count->keys, what, wanted);
 }
 
 /* A part of the keys tells as well how many copies are away as long as not all were counted. */
-void verdict_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
-                       struct verdict *verdict)
+void health_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
+                      struct health *verdict)
 {
     bool down = any_is_down(volumes);
     judge_copies(&census->count, "keys", wanted, down, verdict);
     judge_copies(&census->own, "buckets and parts of uploads", wanted, down, verdict);
 }
 
-void verdict_of_master(struct master *master, struct verdict *verdict)
+void health_of_master(struct master *master, struct health *verdict)
 {
     verdict->count = 0;
     look_at_backup(master, verdict);
@@ -669,30 +668,30 @@ void verdict_of_master(struct master *master, struct verdict *verdict)
     if (!shards_view(master->shards, &view) || !view.emptied)
         look_at_volumes(master, verdict);
     else
-        look_at_doubt(shards_doubt(master->shards), VERDICT_SOME_READS, verdict);
+        look_at_doubt(shards_doubt(master->shards), HEALTH_SOME_READS, verdict);
 }
 
-void verdict_look(struct master *master, struct verdict *verdict)
+void health_assess(struct master *master, struct health *verdict)
 {
     struct census_report census;
     census_look(master->census, &census);
-    verdict_of_master(master, verdict);
+    health_of_master(master, verdict);
     look_at_other_shards(master, verdict);
-    verdict_of_copies(master->volumes, &census, master->config->replicas, verdict);
+    health_of_copies(master->volumes, &census, master->config->replicas, verdict);
 }
 
-const char *verdict_why(struct master *master, enum status st, char text[VERDICT_TEXT])
+const char *health_explain(struct master *master, enum status st, char text[HEALTH_TEXT])
 {
-    struct verdict verdict;
+    struct health verdict;
     if (status_http(st) < 500)
         return NULL;
-    verdict_of_master(master, &verdict);
-    if (verdict_effect(&verdict) < VERDICT_SOME_WRITES)
+    health_of_master(master, &verdict);
+    if (health_effect(&verdict) < HEALTH_SOME_WRITES)
         return NULL;
     const char *advice = verdict.list[0].advice;
-    verdict_sentence(&verdict, text);
+    health_sentence(&verdict, text);
     size_t len = strlen(text);
     if (*advice)
-        (void)snprintf(text + len, VERDICT_TEXT - len, ". %s", advice);
+        (void)snprintf(text + len, HEALTH_TEXT - len, ". %s", advice);
     return text;
 }

@@ -57,7 +57,7 @@ enum {
 
 struct put {
     struct edit edit;
-    struct put_order value;
+    struct put_operation value;
     int64_t length;      /* -1: not known */
     bool digest;         /* its MD5 is kept */
     uint64_t generation; /* of the new version */
@@ -109,7 +109,7 @@ static const struct http_body_sink put_body = {put_body_data, put_body_ended};
 /* An empty body is mostly an accident, so a client has to say that it means it. */
 static bool may_be_empty(const struct http_request *req)
 {
-    const char *empty = http_request_field(req, "Larder-Empty");
+    const char *empty = http_request_header(req, "Larder-Empty");
     return empty && strcmp(empty, "1") == 0;
 }
 
@@ -118,7 +118,7 @@ static enum status read_sha256(struct put *put)
 {
     static const char of_nothing[] =
         "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
-    const char *named = http_request_field(put->edit.req, "x-amz-content-sha256");
+    const char *named = http_request_header(put->edit.req, "x-amz-content-sha256");
     if (!named || !*named || put->sha256 || !strcmp(named, of_nothing) ||
         !strcmp(named, UNSIGNED_PAYLOAD))
         return ST_OK;
@@ -143,17 +143,18 @@ static bool is_list(const char *name)
            !strcmp(name, "Content-Language");
 }
 
-enum status put_read_fields(struct buf *lines, const struct http_head *head)
+enum status put_read_headers(struct buf *lines, const struct http_head *head)
 {
     enum status st = ST_OK;
-    for (size_t i = 0; i < KEPT_HTTP && !st; i++) {
+    for (size_t i = 0; i < STORED_HTTP && !st; i++) {
         struct buf value = BUF_INIT;
-        for (const struct http_field *at = head->fields; at < head->fields + head->field_count;
+        for (const struct http_header *at = head->fields; at < head->fields + head->header_count;
              at++)
-            if (!strcasecmp(at->name, kept_fields[i]) && *at->value &&
-                (!value.len || (is_list(kept_fields[i]) && strcmp(value.data, at->value) != 0)))
+            if (!strcasecmp(at->name, stored_headers[i]) && *at->value &&
+                (!value.len || (is_list(stored_headers[i]) && strcmp(value.data, at->value) != 0)))
                 buf_addf(&value, "%s%s", value.len ? ", " : "", at->value);
-        st = buf_ok(&value) ? kept_fields_add(lines, kept_fields[i], value.data) : ST_NO_MEMORY;
+        st = buf_ok(&value) ? stored_headers_add(lines, stored_headers[i], value.data)
+                            : ST_NO_MEMORY;
         buf_free(&value);
     }
     return st;
@@ -163,7 +164,7 @@ enum status put_read_fields(struct buf *lines, const struct http_head *head)
 static enum status read_head(struct put *put)
 {
     const struct http_request *req = put->edit.req;
-    const char *md5 = http_request_field(req, "Content-MD5");
+    const char *md5 = http_request_header(req, "Content-MD5");
     if (!http_request_has_body(req) && !may_be_empty(req))
         return ST_LENGTH_REQUIRED;
     if (md5 && md5_parse(md5, put->value.md5))
@@ -173,9 +174,9 @@ static enum status read_head(struct put *put)
     if (!st && !put->digests)
         st = digests_new(&put->digests, http_request_head(req), &why);
     if (!st)
-        st = put_read_fields(&put->fields, http_request_head(req));
+        st = put_read_headers(&put->fields, http_request_head(req));
     put->length = http_request_has_body(req) ? http_request_body_length(req) : 0;
-    put->value.type = http_request_field(req, "Content-Type");
+    put->value.type = http_request_header(req, "Content-Type");
     put->value.fields = put->fields.data;
     put->value.overwrite = put->edit.worker->master->config->overwrite;
     return st || buf_ok(&put->fields) ? st : ST_NO_MEMORY;
@@ -315,7 +316,7 @@ static enum status start_replicas(struct put *put)
         .length = put->length,
         .type = put->value.type,
         .fields = put->value.fields,
-        .last_fields = put->value.last_fields ? &put->value.fields : NULL,
+        .last_headers = put->value.last_headers ? &put->value.fields : NULL,
         .digest = put->digest,
         .expected_md5 = put->value.md5[0] ? put->value.md5 : NULL,
         .checked_late = put->value.source || put->sha256 || put->digests || put->reader,
@@ -371,8 +372,8 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
 /* Adding the trailer may move the stored headers, so `rep` must learn of it at once. */
 static void end_replicas(struct put *put)
 {
-    if (put->value.last_fields)
-        put->value.fields = put->value.last_fields(put->edit.order.arg);
+    if (put->value.last_headers)
+        put->value.fields = put->value.last_headers(put->edit.order.arg);
     replicate_end(put->rep);
 }
 
@@ -410,7 +411,7 @@ static void put_left(void *arg, enum status st)
 {
     struct put *put = arg;
     put->lock = AWAY;
-    edit_give_way(&put->edit);
+    edit_yield(&put->edit);
     if (st || put->failure)
         put_end(put, st ? st : put->failure);
     else if (put->called)
@@ -637,7 +638,7 @@ static void put_staged(struct put *put)
     struct record *rec = &put->edit.rec;
     enum status st = describe_staged(put);
     if (!st)
-        st = record_entomb(rec);
+        st = record_mark_deleted(rec);
     if (st) {
         put_end(put, st);
         return;
@@ -749,7 +750,7 @@ static void put_replicated(void *arg, enum status st)
         put_anew(put);
         return;
     }
-    if (st && st != ST_DIGEST && st != ST_NOT_WRITER && failures[0])
+    if (st && st != ST_DIGEST && st != ST_NOT_LEADER && failures[0])
         buf_addf(&put->why, "too few volumes took the value; %s%s", failures,
                  st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or make room" : "");
     if (st)
@@ -769,7 +770,7 @@ static void put_committed(void *arg, enum status st)
                   put->edit.order.request, rec->place_count,
                   put->edit.worker->master->config->replicas);
     if (!st && rec->md5[0] && put->edit.req)
-        http_reply_field(put->edit.req, "Content-Md5", rec->md5);
+        http_reply_header(put->edit.req, "Content-Md5", rec->md5);
     if (st || !put->reader ||
         purge_start(put->edit.worker, put->edit.order.request, &put->edit.key, &put->edit.rec,
                     false, put_staged_purged, put))

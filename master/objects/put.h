@@ -1,4 +1,4 @@
-/* A value that is to be stored, whoever brings it: the `put` of an edit_order. */
+/* A value that is to be stored, whoever brings it: the `put` of an edit_submit. */
 #ifndef LARDER_MASTER_PUT_H
 #define LARDER_MASTER_PUT_H
 
@@ -13,13 +13,13 @@ struct key;
 struct record;
 struct stored;
 
-struct put_order {
+struct put_operation {
     struct http_source *source; /* NULL: the value is empty */
     const char *type;           /* NULL: none */
     const char *fields;         /* lines that are kept with it (stored_headers.h), or NULL */
     /* If not NULL, returns the lines that replace `fields` when the source has ended. The volumes
      * get them only with a small value, which is not sent before that. Gets the order's `arg`. */
-    const char *(*last_fields)(void *arg);
+    const char *(*last_headers)(void *arg);
     /* May append more of them at the source's end, for the index alone; gets the order's `arg`. */
     void (*note)(void *arg, struct buf *lines);
     char md5[MD5_HEX + 1]; /* that it must have, or "" */
@@ -35,7 +35,7 @@ struct put_order {
 };
 
 /* Appends the headers of a native PUT that are stored with the object, except for its type.
- * Returns ST_FIELDS_TOO_LARGE or ST_NO_MEMORY on failure. */
-enum status put_read_fields(struct buf *lines, const struct http_head *head) MUST_CHECK;
+ * Returns ST_METADATA_TOO_LARGE or ST_NO_MEMORY on failure. */
+enum status put_read_headers(struct buf *lines, const struct http_head *head) MUST_CHECK;
 
 #endif

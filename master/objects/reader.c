@@ -87,7 +87,7 @@ static bool is_whole(const struct reader *reader)
 
 static bool is_wanted(const struct reader *reader, const struct http_call *call)
 {
-    const char *length = http_call_field(call, "Content-Length");
+    const char *length = http_call_header(call, "Content-Length");
     return http_call_status(call) == (is_whole(reader) ? 200 : 206) && length &&
            strtoull(length, NULL, 10) == reader->spec.length - reader->received &&
            stored_is_answered(reader->spec.value, call);
@@ -122,7 +122,7 @@ static bool arrived(void *arg, const char *data, size_t len)
 {
     struct reader *reader = arg;
     if (!reader->responded) {
-        bool verified = http_call_field(reader->call, "Larder-Verified") != NULL;
+        bool verified = http_call_header(reader->call, "Larder-Verified") != NULL;
         if (!is_wanted(reader, reader->call))
             return false;
         reader->declined = reader->received && !verified;
@@ -160,7 +160,7 @@ static void report_failure(const struct reader *reader, int http, enum status st
     if (st == ST_UNAVAILABLE)
         volumes_failed(master->volumes, reader->place);
     else if (http && http < 500 && shard)
-        foreign_suspect(spec->worker, shard, &spec->value->key);
+        shard_client_mark_suspect(spec->worker, shard, &spec->value->key);
     else if (http && http < 500 && master_may_write(master))
         (void)flag_start(spec->worker, &spec->value->key, FLAG_SUSPECT, NULL, NULL);
 }

@@ -74,8 +74,8 @@ static void rebalance_committed(void *arg, enum status st)
 {
     struct rebalance *reb = arg;
     if (!st)
-        http_reply_fieldf(reb->edit.req, "Larder-Moved", "%" PRIu64, reb->moved);
+        http_reply_headerf(reb->edit.req, "Larder-Moved", "%" PRIu64, reb->moved);
     if (!st && is_under_replicated(&reb->edit))
-        http_reply_field(reb->edit.req, "Larder-Under-Replicated", "1");
+        http_reply_header(reb->edit.req, "Larder-Under-Replicated", "1");
     edit_end(&reb->edit, st, NULL);
 }

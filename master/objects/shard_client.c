@@ -1,5 +1,5 @@
 /*
- * The path: foreign_ask → locate → located → answered: a redirect is followed → finish.
+ * The path: shard_client_request → locate → located → answered: a redirect is followed → finish.
  *
  * Only the field RESULT says what came of it, so nobody else's 404 is taken for a missing key.
  */
@@ -31,15 +31,27 @@ struct question {
     struct http_call_spec spec;
     struct loop_message message;
     unsigned shard, hops;
-    foreign_done *done;
+    shard_client_done *done;
     void *arg;
 };
 
-void foreign_reply(struct http_request *req, enum status st, const char *text)
+/* The names of statuses are part of the protocol between shards, so a status whose identifier has
+ * changed keeps its old name on the wire. */
+static const char *wire_name(enum status st)
+{
+    static const char *const old_names[sizeof results / sizeof results[0]] = {
+        [ST_HEADER_UNSIGNED] = "ST_FIELD_UNSIGNED",
+        [ST_METADATA_TOO_LARGE] = "ST_FIELDS_TOO_LARGE",
+        [ST_NOT_LEADER] = "ST_NOT_WRITER",
+        [ST_OUTCOME_UNKNOWN] = "ST_UNKNOWN"};
+    return old_names[st] ? old_names[st] : results[st];
+}
+
+void shard_client_reply(struct http_request *req, enum status st, const char *text)
 {
     if (!text)
         text = status_text(st);
-    http_reply_field(req, RESULT, results[st]);
+    http_reply_header(req, RESULT, wire_name(st));
     http_reply(req, status_http(st), text, strlen(text));
 }
 
@@ -63,14 +75,14 @@ static void answered(void *arg, struct http_call *call, enum status st)
     struct question *question = arg;
     size_t len;
     bool heard = !st && (question->hops || shards_answered(call, question->shard));
-    const char *result = heard ? http_call_field(call, RESULT) : NULL;
+    const char *result = heard ? http_call_header(call, RESULT) : NULL;
     for (size_t i = 0; result && i < sizeof results / sizeof results[0]; i++)
-        if (!strcmp(result, results[i])) {
+        if (!strcmp(result, wire_name((enum status)i))) {
             finish(question, (enum status)i, http_call_body(call, &len));
             return;
         }
-    question->spec.url = heard ? http_call_field(call, "Location") : NULL;
-    if (!question->spec.url || ++question->hops == FOREIGN_HOPS)
+    question->spec.url = heard ? http_call_header(call, "Location") : NULL;
+    if (!question->spec.url || ++question->hops == SHARD_RPC_HOPS)
         finish(question, ST_SHARD, NULL);
     else if (!http_call_start(question->worker->client, &question->spec))
         finish(question, ST_NO_MEMORY, NULL);
@@ -96,13 +108,13 @@ static void locate(void *arg)
 
 static const char *write_path(struct buf *path, const struct key *key)
 {
-    buf_adds(path, FOREIGN_PATH);
+    buf_adds(path, SHARD_RPC_PATH);
     key_encode(path, key->bytes, key->len);
     return path->data;
 }
 
-enum status foreign_ask(struct worker *worker, const char *method, const struct key *key,
-                        const char *lines, foreign_done *done, void *arg)
+enum status shard_client_request(struct worker *worker, const char *method, const struct key *key,
+                                 const char *lines, shard_client_done *done, void *arg)
 {
     struct question *question = malloc(sizeof *question);
     if (!question)
@@ -130,7 +142,7 @@ static void ignore(void *arg UNUSED, struct http_call *call UNUSED, enum status 
 {
 }
 
-void foreign_suspect(struct worker *worker, unsigned shard, const struct key *key)
+void shard_client_mark_suspect(struct worker *worker, unsigned shard, const struct key *key)
 {
     struct buf path = BUF_INIT;
     enum status st;

@@ -9,21 +9,21 @@ struct http_request;
 struct key;
 struct worker;
 
-#define FOREIGN_PATH "/admin/stored" /* and the key */
+#define SHARD_RPC_PATH "/admin/stored" /* and the key */
 
-enum { FOREIGN_HOPS = 8 }; /* masters that a request may come to while its key moves */
+enum { SHARD_RPC_HOPS = 8 }; /* masters that a request may come to while its key moves */
 
 /* `st` is the shard's, or ST_SHARD where none has answered. `text`: the answer, or why not. */
-typedef void foreign_done(void *arg, enum status st, const char *text);
+typedef void shard_client_done(void *arg, enum status st, const char *text);
 
 /* `lines`: "Name: value\n" for each field; they and the key are copied. Never calls `done` before
  * it returns; after an error not at all. */
-enum status foreign_ask(struct worker *worker, const char *method, const struct key *key,
-                        const char *lines, foreign_done *done, void *arg) MUST_CHECK;
+enum status shard_client_request(struct worker *worker, const char *method, const struct key *key,
+                                 const char *lines, shard_client_done *done, void *arg) MUST_CHECK;
 /* The other side of it. `text` may be NULL. */
-void foreign_reply(struct http_request *req, enum status st, const char *text);
+void shard_client_reply(struct http_request *req, enum status st, const char *text);
 
 /* Has that shard look at the key's copies, if it can be reached. */
-void foreign_suspect(struct worker *worker, unsigned shard, const struct key *key);
+void shard_client_mark_suspect(struct worker *worker, unsigned shard, const struct key *key);
 
 #endif

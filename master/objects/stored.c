@@ -67,7 +67,7 @@ enum status stored_read(const struct master *master, struct stored *value)
     if (st || value->rec.state != KEY_LIVE)
         return unless_gone(master, &value->key, st ? st : ST_NOT_FOUND);
     st = index_get_meta(master->index, &value->key, &value->rec, &value->text, &value->meta);
-    return unless_gone(master, &value->key, st == ST_NOT_FOUND ? ST_UNKNOWN : st);
+    return unless_gone(master, &value->key, st == ST_NOT_FOUND ? ST_OUTCOME_UNKNOWN : st);
 }
 
 bool stored_may_be_outdated(const struct master *master, const struct stored *value)
@@ -127,7 +127,7 @@ struct http_call *stored_call(struct worker *worker, const struct stored *value,
 /* The tags of larder's volumes are MD5s; those of nginx have a '-'. */
 bool stored_is_answered(const struct stored *value, const struct http_call *call)
 {
-    const char *tag = http_call_field(call, "ETag");
+    const char *tag = http_call_header(call, "ETag");
     bool is_md5 = tag && strlen(tag) == MD5_HEX + 2 && !strchr(tag, '-');
     return !is_md5 || !value->rec.md5[0] || !strncmp(tag + 1, value->rec.md5, MD5_HEX);
 }
@@ -177,7 +177,7 @@ static void told(void *arg, enum status st, const char *text)
 
 static void ask_shard(struct search *search, const struct key *key)
 {
-    if (foreign_ask(search->worker, "GET", key, "", told, search))
+    if (shard_client_request(search->worker, "GET", key, "", told, search))
         finish(search, ST_NO_MEMORY);
 }
 
@@ -217,14 +217,14 @@ static void keep(struct search *search)
 
 static bool read_answer(struct stored *value, const struct http_call *call)
 {
-    const char *length = http_call_field(call, "Content-Length");
-    const char *modified = http_call_field(call, "Last-Modified");
+    const char *length = http_call_header(call, "Content-Length");
+    const char *modified = http_call_header(call, "Last-Modified");
     time_t when = 0;
     if (http_call_status(call) != 200 || !length || !stored_is_answered(value, call))
         return false;
     buf_clear(&value->text);
-    http_call_each_field(call, kept_fields_collect, &value->text);
-    meta_add_type(&value->text, http_call_field(call, "Content-Type"));
+    http_call_each_header(call, stored_headers_collect, &value->text);
+    meta_add_type(&value->text, http_call_header(call, "Content-Type"));
     value->meta = (struct meta){
         .size = strtoull(length, NULL, 10),
         .time_ms = modified && date_parse(modified, &when) && when > 0 ? (uint64_t)when * 1000 : 0,
@@ -242,7 +242,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
         ask_next(search);
         return;
     }
-    if (http_call_field(call, "Larder-Unverified"))
+    if (http_call_header(call, "Larder-Unverified"))
         finish(search, ST_OK); /* The file may be truncated, so its size is not recorded. */
     else
         keep(search);
@@ -259,7 +259,7 @@ static void ask_next(struct search *search)
     if (st == ST_SHARD)
         ask_shard(search, &search->value->key);
     else
-        finish(search, st == ST_UNKNOWN ? ST_UNAVAILABLE : st);
+        finish(search, st == ST_OUTCOME_UNKNOWN ? ST_UNAVAILABLE : st);
 }
 
 static void confirmed(void *arg, enum status st, uint64_t replicas UNUSED)
@@ -277,7 +277,7 @@ static void find(struct worker *worker, const struct key *key, struct stored *va
     enum status st = value ? stored_read(worker->master, value) : stored_exists(worker, key);
     if (st == ST_NOT_FOUND)
         st = shards_miss(worker->master->shards);
-    bool lacks_meta = value && st == ST_UNKNOWN;
+    bool lacks_meta = value && st == ST_OUTCOME_UNKNOWN;
     bool doubtful = (!st || lacks_meta) && index_restored(worker->master->index);
     bool asks = st == ST_SHARD || lacks_meta || doubtful;
     struct search *search = asks ? malloc(sizeof *search) : NULL;

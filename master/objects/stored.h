@@ -30,7 +30,8 @@ struct stored {
 
 /* ST_OK, ST_NOT_FOUND, or why the index cannot tell. ST_SHARD: the key is another shard's. */
 enum status stored_exists(struct worker *worker, const struct key *key) MUST_CHECK;
-/* Fills it from the index; any thread. The same errors; ST_UNKNOWN: only the record is there. */
+/* Fills it from the index; any thread. The same errors; ST_OUTCOME_UNKNOWN: only the record is
+ * there. */
 enum status stored_read(const struct master *master, struct stored *value) MUST_CHECK;
 
 /* The same two for a key of any shard; ST_SHARD: that does not answer. They call `found` once, for

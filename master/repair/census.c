@@ -114,13 +114,14 @@ static unsigned count_key(void *arg, const struct index_cursor *at)
     if (!census->rechecked) /* once per count, since this runs on the pool */
         index_recheck_suspects(census->worker->master->index);
     census->rechecked = true;
-    if (record_look(&view, at->value, at->value_len))
+    if (record_view_decode(&view, at->value, at->value_len))
         return KEY_WALK_DAMAGED;
     struct tally tally =
         view.state == KEY_LIVE ? count_copies(census, at, &view) : (struct tally){0};
     struct meta meta;
     bool sized = view.state == KEY_LIVE && find_meta(census, at, &view, &meta);
-    struct census_count *count = key_is_own(at->key, at->key_len) ? &census->own_now : &census->now;
+    struct census_count *count =
+        key_is_internal(at->key, at->key_len) ? &census->own_now : &census->now;
     (void)pthread_mutex_lock(&census->lock);
     if (view.state == KEY_LIVE) {
         count->keys++;

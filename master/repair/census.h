@@ -28,7 +28,7 @@ struct census_count {
 
 struct census_report {
     struct census_count count; /* of clients' keys */
-    struct census_count own;   /* of the store's own: key_is_own() */
+    struct census_count own;   /* of the store's own: key_is_internal() */
     bool whole; /* all keys are in these. Else a volume or shard has come or gone, or the master was
                    started, and they are of those that were looked at since */
     uint64_t keys, sized, bytes; /* of `count` when it was last whole, or has come further */

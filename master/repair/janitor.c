@@ -89,7 +89,7 @@ struct janitor {
     struct sweep *sweep;
     struct audit *audit;
     uint64_t requests;        /* of clients, when they were last looked at */
-    uint64_t epoch;           /* of the volumes, then, */
+    uint64_t loss_count;      /* of the volumes, then, */
     size_t writable;          /* and how many could be written to */
     uint64_t settled_at_ms;   /* a volume that came back is settled then; 0: none did */
     uint64_t writer_since_ms; /* of several masters, for so long this one writes; 0: it does not */
@@ -360,15 +360,15 @@ static void watched(void *arg)
     struct volumes *volumes = janitor->worker->master->volumes;
     size_t writable, checked, full;
     uint64_t now = loop_now_ms();
-    uint64_t epoch = volumes_epoch(volumes);
+    uint64_t loss_count = volumes_loss_count(volumes);
     volumes_tally(volumes, &writable, &checked, &full);
-    bool changed = epoch != janitor->epoch || writable != janitor->writable;
+    bool changed = loss_count != janitor->loss_count || writable != janitor->writable;
     bool settled = janitor->settled_at_ms && now >= janitor->settled_at_ms;
     if (changed || settled) {
         janitor->settled_at_ms = changed ? now + SETTLED_MS : 0;
         hear(janitor);
     }
-    janitor->epoch = epoch;
+    janitor->loss_count = loss_count;
     janitor->writable = writable;
     watch_clients(janitor);
     loop_timer_set(janitor->watch, WATCH_MS);

@@ -7,10 +7,10 @@
  * failed, and is begun anew.
  *
  * What must not happen: a reason for a sweep comes while one runs, and is taken for done with it.
- * So the epoch of the volumes is read before the sweep begins, and counts as done only at its end.
- * Nor may it overtake a write: one that judged its copies by the volumes of before, and whose
+ * So the loss_count of the volumes is read before the sweep begins, and counts as done only at its
+ * end. Nor may it overtake a write: one that judged its copies by the volumes of before, and whose
  * record comes to a part of the index that was looked through already, would keep a copy that does
- * not count, without a flag. So what was decided before the epoch was read is waited for
+ * not count, without a flag. So what was decided before the loss_count was read is waited for
  * (flush_loops.h).
  */
 #include "master/repair/sweep.h"
@@ -59,12 +59,12 @@ struct sweep {
                             again */
     bool was_demanded;   /* this sweep */
     size_t wanted;       /* copies that a key should have on volumes that count */
-    uint64_t epoch;      /* of the volumes, when this sweep began */
+    uint64_t loss_count; /* of the volumes, when this sweep began */
     uint64_t list;       /* settled_list(), when this sweep began */
-    uint64_t epoch_done; /* of the last that came to its end */
-    uint64_t again_ms;   /* of loop_now_ms(): none before then; after one that failed */
-    uint64_t pause_ms;   /* the next, where it fails again */
-    struct mark *locked; /* keys to try again */
+    uint64_t loss_count_done; /* of the last that came to its end */
+    uint64_t again_ms;        /* of loop_now_ms(): none before then; after one that failed */
+    uint64_t pause_ms;        /* the next, where it fails again */
+    struct mark *locked;      /* keys to try again */
     size_t locked_count;
     bool retrying;                    /* one of them, between two sweeps */
     _Atomic bool demanded, running;   /* who demands one never sees both false before its end */
@@ -80,7 +80,7 @@ static unsigned needs_repair(void *arg, const struct index_cursor *at)
     size_t kept = 0;
     bool doubt = false;
     atomic_fetch_add(&sweep->looked, 1);
-    if (record_look(&view, at->value, at->value_len))
+    if (record_view_decode(&view, at->value, at->value_len))
         return KEY_WALK_DAMAGED;
     for (size_t i = 0; i < view.place_count; i++) {
         kept += volumes_keeps(sweep->worker->master->volumes, view.places[i]);
@@ -176,7 +176,7 @@ static void swept(void *arg, enum status st)
         sweep->again_ms = loop_now_ms() + sweep->pause_ms;
         sweep->pause_ms = 2 * sweep->pause_ms < AGAIN_MAX_MS ? 2 * sweep->pause_ms : AGAIN_MAX_MS;
     } else {
-        sweep->epoch_done = sweep->epoch;
+        sweep->loss_count_done = sweep->loss_count;
         sweep->pause_ms = AGAIN_MS;
     }
     atomic_store(&sweep->running, false);
@@ -210,13 +210,13 @@ static uint64_t settled_list(struct shards *shards)
     return list;
 }
 
-static void begin(struct sweep *sweep, uint64_t epoch)
+static void begin(struct sweep *sweep, uint64_t loss_count)
 {
     size_t keeping = volumes_keeping(sweep->worker->master->volumes);
     size_t replicas = sweep->worker->master->config->replicas;
     /* With fewer volumes than replicas no key can have them all: nothing to be done about it. */
     sweep->wanted = keeping < replicas ? keeping : replicas;
-    sweep->epoch = epoch;
+    sweep->loss_count = loss_count;
     sweep->list = settled_list(sweep->worker->master->shards);
     sweep->failed = false;
     forget_locked(sweep); /* it comes to them */
@@ -237,28 +237,28 @@ static void report_end(struct sweep *sweep)
     if (sweep->locked || sweep->retrying || list == MOVING || !volumes_await_sweep(master->volumes))
         return;
     if (list == sweep->list)
-        volumes_swept(master->volumes, sweep->epoch_done);
+        volumes_swept(master->volumes, sweep->loss_count_done);
     else
         sweep_demand(sweep);
 }
 
 void sweep_tick(struct sweep *sweep)
 {
-    uint64_t epoch = volumes_epoch(sweep->worker->master->volumes);
+    uint64_t loss_count = volumes_loss_count(sweep->worker->master->volumes);
     if (sweep->stopped || atomic_load(&sweep->running))
         return;
-    if (epoch == sweep->epoch_done && !atomic_load(&sweep->demanded)) {
+    if (loss_count == sweep->loss_count_done && !atomic_load(&sweep->demanded)) {
         report_end(sweep);
         try_locked(sweep);
     } else if (loop_now_ms() >= sweep->again_ms && !sweep->retrying) {
-        begin(sweep, epoch);
+        begin(sweep, loss_count);
     }
 }
 
 /* Nor does one that runs say anything of what that master has placed. */
 void sweep_forget(struct sweep *sweep)
 {
-    sweep->epoch_done = VOLUMES_FIRST_EPOCH;
+    sweep->loss_count_done = VOLUMES_FIRST_LOSS_COUNT;
     sweep->failed = true;
 }
 
@@ -283,7 +283,7 @@ struct sweep *sweep_new(struct worker *worker)
     sweep->pause_ms = AGAIN_MS;
     /* Volumes that were lost before the start are lost again after --down-after. Where one is
      * drained or was removed, nobody knows whether the sweep for it came to its end. */
-    sweep->epoch_done = VOLUMES_FIRST_EPOCH;
+    sweep->loss_count_done = VOLUMES_FIRST_LOSS_COUNT;
     if (!key_walk_init(&sweep->walk)) {
         sweep_free(sweep);
         return NULL;

@@ -28,7 +28,7 @@ static void attributes_clear(void *state)
 /* Some clients send a list, others a field for each. */
 static bool wants(const struct s3 *s3, const char *attribute)
 {
-    for (size_t i = 0; i < s3->head->field_count; i++)
+    for (size_t i = 0; i < s3->head->header_count; i++)
         if (!strcasecmp(s3->head->fields[i].name, "x-amz-object-attributes") &&
             strstr(s3->head->fields[i].value, attribute))
             return true;
@@ -37,7 +37,7 @@ static bool wants(const struct s3 *s3, const char *attribute)
 
 static void add_checksum(struct s3 *s3, const struct meta *meta)
 {
-    const struct checksum_value checksum = kept_checksum_of(meta->fields).value;
+    const struct checksum_value checksum = stored_checksum_of(meta->fields).value;
     if (!checksum.base64[0])
         return;
     buf_adds(&s3->xml, "<Checksum>");
@@ -55,18 +55,18 @@ static void add_parts(const struct attributes *attributes)
     struct joined at = joined_of(&attributes->value.meta);
     uint64_t most = attributes->most < LISTED_MAX ? attributes->most : LISTED_MAX;
     uint64_t last = attributes->after;
-    struct kept_checksum kept = kept_checksum_of(attributes->value.meta.fields);
+    struct stored_checksum kept = stored_checksum_of(attributes->value.meta.fields);
     struct checksum_value checksum;
     if (!at.count)
         return;
-    for (uint64_t skipped = 0; skipped < last && kept_checksum_next_part(&kept, &checksum);)
+    for (uint64_t skipped = 0; skipped < last && stored_checksum_next_part(&kept, &checksum);)
         skipped++;
     buf_adds(&s3->xml, "<ObjectParts>");
     while (last - attributes->after < most && joined_seek(&at, last + 1)) {
         buf_adds(&s3->xml, "<Part>");
         s3_xml_number(s3, "PartNumber", ++last);
         s3_xml_number(s3, "Size", at.size);
-        if (kept_checksum_next_part(&kept, &checksum))
+        if (stored_checksum_next_part(&kept, &checksum))
             s3_xml_checksum(s3, &checksum);
         buf_adds(&s3->xml, "</Part>");
     }
@@ -92,7 +92,7 @@ static void found(void *arg, enum status st)
     }
     meta_etag(meta, attributes->value.rec.md5, etag);
     date_format((time_t)(meta->time_ms / 1000), date);
-    http_reply_field(s3->req, "Last-Modified", date);
+    http_reply_header(s3->req, "Last-Modified", date);
     s3_xml_begin(s3, "GetObjectAttributesResponse");
     if (wants(s3, "ETag")) /* here alone without its quotes */
         s3_xml_bytes(s3, "ETag", etag + 1, strlen(etag) - 2, false);
@@ -109,8 +109,8 @@ static void found(void *arg, enum status st)
 
 void s3_get_attributes(struct s3 *s3)
 {
-    const char *after = s3_field(s3, "x-amz-part-number-marker");
-    const char *most = s3_field(s3, "x-amz-max-parts");
+    const char *after = s3_header(s3, "x-amz-part-number-marker");
+    const char *most = s3_header(s3, "x-amz-max-parts");
     struct attributes *attributes = s3_state(s3, sizeof *attributes, attributes_clear);
     if (!attributes)
         return;

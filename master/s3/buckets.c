@@ -35,14 +35,14 @@ enum {
 
 static void change_mark(struct s3 *s3, bool exists, edit_done *done, void *arg)
 {
-    static const struct put_order empty = {.overwrite = false};
-    const struct edit_order order = {.request = http_request_id(s3->req),
-                                     .put = exists ? &empty : NULL,
-                                     .done = done,
-                                     .arg = arg};
+    static const struct put_operation empty = {.overwrite = false};
+    const struct edit_operation order = {.request = http_request_id(s3->req),
+                                         .put = exists ? &empty : NULL,
+                                         .done = done,
+                                         .arg = arg};
     struct key mark;
     names_bucket(&mark, &s3->key);
-    enum status st = anywhere_order(s3->worker, &mark, &order);
+    enum status st = shard_edit_submit(s3->worker, &mark, &order);
     if (st)
         done(arg, st, NULL, NULL);
 }
@@ -199,7 +199,7 @@ void s3_keep_bucket(struct s3 *s3, edit_done *done)
 
 void s3_head_bucket(struct s3 *s3)
 {
-    http_reply_field(s3->req, "x-amz-bucket-region", "us-east-1");
+    http_reply_header(s3->req, "x-amz-bucket-region", "us-east-1");
     s3_answer(s3, 200);
 }
 
@@ -224,7 +224,7 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
         s3_fail(s3, st, why);
         return;
     }
-    http_reply_fieldf(s3->req, "Location", "%.*s", (int)s3->bucket_len - 1, s3->key.bytes);
+    http_reply_headerf(s3->req, "Location", "%.*s", (int)s3->bucket_len - 1, s3->key.bytes);
     s3_answer_change(s3, 200);
 }
 

@@ -44,8 +44,8 @@ void s3_checksum_headers(const struct s3 *s3, const struct checksum_value *value
     char text[CHECKSUM_TEXT];
     if (!value->base64[0])
         return;
-    http_reply_field(s3->req, checksum_header(value->algorithm), checksum_format(value, text));
-    http_reply_field(s3->req, CHECKSUM_HEADERS "type", type_of(value));
+    http_reply_header(s3->req, checksum_header(value->algorithm), checksum_format(value, text));
+    http_reply_header(s3->req, CHECKSUM_HEADERS "type", type_of(value));
 }
 
 void s3_xml_checksum(struct s3 *s3, const struct checksum_value *value)

@@ -10,8 +10,8 @@
  *   stored          the upload's mark is deleted; expiry.c removes the parts
  *   closed
  *
- * The value says of which upload it is (KEPT_JOINED). So a Complete that comes again, after a lost
- * answer or a crash, or while the first one is under way, gets the same answer.
+ * The value says of which upload it is (STORED_MULTIPART). So a Complete that comes again, after a
+ * lost answer or a crash, or while the first one is under way, gets the same answer.
  */
 #include <stdio.h>
 #include <string.h>
@@ -60,7 +60,7 @@ struct complete {
     struct buf parts;  /* of struct part, as the client names them */
     struct part named; /* the one that he is naming */
     bool disordered;
-    char joined[META_ETAG + UPLOAD_ID]; /* how the value's KEPT_JOINED begins */
+    char joined[META_ETAG + UPLOAD_ID]; /* how the value's STORED_MULTIPART begins */
     struct stored upload;
     struct checksum_request request; /* with the upload's algorithm and type once it is found */
     bool type_is_open;               /* the client's checksum may be of either type */
@@ -78,7 +78,7 @@ struct complete {
     size_t next;                 /* of the parts, to be read */
     enum reader_failure failure; /* of the part that was read last */
     struct buf kept, fields;
-    struct put_order put;
+    struct put_operation put;
 };
 
 static void complete_clear(void *state)
@@ -113,7 +113,7 @@ static void closed(void *arg, enum status st UNUSED, const char *why UNUSED, con
     const struct complete *complete = arg;
     struct s3 *s3 = complete->s3;
     struct buf url = BUF_INIT;
-    const char *host = s3_field(s3, "Host");
+    const char *host = s3_header(s3, "Host");
     expiry_upload_ended(s3->worker->master->expiry, &complete->upload.key);
     buf_addf(&url, "%s%s%.*s", url_scheme(), host ? host : "", (int)s3->head->path_len,
              s3->head->path);
@@ -140,10 +140,10 @@ static bool has_named_checksum(const struct complete *complete)
 }
 
 /* The parts may be gone by now, so only the checksums that the object has kept are compared. */
-static bool kept_parts_match(const struct complete *complete, struct kept_checksum kept)
+static bool kept_parts_match(const struct complete *complete, struct stored_checksum kept)
 {
     struct checksum_value actual;
-    for (size_t i = 0; i < part_count(complete) && kept_checksum_next_part(&kept, &actual); i++) {
+    for (size_t i = 0; i < part_count(complete) && stored_checksum_next_part(&kept, &actual); i++) {
         const struct checksum_value *named = &part_at(complete, i)->named;
         if (named->algorithm == actual.algorithm && !checksum_matches(named, &actual))
             return false;
@@ -154,7 +154,7 @@ static bool kept_parts_match(const struct complete *complete, struct kept_checks
 /* A repeated request is checked against the object that the first one stored. */
 static void answer_again(struct complete *complete, const struct meta *meta)
 {
-    const struct kept_checksum kept = kept_checksum_of(meta->fields);
+    const struct stored_checksum kept = stored_checksum_of(meta->fields);
     complete->checksum = kept.value;
     if (complete->has_size && complete->size != meta->size)
         s3_refuse(complete->s3, S3_InvalidRequest, WRONG_SIZE);
@@ -176,7 +176,7 @@ static bool was_completed(struct complete *complete)
     struct stored value = {.key = s3->key};
     size_t len = 0;
     enum status st = stored_read(s3->worker->master, &value);
-    const char *joined = st ? NULL : kept_fields_find(value.meta.fields, KEPT_JOINED, &len);
+    const char *joined = st ? NULL : stored_headers_find(value.meta.fields, STORED_MULTIPART, &len);
     bool same = joined && !strncmp(joined, complete->joined, strlen(complete->joined));
     if (same)
         answer_again(complete, &value.meta);
@@ -229,7 +229,7 @@ static enum status read_part(struct complete *complete, size_t i)
     enum status st = *record ? record_decode(&complete->part.rec, record, strlen(record), NULL, 0)
                              : stored_read(complete->s3->worker->master, &complete->part);
     complete->part.meta.size = part->size;
-    if (st && st != ST_UNKNOWN)
+    if (st && st != ST_OUTCOME_UNKNOWN)
         return st == ST_NOT_FOUND ? ST_CONFLICT : st;
     return strcmp(complete->part.rec.md5, part->md5) ? ST_CONFLICT : ST_OK;
 }
@@ -290,7 +290,7 @@ static void locate(void *arg)
 static void add_joined(struct complete *complete)
 {
     struct buf *lines = &complete->fields;
-    buf_addf(lines, KEPT_JOINED ": %s", complete->joined);
+    buf_addf(lines, STORED_MULTIPART ": %s", complete->joined);
     size_t without_sizes = lines->len, first = 0;
     for (size_t i = 1; i <= part_count(complete); i++) {
         uint64_t size = part_at(complete, first)->size;
@@ -301,8 +301,8 @@ static void add_joined(struct complete *complete)
     }
     /* If space is short, the checksum has priority over the sizes. */
     size_t checksum_line =
-        complete->checksum.algorithm ? sizeof KEPT_CHECKSUM ": CRC64NVME " + CHECKSUM_TEXT : 0;
-    if (lines->len + checksum_line >= KEPT_FIELDS_MAX)
+        complete->checksum.algorithm ? sizeof STORED_CHECKSUM ": CRC64NVME " + CHECKSUM_TEXT : 0;
+    if (lines->len + checksum_line >= STORED_HEADERS_MAX)
         buf_truncate(lines, without_sizes);
     buf_addc(lines, '\n');
 }
@@ -310,23 +310,23 @@ static void add_joined(struct complete *complete)
 static void add_checksum(struct complete *complete)
 {
     struct buf parts = BUF_INIT;
-    for (size_t i = 0; i < complete->checksum.parts && parts.len < KEPT_FIELDS_MAX; i++)
+    for (size_t i = 0; i < complete->checksum.parts && parts.len < STORED_HEADERS_MAX; i++)
         buf_addf(&parts, " %s", part_at(complete, i)->actual.base64);
-    kept_checksum_add(&complete->fields, &complete->checksum, buf_ok(&parts) ? parts.data : NULL);
+    stored_checksum_add(&complete->fields, &complete->checksum, buf_ok(&parts) ? parts.data : NULL);
     buf_free(&parts);
 }
 
 static void note_checksum(void *arg, struct buf *lines)
 {
     const struct complete *complete = arg;
-    kept_checksum_add_to_index(lines, &complete->checksum);
+    stored_checksum_add_to_index(lines, &complete->checksum);
 }
 
 static void located(void *arg)
 {
     struct complete *complete = arg;
     struct s3 *s3 = complete->s3;
-    struct put_order *put = &complete->put;
+    struct put_operation *put = &complete->put;
     struct reader_spec spec = {.worker = s3->worker,
                                .request = http_request_id(s3->req),
                                .next = next_part,
@@ -338,7 +338,7 @@ static void located(void *arg)
     }
     for (size_t i = 0; i < part_count(complete); i++)
         spec.length += part_at(complete, i)->size;
-    enum status st = duplicate_fields(put, &complete->upload, NULL, &complete->kept);
+    enum status st = copy_object_headers(put, &complete->upload, NULL, &complete->kept);
     buf_adds(&complete->fields, put->fields);
     add_joined(complete);
     add_checksum(complete);
@@ -419,7 +419,7 @@ static void part_found(void *arg, size_t i, const struct stored *found)
 {
     struct complete *complete = arg;
     struct part *part = part_at(complete, i);
-    const struct checksum_value checksum = kept_checksum_of(found->meta.fields).value;
+    const struct checksum_value checksum = stored_checksum_of(found->meta.fields).value;
     part->exists = part->md5[0] && !strcmp(part->md5, found->rec.md5) &&
                    (!part->has_size || part->size == found->meta.size);
     part->size = found->meta.size;
@@ -469,7 +469,7 @@ static enum checksum_algorithm algorithm_of_parts(const struct complete *complet
  * CreateMultipartUpload have said. Returns NULL, or why they do not fit together. */
 static const char *choose_checksum(struct complete *complete)
 {
-    const struct kept_checksum upload = kept_checksum_of(complete->upload.meta.fields);
+    const struct stored_checksum upload = stored_checksum_of(complete->upload.meta.fields);
     struct checksum_request *request = &complete->request;
     struct checksum_value *named = &request->value;
     if (named->algorithm && upload.value.algorithm && named->algorithm != upload.value.algorithm)
@@ -618,7 +618,7 @@ void s3_complete_upload(struct s3 *s3)
         .kept = true,
         .element = element,
         .read = document_read};
-    const char *size = s3_field(s3, "x-amz-mp-object-size");
+    const char *size = s3_header(s3, "x-amz-mp-object-size");
     struct complete *complete = s3_state(s3, sizeof *complete, complete_clear);
     if (!complete)
         return;

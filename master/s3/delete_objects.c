@@ -25,7 +25,7 @@ void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSE
 
 static void object_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
 {
-    if (!st || (st == ST_NOT_FOUND && !s3_field(s3, "If-Match")))
+    if (!st || (st == ST_NOT_FOUND && !s3_header(s3, "If-Match")))
         s3_answer_change(s3, 204);
     else
         s3_fail_writing(s3, st, st == ST_NOT_FOUND ? NULL : why);

@@ -17,7 +17,7 @@
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
-/* door_open() refuses every versionId except "null". */
+/* endpoint_open() refuses every versionId except "null". */
 #define VERSION "versionId "
 /* "metadata" (MinIO) and "allow-unordered" (Ceph) permit responses that are not required. */
 #define LISTING                                                                                    \
@@ -113,9 +113,9 @@ static const struct s3_operation *choose(const struct s3 *s3, const char **selec
             (op->selector && !s3_has(s3, op->selector)))
             continue;
         *selector = op->selector;
-        if (op->start == s3_put_object && s3_field(s3, "x-amz-copy-source"))
+        if (op->start == s3_put_object && s3_header(s3, "x-amz-copy-source"))
             return &copy_object;
-        return op->needs & AT_PART && s3_field(s3, "x-amz-copy-source") ? &copy_part : op;
+        return op->needs & AT_PART && s3_header(s3, "x-amz-copy-source") ? &copy_part : op;
     }
     return NULL;
 }
@@ -137,9 +137,9 @@ static bool could_select_operation(const struct parameter *parameter)
 /* Returns whether a browser is following a link, as opposed to running an S3 SDK. */
 static bool is_from_link(const struct s3 *s3)
 {
-    const char *agent = s3_field(s3, "User-Agent");
+    const char *agent = s3_header(s3, "User-Agent");
     return agent && !strncmp(agent, "Mozilla/", strlen("Mozilla/")) &&
-           !s3_field(s3, "x-amz-user-agent") && !s3_field(s3, "Authorization") &&
+           !s3_header(s3, "x-amz-user-agent") && !s3_header(s3, "Authorization") &&
            !s3_has(s3, "X-Amz-Signature") && !s3_has(s3, "Signature");
 }
 
@@ -157,7 +157,7 @@ static bool accepts_parameter(const struct s3 *s3, const char *selector,
            (!could_select_operation(parameter) || is_from_link(s3));
 }
 
-static bool accepts_header(const struct s3 *s3, const struct http_field *header)
+static bool accepts_header(const struct s3 *s3, const struct http_header *header)
 {
     bool matters = allow_is_amz(header->name, strlen(header->name));
     size_t count = s3_reads(s3) ? 0 : sizeof restricting_headers / sizeof restricting_headers[0];
@@ -170,7 +170,7 @@ static bool accepts_header(const struct s3 *s3, const struct http_field *header)
 /* A copy would discard its body. An empty body in aws-chunked framing has a length too. */
 static bool is_copy_with_body(const struct s3 *s3)
 {
-    const char *decoded = s3_field(s3, "x-amz-decoded-content-length");
+    const char *decoded = s3_header(s3, "x-amz-decoded-content-length");
     return (s3->operation == &copy_object || s3->operation == &copy_part) &&
            (decoded ? strcmp(decoded, "0") != 0 : http_request_body_length(s3->req) > 0);
 }
@@ -226,7 +226,7 @@ bool s3_dispatch(struct s3 *s3)
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         if (!accepts_parameter(s3, selector, &parameter))
             return refuse_name(s3, "query parameter", parameter.name, parameter.name_len);
-    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++)
+    for (const struct http_header *at = head->fields; at < head->fields + head->header_count; at++)
         if (!accepts_header(s3, at))
             return refuse_name(s3, "header", at->name, strlen(at->name));
     const char *ambiguous = s3_reads(s3) ? NULL : allow_find_ambiguous(head);

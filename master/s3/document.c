@@ -109,7 +109,7 @@ static void has_doctype(void *arg, const char *name UNUSED, const char *system U
 /* Returns ST_DIGEST if the request has a Content-MD5 header that does not match the body. */
 static enum status check_md5(struct document *doc)
 {
-    const char *header = s3_field(doc->s3, "Content-MD5");
+    const char *header = s3_header(doc->s3, "Content-MD5");
     unsigned char digest[MD5_SIZE];
     char actual[MD5_HEX + 1], expected[MD5_HEX + 1];
     if (!header)

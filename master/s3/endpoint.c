@@ -1,11 +1,9 @@
 /*
  * From a request of S3 to its operation:
- *   door_open      bucket and key are read, the signature is checked, the operation is chosen, and
- *                  the account has the right to it
- *   door_passed    of several masters this one is up to date, or writes and has the key; else
- *                  see forward.c
- *   door_entered   the bucket exists
- *   door_ready     … and the value, where that is needed
+ *   endpoint_open      bucket and key are read, the signature is checked, the operation is chosen,
+ * and the account has the right to it endpoint_passed    of several masters this one is up to date,
+ * or writes and has the key; else see forward.c endpoint_entered   the bucket exists endpoint_ready
+ * … and the value, where that is needed
  */
 #include "master/s3/endpoint.h"
 
@@ -45,7 +43,7 @@ static bool is_allowed(const struct s3 *s3)
     return !s3->bucket_len || account_sees(s3->signer.account, s3->key.bytes, s3->bucket_len);
 }
 
-static void door_ready(void *arg, enum status st)
+static void endpoint_ready(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (st)
@@ -54,32 +52,32 @@ static void door_ready(void *arg, enum status st)
         s3->operation->start(s3);
 }
 
-static void door_entered(struct s3 *s3, enum status st)
+static void endpoint_entered(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
     else if (!st && s3->operation->needs & VALUE)
-        stored_check(s3->worker, &s3->key, door_ready, s3);
+        stored_check(s3->worker, &s3->key, endpoint_ready, s3);
     else
-        door_ready(s3, st);
+        endpoint_ready(s3, st);
 }
 
-static void door_trusted(void *arg, enum status st)
+static void endpoint_trusted(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (st || s3->operation->needs & NO_BUCKET)
-        door_entered(s3, st);
+        endpoint_entered(s3, st);
     else
-        s3_find_bucket(s3, &s3->key, !s3_reads(s3), door_entered);
+        s3_find_bucket(s3, &s3->key, !s3_reads(s3), endpoint_entered);
 }
 
-static void door_passed(void *arg, enum status st)
+static void endpoint_passed(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (st)
-        door_entered(s3, st);
+        endpoint_entered(s3, st);
     else
-        shards_await_trust(s3->worker, door_trusted, s3);
+        shards_await_trust(s3->worker, endpoint_trusted, s3);
 }
 
 /* 0: it runs at this one. */
@@ -102,12 +100,12 @@ static void pass_gate(struct s3 *s3)
     } else if (cluster && cluster_why_void(cluster)) {
         s3_fail(s3, ST_LAGGING, cluster_why_void(cluster));
     } else if (!cluster || !s3_reads(s3) || master->config->stale_reads) {
-        door_passed(s3, ST_OK);
+        endpoint_passed(s3, ST_OK);
     } else if (cluster_is_attaching(cluster)) {
         s3_fail(s3, ST_LAGGING, NULL);
     } else {
-        s3->wait =
-            (struct read_index_wait){.loop = s3->worker->loop, .through = door_passed, .arg = s3};
+        s3->wait = (struct read_index_wait){
+            .loop = s3->worker->loop, .through = endpoint_passed, .arg = s3};
         read_index_pass(cluster, &s3->wait, 0);
     }
 }
@@ -146,7 +144,7 @@ static bool merge_query_headers(struct s3 *s3)
 static void warn_of_encryption(const struct s3 *s3)
 {
     static atomic_flag warned = ATOMIC_FLAG_INIT;
-    const char *algorithm = s3_reads(s3) ? NULL : s3_field(s3, "x-amz-server-side-encryption");
+    const char *algorithm = s3_reads(s3) ? NULL : s3_header(s3, "x-amz-server-side-encryption");
     if (algorithm && *algorithm && !atomic_flag_test_and_set(&warned))
         log_event(LOG_WARN, "s3",
                   "request=%s warning=\"A client asked for server-side encryption (AES256), but "
@@ -155,7 +153,7 @@ static void warn_of_encryption(const struct s3 *s3)
                   http_request_id(s3->req));
 }
 
-static void door_open(struct s3 *s3)
+static void endpoint_open(struct s3 *s3)
 {
     char version[8];
     if (!s3->hops) /* else the first master has seen to the host, and to the connection */
@@ -186,7 +184,7 @@ void s3_handle(struct http_request *req, void *arg)
     struct worker *worker = arg;
     struct s3 *s3 = cors_answer(worker->master->config, req) ? NULL : s3_new(worker, req);
     if (s3)
-        door_open(s3);
+        endpoint_open(s3);
 }
 
 static bool names_object(const struct worker *worker, const struct http_head *head)
@@ -215,6 +213,6 @@ bool s3_handle_forwarded(struct http_request *req, struct worker *worker)
         return false;
     struct s3 *s3 = s3_new(worker, req);
     if (s3 && s3_unwrap(s3))
-        door_open(s3);
+        endpoint_open(s3);
     return true;
 }

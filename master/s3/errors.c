@@ -25,7 +25,7 @@ enum s3_error s3_error_of(enum status st)
         [ST_CONDITION] = S3_PreconditionFailed,
         [ST_TOO_LARGE] = S3_EntityTooLarge,
         [ST_URI_TOO_LONG] = S3_KeyTooLongError,
-        [ST_FIELDS_TOO_LARGE] = S3_MetadataTooLarge,
+        [ST_METADATA_TOO_LARGE] = S3_MetadataTooLarge,
         [ST_RANGE] = S3_InvalidRange,
         [ST_NOT_IMPLEMENTED] = S3_NotImplemented,
         [ST_CONFLICT] = S3_SlowDown, /* no client tries again after a 409 */
@@ -42,7 +42,7 @@ enum s3_error s3_error_of(enum status st)
 
 const char *s3_why(enum status st)
 {
-    if (st == ST_NOT_FOUND || st == ST_FIELDS_TOO_LARGE || st == ST_LENGTH_REQUIRED)
+    if (st == ST_NOT_FOUND || st == ST_METADATA_TOO_LARGE || st == ST_LENGTH_REQUIRED)
         return s3_errors[s3_error_of(st)].text;
     if (st == ST_UNSIGNED)
         return "The request is not signed, and anonymous clients are not allowed to do this. Give "

@@ -169,7 +169,7 @@ static void tick(void *arg)
     if (expiry->page.here)
         expiry->due_ms = loop_now_ms() + (life < ROUND_MS ? life : ROUND_MS);
     if (expiry->page.here || !take_ended(expiry))
-        begin_scan(&expiry->page, KEY_OWN, NAMES_PARTS);
+        begin_scan(&expiry->page, KEY_INTERNAL, NAMES_PARTS);
     read_on(expiry, ST_OK);
 }
 

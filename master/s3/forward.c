@@ -98,7 +98,7 @@ static size_t body_wanted(void *arg, char *to, size_t max)
 static bool answer_came(void *arg, const char *data, size_t len)
 {
     struct forward *forward = arg;
-    if (!http_call_field(forward->call, "Content-Length"))
+    if (!http_call_header(forward->call, "Content-Length"))
         s3_may_take_long(forward->s3);
     buf_add(&forward->answer, data, len);
     return buf_ok(&forward->answer) && forward->answer.len < ANSWER_MAX;
@@ -108,17 +108,17 @@ static void pass_field(void *req, const char *name, const char *value)
 {
     if (!strcasecmp(name, "ETag") || !strcasecmp(name, "Location") ||
         !strncasecmp(name, "x-amz-checksum-", strlen("x-amz-checksum-")))
-        http_reply_field(req, name, value);
+        http_reply_header(req, name, value);
 }
 
 static void give_up(struct forward *forward, const char *what)
 {
-    char why[VERDICT_TEXT];
+    char why[HEALTH_TEXT];
     if (forward->shard)
         (void)snprintf(why, sizeof why, "shard %u (%s) %s", forward->shard, forward->writer, what);
     else
         (void)snprintf(why, sizeof why, "the master that writes, %s, %s", forward->writer, what);
-    s3_fail(forward->s3, ST_NOT_WRITER, why);
+    s3_fail(forward->s3, ST_NOT_LEADER, why);
 }
 
 static void answered(void *arg, struct http_call *call, enum status st)
@@ -128,7 +128,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
     const char *text = buf_text(&forward->answer);
     forward->call = NULL;
     loop_timer_clear(forward->watch);
-    if (st || !http_call_field(call, "x-amz-request-id")) {
+    if (st || !http_call_header(call, "x-amz-request-id")) {
         give_up(forward, st || forward->shard || http_call_status(call) >= 500
                              ? "has not answered; try again"
                              : "does not take the request: does it run with --s3?");
@@ -141,7 +141,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
     buf_add(&s3->xml, text, id ? (size_t)(id - text) : strlen(text));
     if (id)
         buf_addf(&s3->xml, "<RequestId>%s</RequestId></Error>", http_request_id(s3->req));
-    http_call_each_field(call, pass_field, s3->req);
+    http_call_each_header(call, pass_field, s3->req);
     s3_answer(s3, http_call_status(call));
 }
 
@@ -152,7 +152,7 @@ static bool is_lost(const struct forward *forward)
     char now[SHARD_ADDRESS];
     if (!forward->shard)
         return cluster_may_write(master->cluster) ||
-               (cluster_writer(master->cluster, now) && strcmp(now, forward->writer) != 0);
+               (cluster_leader(master->cluster, now) && strcmp(now, forward->writer) != 0);
     bool up = shards_address(master->shards, forward->shard, now);
     return now[0] && (!up || strcmp(now, forward->writer) != 0);
 }
@@ -176,7 +176,7 @@ static struct http_call *call_writer(struct forward *forward)
     struct buf url = BUF_INIT, lines = BUF_INIT;
     buf_addf(&url, "%s%s" S3_FORWARDED "%.*s?%.*s", url_scheme(), forward->writer,
              (int)head->path_len, head->path, (int)head->query_len, head->query);
-    for (size_t i = 0; i < head->field_count; i++)
+    for (size_t i = 0; i < head->header_count; i++)
         buf_addf(&lines, "%s" WRAP "%s: %s", i ? "\r\n" : "", head->fields[i].name,
                  head->fields[i].value);
     if (s3->hops || shards_active(s3->worker->master->shards))
@@ -205,15 +205,15 @@ static void begin(struct forward *forward, unsigned shard)
     static const struct http_body_sink sink = {body_came, body_ended};
     struct s3 *s3 = forward->s3;
     struct master *master = s3->worker->master;
-    char text[VERDICT_TEXT], why[SHARDS_WHY];
+    char text[HEALTH_TEXT], why[SHARDS_WHY];
     forward->shard = shard;
-    if (s3->hops >= FOREIGN_HOPS) {
+    if (s3->hops >= SHARD_RPC_HOPS) {
         s3_fail(s3, ST_SHARD, NULL);
     } else if (shard && !shards_address(master->shards, shard, forward->writer)) {
         s3_fail(s3, ST_SHARD, shards_why(master->shards, shard, why));
     } else if (!shard && ((s3->unwrapped && !s3->hops) ||
-                          !cluster_writer(master->cluster, forward->writer))) {
-        s3_fail(s3, ST_NOT_WRITER, verdict_why(master, ST_NOT_WRITER, text));
+                          !cluster_leader(master->cluster, forward->writer))) {
+        s3_fail(s3, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
     } else if (!(forward->watch = loop_timer_new(s3->worker->loop, watched, forward)) ||
                !(forward->call = call_writer(forward))) {
         s3_fail(s3, ST_NO_MEMORY, NULL);
@@ -271,14 +271,14 @@ bool s3_is_wrapped(const struct worker *worker, const struct http_request *req)
     if ((!in_group && !shards_active(master->shards)) ||
         strncmp(head->path, S3_FORWARDED "/", strlen(S3_FORWARDED "/")) != 0)
         return false;
-    if (!http_head_field(head, HOPS))
+    if (!http_head_header(head, HOPS))
         return in_group;
     return !master->credentials || (secret_is_set() && !secret_refusal(head, TICKET_FOR_MASTER));
 }
 
 bool s3_unwrap(struct s3 *s3)
 {
-    const char *hops = s3_field(s3, HOPS), *bucket = s3_field(s3, BUCKET);
+    const char *hops = s3_header(s3, HOPS), *bucket = s3_header(s3, BUCKET);
     if (hops && bucket && *bucket) {
         s3->hops = (unsigned)strtoul(hops, NULL, 10);
         (void)snprintf(s3->host_bucket, sizeof s3->host_bucket, "%s", bucket + 1);
@@ -291,12 +291,12 @@ bool s3_unwrap(struct s3 *s3)
     *head = *s3->head;
     head->path += strlen(S3_FORWARDED);
     head->path_len -= strlen(S3_FORWARDED);
-    head->field_count = 0;
-    for (size_t i = 0; i < s3->head->field_count; i++) {
-        const struct http_field *field = &s3->head->fields[i];
+    head->header_count = 0;
+    for (size_t i = 0; i < s3->head->header_count; i++) {
+        const struct http_header *field = &s3->head->fields[i];
         if (!strncmp(field->name, WRAP, strlen(WRAP)))
-            head->fields[head->field_count++] =
-                (struct http_field){field->name + strlen(WRAP), field->value};
+            head->fields[head->header_count++] =
+                (struct http_header){field->name + strlen(WRAP), field->value};
     }
     s3->head = s3->sent = s3->unwrapped = head;
     return true;

@@ -67,26 +67,26 @@ static bool is_overridden(const struct s3 *s3, const char *field)
 static void describe(void *arg, const struct stored *value, char *lines, int status)
 {
     const struct s3 *s3 = arg;
-    const char *mode = s3_field(s3, "x-amz-checksum-mode");
+    const char *mode = s3_header(s3, "x-amz-checksum-mode");
     bool checksum = status == 200 && mode && !strcasecmp(mode, "ENABLED");
     uint64_t parts = s3->state ? joined_of(&value->meta).count : 0;
     if (parts)
-        http_reply_fieldf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
+        http_reply_headerf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
     if (checksum) {
-        const struct kept_checksum kept = kept_checksum_of(lines);
+        const struct stored_checksum kept = stored_checksum_of(lines);
         s3_checksum_headers(s3, &kept.value);
     }
-    for (const char *name, *text; kept_fields_next(&lines, &name, &text);) {
-        if (!kept_fields_is_internal(name) && !kept_checksum_is_line(name) &&
+    for (const char *name, *text; stored_headers_next(&lines, &name, &text);) {
+        if (!stored_headers_is_internal(name) && !stored_checksum_is_line(name) &&
             !is_overridden(s3, name))
-            http_reply_field(s3->req, name, text);
-        if (kept_fields_is_users(name))
+            http_reply_header(s3->req, name, text);
+        if (stored_headers_is_user_metadata(name))
             cors_expose(s3->worker->master->config, s3->req, name);
     }
     for (size_t i = 0; s3->head->query_len && i < OVERRIDES; i++) {
         struct buf text = BUF_INIT;
         if (s3_text(s3, overrides[i].parameter, &text) && text.len)
-            http_reply_field(s3->req, overrides[i].field, text.data);
+            http_reply_header(s3->req, overrides[i].field, text.data);
         buf_free(&text);
     }
 }
@@ -130,7 +130,8 @@ static bool has_invalid_override(const struct s3 *s3)
 
 void s3_get_object(struct s3 *s3)
 {
-    static const struct relay_door door = {.narrow = narrow, .describe = describe, .over = over};
+    static const struct relay_endpoint door = {
+        .narrow = narrow, .describe = describe, .over = over};
     if (has_unsigned_override(s3)) {
         s3_refuse(s3, S3_InvalidRequest,
                   "Only a signed request can override response headers. Remove the response- "
@@ -149,7 +150,7 @@ void s3_get_object(struct s3 *s3)
         if (!part)
             return;
         if (!input_number(s3->req, "partNumber", &part->number) || !part->number ||
-            s3_field(s3, "Range")) {
+            s3_header(s3, "Range")) {
             s3_refuse(s3, S3_InvalidArgument, "partNumber must be 1 to 10000, and without a Range");
             return;
         }

@@ -20,7 +20,7 @@ static size_t name_length(const char *host)
 void s3_bucket_of_host(const char *domain, const struct http_head *head,
                        char bucket[KEY_BUCKET_MAX + 1])
 {
-    const char *host = domain ? http_head_field(head, "Host") : NULL;
+    const char *host = domain ? http_head_header(head, "Host") : NULL;
     bucket[0] = 0;
     if (!host)
         return;
@@ -36,7 +36,7 @@ void s3_bucket_of_host(const char *domain, const struct http_head *head,
 bool s3_host_may_name_bucket(const struct s3 *s3)
 {
     const char *domain = s3->worker->master->config->s3_domain;
-    const char *host = s3_field(s3, "Host");
+    const char *host = s3_header(s3, "Host");
     size_t len = name_length(host);
     if (!len || s3->host_bucket[0] ||
         (domain && strlen(domain) == len && !strncasecmp(host, domain, len)))
@@ -71,9 +71,9 @@ static bool has_object_header(const struct http_head *head)
     static const char always[] = "x-amz-meta-* x-amz-copy-source x-amz-sdk-checksum-algorithm "
                                  "Content-Disposition Content-Language Expires ";
     static const char without_body[] = "x-amz-checksum-crc* x-amz-checksum-sha* Content-Encoding ";
-    const char *type = http_head_field(head, "Content-Type");
+    const char *type = http_head_header(head, "Content-Type");
     bool empty = !http_head_has_body(head);
-    for (const struct http_field *at = head->fields; at < head->fields + head->field_count; at++)
+    for (const struct http_header *at = head->fields; at < head->fields + head->header_count; at++)
         if (allow_list_has_header(always, at) || (empty && allow_list_has_header(without_body, at)))
             return true;
     return empty && type && !is_default_type(type);
@@ -81,7 +81,7 @@ static bool has_object_header(const struct http_head *head)
 
 bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket)
 {
-    const char *host = s3_field(s3, "Host");
+    const char *host = s3_header(s3, "Host");
     if (!s3_host_may_name_bucket(s3) || http_head_has_body(s3->head) || !strchr(s3->key.bytes, '.'))
         return false;
     int len = (int)strcspn(host, ".");

@@ -8,9 +8,13 @@
 #include "common/base/durable.h"
 #include "common/base/loop.h"
 
-enum { TIME_DIGITS = 12, OBJECT_MAX = 1 + KEY_BUCKET_MAX + 1 + KEY_MAX, KIND = sizeof KEY_OWN - 1 };
+enum {
+    TIME_DIGITS = 12,
+    OBJECT_MAX = 1 + KEY_BUCKET_MAX + 1 + KEY_MAX,
+    KIND = sizeof KEY_INTERNAL - 1
+};
 
-_Static_assert(KIND + 1 + OBJECT_MAX + UPLOAD_TAIL + PART_TAIL <= KEY_ROOM, "a part has a key");
+_Static_assert(KIND + 1 + OBJECT_MAX + UPLOAD_TAIL + PART_TAIL <= KEY_CAPACITY, "a part has a key");
 
 void names_bucket(struct key *to, const struct key *of)
 {

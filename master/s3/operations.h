@@ -44,7 +44,7 @@ void s3_upload_part(struct s3 *s3);
 /* Stores `put`, or deletes the key where that is NULL; a client's key under the request's
  * conditions and --overwrite. Calls `done` once; with an error perhaps before it returns. ST_SHARD,
  * where `put` has a source: see s3_follow(). */
-void s3_edit(struct s3 *s3, const struct key *key, struct put_order *put, edit_done *done,
+void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, edit_done *done,
              void *arg);
 /* s3_fail() for that: an If-Match where there is no value is a missing key. */
 void s3_fail_writing(struct s3 *s3, enum status st, const char *why);

@@ -11,7 +11,7 @@ struct joined joined_of(const struct meta *meta)
 {
     size_t len;
     char *end;
-    const char *text = kept_fields_find(meta->fields, KEPT_JOINED, &len);
+    const char *text = stored_headers_find(meta->fields, STORED_MULTIPART, &len);
     const char *dash = text ? memchr(text, '-', len) : NULL;
     if (!dash)
         return (struct joined){.runs = ""};

@@ -1,5 +1,5 @@
 /*
- * Where the parts of a joined value lie. Their sizes end its KEPT_JOINED, as runs: " 3x5242880
+ * Where the parts of a joined value lie. Their sizes end its STORED_MULTIPART, as runs: " 3x5242880
  * 1x17". They are left out where so many differ that there is no room.
  */
 #ifndef LARDER_MASTER_S3_PART_SIZES_H

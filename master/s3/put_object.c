@@ -38,7 +38,7 @@ struct writing {
     struct s3 *s3;
     enum { OBJECT, PART, UPLOAD } kind;
     struct key key; /* that is written */
-    struct put_order put;
+    struct put_operation put;
     struct buf fields;
     bool copies;
     struct stored original;
@@ -78,9 +78,10 @@ static void answer(const struct writing *writing, const char *md5)
         s3_xml(s3, "Key", s3->key.bytes + s3->bucket_len);
         s3_xml(s3, "UploadId", writing->key.bytes + writing->key.len - UPLOAD_ID);
         if (algorithm) {
-            http_reply_field(s3->req, CHECKSUM_HEADERS "algorithm", checksum_name(algorithm));
-            http_reply_field(s3->req, CHECKSUM_HEADERS "type",
-                             checksum_type_name(checksum_type_for(algorithm, writing->named.type)));
+            http_reply_header(s3->req, CHECKSUM_HEADERS "algorithm", checksum_name(algorithm));
+            http_reply_header(
+                s3->req, CHECKSUM_HEADERS "type",
+                checksum_type_name(checksum_type_for(algorithm, writing->named.type)));
         }
     } else if (writing->copies) {
         s3_xml_begin(s3, writing->kind == PART ? "CopyPartResult" : "CopyObjectResult");
@@ -90,11 +91,11 @@ static void answer(const struct writing *writing, const char *md5)
         if (writing->kind == OBJECT)
             s3_xml_checksum_type(s3, checksum);
     } else {
-        http_reply_fieldf(s3->req, "ETag", "\"%s\"", md5);
+        http_reply_headerf(s3->req, "ETag", "\"%s\"", md5);
         if (writing->kind == OBJECT)
             s3_checksum_headers(s3, checksum);
         else if (checksum->algorithm)
-            http_reply_field(s3->req, checksum_header(checksum->algorithm), checksum->base64);
+            http_reply_header(s3->req, checksum_header(checksum->algorithm), checksum->base64);
     }
     s3_answer_change(s3, 200);
 }
@@ -135,26 +136,26 @@ static void stored(void *arg, enum status st, const char *why, const char *md5)
 
 void s3_fail_writing(struct s3 *s3, enum status st, const char *why)
 {
-    if (st == ST_CONDITION && s3_field(s3, "If-Match") &&
+    if (st == ST_CONDITION && s3_header(s3, "If-Match") &&
         stored_exists(s3->worker, &s3->key) == ST_NOT_FOUND)
         st = ST_NOT_FOUND;
     s3_fail(s3, st, why);
 }
 
-void s3_edit(struct s3 *s3, const struct key *key, struct put_order *put, edit_done *done,
+void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, edit_done *done,
              void *arg)
 {
-    struct edit_order order = {
+    struct edit_operation order = {
         .request = http_request_id(s3->req), .put = put, .done = done, .arg = arg};
-    if (!key_is_own(key->bytes, key->len)) {
-        order.match = s3_quoted(s3_field(s3, "If-Match"), s3->match);
-        order.none_match = s3_quoted(s3_field(s3, "If-None-Match"), s3->none_match);
-        order.unmodified = s3_field(s3, "If-Unmodified-Since");
+    if (!key_is_internal(key->bytes, key->len)) {
+        order.match = s3_quoted(s3_header(s3, "If-Match"), s3->match);
+        order.none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match);
+        order.unmodified = s3_header(s3, "If-Unmodified-Since");
         if (put)
             put->overwrite = s3->worker->master->config->s3_overwrite;
     }
-    enum status st = put && put->source ? edit_order(s3->worker, key, &put_flow, &order)
-                                        : anywhere_order(s3->worker, key, &order);
+    enum status st = put && put->source ? edit_submit(s3->worker, key, &put_flow, &order)
+                                        : shard_edit_submit(s3->worker, key, &order);
     if (st)
         done(arg, st, NULL, "");
 }
@@ -181,7 +182,7 @@ static enum status add_encodings(struct buf *lines, const char *list)
         at += before + len;
     }
     enum status st =
-        buf_ok(&kept) ? kept_fields_add(lines, "Content-Encoding", kept.data) : ST_NO_MEMORY;
+        buf_ok(&kept) ? stored_headers_add(lines, "Content-Encoding", kept.data) : ST_NO_MEMORY;
     buf_free(&kept);
     return st;
 }
@@ -193,32 +194,32 @@ static enum status take_fields(struct writing *writing)
     struct buf *lines = &writing->fields;
     enum status st = ST_OK;
     size_t users = 0;
-    for (const struct http_field *at = head->fields; at < head->fields + head->field_count && !st;
+    for (const struct http_header *at = head->fields; at < head->fields + head->header_count && !st;
          at++) {
-        if (kept_fields_is_users(at->name))
-            users += strlen(at->name) - strlen(KEPT_USERS) + strlen(at->value);
+        if (stored_headers_is_user_metadata(at->name))
+            users += strlen(at->name) - strlen(STORED_USER_PREFIX) + strlen(at->value);
         if (!strcasecmp(at->name, "Content-Encoding"))
             st = add_encodings(lines, at->value);
-        else if (!kept_fields_is_internal(at->name))
-            st = kept_fields_add(lines, at->name, at->value);
+        else if (!stored_headers_is_internal(at->name))
+            st = stored_headers_add(lines, at->name, at->value);
     }
     size_t len = lines->len;
     if (!st && writing->kind == UPLOAD)
-        st = kept_fields_add(lines, KEPT_JOINED, MD5_OF_NOTHING "-10000 " MD5_OF_NOTHING);
+        st = stored_headers_add(lines, STORED_MULTIPART, MD5_OF_NOTHING "-10000 " MD5_OF_NOTHING);
     buf_truncate(lines, len);
     if (!st && writing->kind == UPLOAD)
-        st = kept_checksum_add_choice(lines, writing->named.value.algorithm, writing->named.type);
-    kept_checksum_add(lines, checksum_of(writing), NULL);
-    writing->put.type = http_head_field(head, "Content-Type");
+        st = stored_checksum_add_choice(lines, writing->named.value.algorithm, writing->named.type);
+    stored_checksum_add(lines, checksum_of(writing), NULL);
+    writing->put.type = http_head_header(head, "Content-Type");
     writing->put.fields = lines->data;
     if (users > USERS_MAX || (writing->put.type && strlen(writing->put.type) > META_TYPE_MAX))
-        return ST_FIELDS_TOO_LARGE;
+        return ST_METADATA_TOO_LARGE;
     return st || buf_ok(lines) ? st : ST_NO_MEMORY;
 }
 
 static enum status take_part_fields(struct writing *writing)
 {
-    kept_checksum_add(&writing->fields, checksum_of(writing), NULL);
+    stored_checksum_add(&writing->fields, checksum_of(writing), NULL);
     writing->put.fields = writing->fields.data;
     return buf_ok(&writing->fields) ? ST_OK : ST_NO_MEMORY;
 }
@@ -226,7 +227,7 @@ static enum status take_part_fields(struct writing *writing)
 static const char *fields_with_trailer(void *arg)
 {
     struct writing *writing = arg;
-    kept_checksum_add(&writing->fields, checksum_of(writing), NULL);
+    stored_checksum_add(&writing->fields, checksum_of(writing), NULL);
     writing->put.fields = writing->fields.data;
     return writing->put.fields;
 }
@@ -234,7 +235,7 @@ static const char *fields_with_trailer(void *arg)
 /* The index keeps the checksum even if the volumes have no space for it. */
 static void note_checksum(void *arg, struct buf *lines)
 {
-    kept_checksum_add_to_index(lines, checksum_of(arg));
+    stored_checksum_add_to_index(lines, checksum_of(arg));
 }
 
 /* --- where the bytes come from --- */
@@ -242,7 +243,7 @@ static void note_checksum(void *arg, struct buf *lines)
 static void take_body(struct writing *writing)
 {
     struct s3 *s3 = writing->s3;
-    const char *md5 = s3_field(s3, "Content-MD5");
+    const char *md5 = s3_header(s3, "Content-MD5");
     if (md5 && md5_parse(md5, writing->put.md5)) {
         s3_refuse(s3, S3_InvalidDigest, NULL);
         return;
@@ -252,7 +253,7 @@ static void take_body(struct writing *writing)
     } else if (s3_open_payload(s3, true)) {
         writing->put.source = payload_source(s3->payload);
         if (checksum_of(writing)->algorithm && !checksum_of(writing)->base64[0])
-            writing->put.last_fields = fields_with_trailer;
+            writing->put.last_headers = fields_with_trailer;
         store(writing, writing->kind == PART ? take_part_fields(writing) : take_fields(writing));
     }
 }
@@ -269,10 +270,11 @@ static bool object_satisfies(const struct stored *of, const struct conditions *c
 static bool conditions_hold(struct s3 *s3, const struct stored *of)
 {
     const struct conditions conditions = {
-        .if_match = s3_quoted(s3_field(s3, "x-amz-copy-source-if-match"), s3->match),
-        .if_none_match = s3_quoted(s3_field(s3, "x-amz-copy-source-if-none-match"), s3->none_match),
-        .if_modified_since = s3_field(s3, "x-amz-copy-source-if-modified-since"),
-        .if_unmodified_since = s3_field(s3, "x-amz-copy-source-if-unmodified-since"),
+        .if_match = s3_quoted(s3_header(s3, "x-amz-copy-source-if-match"), s3->match),
+        .if_none_match =
+            s3_quoted(s3_header(s3, "x-amz-copy-source-if-none-match"), s3->none_match),
+        .if_modified_since = s3_header(s3, "x-amz-copy-source-if-modified-since"),
+        .if_unmodified_since = s3_header(s3, "x-amz-copy-source-if-unmodified-since"),
     };
     return object_satisfies(of, &conditions);
 }
@@ -292,7 +294,7 @@ static enum s3_error read_range(const char *range, struct reader_spec *spec)
 
 static bool directive_is(const struct s3 *s3, const char *word)
 {
-    const char *directive = s3_field(s3, "x-amz-metadata-directive");
+    const char *directive = s3_header(s3, "x-amz-metadata-directive");
     return !strcasecmp(directive && *directive ? directive : "COPY", word);
 }
 
@@ -317,7 +319,7 @@ static void copy(void *arg, enum status st)
     else if (directive_is(s3, "REPLACE"))
         st = take_fields(writing);
     else
-        st = duplicate_fields(&writing->put, of, &writing->checksum, &writing->fields);
+        st = copy_object_headers(&writing->put, of, &writing->checksum, &writing->fields);
     writing->put.original = of;
     writing->range.failure = &writing->failure;
     writing->put.source = reader_new(&writing->range);
@@ -329,7 +331,7 @@ static void copy(void *arg, enum status st)
 static void choose_checksum(struct writing *writing, enum checksum_algorithm inherited)
 {
     const struct stored *of = &writing->original;
-    const struct checksum_value has = kept_checksum_of(of->meta.fields).value;
+    const struct checksum_value has = stored_checksum_of(of->meta.fields).value;
     enum checksum_algorithm named = writing->named.value.algorithm;
     enum checksum_algorithm algorithm = named ? named : inherited;
     s3_may_take_long(writing->s3);
@@ -345,7 +347,7 @@ static void upload_found(void *arg, enum status st)
 {
     struct writing *writing = arg;
     if (s3_is_open(writing->s3, st))
-        choose_checksum(writing, kept_checksum_of(writing->upload.meta.fields).value.algorithm);
+        choose_checksum(writing, stored_checksum_of(writing->upload.meta.fields).value.algorithm);
 }
 
 static void original_found(void *arg, enum status st)
@@ -353,7 +355,7 @@ static void original_found(void *arg, enum status st)
     struct writing *writing = arg;
     struct s3 *s3 = writing->s3;
     const struct stored *of = &writing->original;
-    const char *range = writing->kind == PART ? s3_field(s3, "x-amz-copy-source-range") : NULL;
+    const char *range = writing->kind == PART ? s3_header(s3, "x-amz-copy-source-range") : NULL;
     writing->range = (struct reader_spec){.worker = s3->worker,
                                           .request = http_request_id(s3->req),
                                           .value = of,
@@ -372,7 +374,7 @@ static void original_found(void *arg, enum status st)
     } else if (writing->kind == PART && s3_name_upload(s3, &writing->upload.key)) {
         stored_find(s3->worker, &writing->upload, upload_found, writing);
     } else {
-        choose_checksum(writing, kept_checksum_of(of->meta.fields).value.algorithm);
+        choose_checksum(writing, stored_checksum_of(of->meta.fields).value.algorithm);
     }
 }
 
@@ -419,14 +421,14 @@ static void write_marker(struct writing *writing)
 
 static void begin(struct s3 *s3, unsigned kind, const struct key *key)
 {
-    const char *source = s3_field(s3, "x-amz-copy-source");
+    const char *source = s3_header(s3, "x-amz-copy-source");
     struct writing *writing = s3_state(s3, sizeof *writing, writing_clear);
     if (!writing)
         return;
     writing->kind = kind;
     writing->key = *key;
-    writing->put = (struct put_order){.overwrite = true, .beside = &s3->key};
-    if (kind != UPLOAD) /* A marker is stored by anywhere_order(), which replaces `arg`. */
+    writing->put = (struct put_operation){.overwrite = true, .beside = &s3->key};
+    if (kind != UPLOAD) /* A marker is stored by shard_edit_submit(), which replaces `arg`. */
         writing->put.note = note_checksum;
     if (kind != UPLOAD && !source) {
         take_body(writing);
@@ -476,9 +478,9 @@ static void check_upload_condition(void *arg, enum status st)
     const struct stored *current = &condition->current;
     struct s3 *s3 = condition->s3;
     const struct conditions conditions = {
-        .if_match = s3_quoted(s3_field(s3, "If-Match"), s3->match),
-        .if_none_match = s3_quoted(s3_field(s3, "If-None-Match"), s3->none_match),
-        .if_unmodified_since = s3_field(s3, "If-Unmodified-Since"),
+        .if_match = s3_quoted(s3_header(s3, "If-Match"), s3->match),
+        .if_none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match),
+        .if_unmodified_since = s3_header(s3, "If-Unmodified-Since"),
     };
     if (!st && !object_satisfies(current, &conditions))
         s3_fail(s3, ST_CONDITION, NULL);

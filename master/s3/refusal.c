@@ -69,7 +69,7 @@ static void add_condition(struct s3 *s3)
                                              "x-amz-copy-source-If-Modified-Since"};
     struct buf names = BUF_INIT;
     for (size_t i = 0; i < sizeof conditions / sizeof conditions[0]; i++)
-        if (s3_field(s3, conditions[i]) && !(names.len && s3_reads(s3)))
+        if (s3_header(s3, conditions[i]) && !(names.len && s3_reads(s3)))
             buf_addf(&names, "%s%s", names.len ? ", " : "", conditions[i]);
     if (names.len)
         s3_xml(s3, "Condition", names.data);

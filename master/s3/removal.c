@@ -38,10 +38,10 @@ static enum status begin(struct removal *removal, const char *text, const char *
     if (!item)
         return ST_NO_MEMORY;
     *item = (struct item){removal, text, *match != 0};
-    const struct edit_order order = {
+    const struct edit_operation order = {
         .request = removal->request, .match = *match ? match : NULL, .done = deleted, .arg = item};
     enum status st = key_from_bytes(&key, text, strlen(text));
-    if (st || (st = anywhere_order(removal->worker, &key, &order)))
+    if (st || (st = shard_edit_submit(removal->worker, &key, &order)))
         free(item);
     return st;
 }

@@ -22,7 +22,7 @@ struct s3 *s3_new(struct worker *worker, struct http_request *req)
     s3->worker = worker;
     s3->req = req;
     s3->head = s3->sent = http_request_head(req);
-    http_reply_field(req, "x-amz-request-id", http_request_id(req));
+    http_reply_header(req, "x-amz-request-id", http_request_id(req));
     return s3;
 }
 
@@ -81,15 +81,15 @@ bool s3_reads(const struct s3 *s3)
     return s3->head->method == HTTP_GET || s3->head->method == HTTP_HEAD;
 }
 
-const char *s3_field(const struct s3 *s3, const char *name)
+const char *s3_header(const struct s3 *s3, const char *name)
 {
-    return http_head_field(s3->head, name);
+    return http_head_header(s3->head, name);
 }
 
 bool s3_is_conditional(const struct s3 *s3)
 {
-    return s3_field(s3, "If-Match") || s3_field(s3, "If-None-Match") ||
-           s3_field(s3, "If-Unmodified-Since");
+    return s3_header(s3, "If-Match") || s3_header(s3, "If-None-Match") ||
+           s3_header(s3, "If-Unmodified-Since");
 }
 
 bool s3_has(const struct s3 *s3, const char *name)
@@ -228,7 +228,7 @@ static void send_blank(void *arg)
     struct s3 *s3 = arg;
     const char *text = s3->started ? " " : S3_DECLARATION;
     if (!s3->started) {
-        http_reply_field(s3->req, "Content-Type", "application/xml");
+        http_reply_header(s3->req, "Content-Type", "application/xml");
         http_reply_start(s3->req, 200);
     }
     s3->started = s3->sending = true;
@@ -264,7 +264,7 @@ void s3_answer(struct s3 *s3, int status)
     } else if (xml->len && buf_extend(xml, BEFORE)) {
         memmove(xml->data + BEFORE, xml->data, xml->len - BEFORE);
         memcpy(xml->data, S3_DECLARATION, BEFORE);
-        http_reply_field(s3->req, "Content-Type", "application/xml");
+        http_reply_header(s3->req, "Content-Type", "application/xml");
         http_reply_block(s3->req, status, xml->data, xml->len, text_sent, xml->data);
         *xml = (struct buf)BUF_INIT;
     } else {

@@ -59,7 +59,7 @@ enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path
                            size_t len) MUST_CHECK;
 /* Returns whether the method is GET or HEAD. */
 bool s3_reads(const struct s3 *s3);
-const char *s3_field(const struct s3 *s3, const char *name);
+const char *s3_header(const struct s3 *s3, const char *name);
 /* Returns whether the request has a header that makes a change conditional. */
 bool s3_is_conditional(const struct s3 *s3);
 /* Whether the query has a parameter. Appends its value; false: that is malformed. */

@@ -142,7 +142,7 @@ void s3_put_acl(struct s3 *s3)
 {
     static const struct s3_document document = {
         .root = "AccessControlPolicy", .checksums = true, .element = acl_element, .read = acl_read};
-    const char *canned = s3_field(s3, "x-amz-acl");
+    const char *canned = s3_header(s3, "x-amz-acl");
     struct acl *acl = s3_state(s3, sizeof *acl, NULL);
     if (acl && !canned && http_request_has_body(s3->req)) {
         s3_read_document(s3, &document);

@@ -120,7 +120,7 @@ static void part_found(void *arg, size_t i, const struct stored *part)
     *listed = (struct listed_part){.exists = true,
                                    .size = part->meta.size,
                                    .time_ms = part->meta.time_ms,
-                                   .checksum = kept_checksum_of(part->meta.fields).value};
+                                   .checksum = stored_checksum_of(part->meta.fields).value};
     meta_etag(&part->meta, part->rec.md5, listed->etag);
 }
 
@@ -129,7 +129,7 @@ static void answer_parts(void *arg, enum status st)
     struct parts *parts = arg;
     const struct catalog *page = &parts->page;
     const struct key *upload = &parts->upload.key;
-    const struct kept_checksum choice = kept_checksum_of(parts->upload.meta.fields);
+    const struct stored_checksum choice = stored_checksum_of(parts->upload.meta.fields);
     struct s3 *s3 = parts->s3;
     uint64_t last = parts->after;
     if (st) {

@@ -1,5 +1,5 @@
-/* The path: shards_ask_all → (ask → answered) for each shard that takes no keys → go_on → the same
- * for the others → go_on. */
+/* The path: shards_broadcast → (ask → answered) for each shard that takes no keys → go_on → the
+ * same for the others → go_on. */
 #include "master/shards/broadcast.h"
 
 #include <stdio.h>
@@ -61,7 +61,7 @@ static void ask(struct asking *asking, size_t i)
     if (!map->self || !shards_address(master->shards, map->shards[i].name, address))
         return;
     if (map->shards[i].name == map->self && master->cluster &&
-        cluster_writer(master->cluster, writer))
+        cluster_leader(master->cluster, writer))
         (void)snprintf(address, SHARD_ADDRESS, "%.*s", SHARD_ADDRESS - 1, writer);
     buf_addf(&url, "%s%s%s", url_scheme(), address, asking->path);
     asking->slots[i] = asking;
@@ -102,8 +102,8 @@ static void go_on(struct asking *asking)
     finish(asking, answers);
 }
 
-void shards_ask_all(struct worker *worker, const char *method, const char *path,
-                    unsigned timeout_ms, shards_asked *asked, void *arg)
+void shards_broadcast(struct worker *worker, const char *method, const char *path,
+                      unsigned timeout_ms, shards_asked *asked, void *arg)
 {
     struct asking *asking = malloc(sizeof *asking);
     if (!asking) {

@@ -25,8 +25,8 @@ typedef void shards_asked(void *arg, const struct shard_answers *answers);
 /* Sends a request without a body to the writer of each shard, also of this one; to those that take
  * keys when those that give have answered. So a key that moves may be met twice, but is met.
  * `asked` is called once, perhaps before this returns. `method` must stay. */
-void shards_ask_all(struct worker *worker, const char *method, const char *path,
-                    unsigned timeout_ms, shards_asked *asked, void *arg);
+void shards_broadcast(struct worker *worker, const char *method, const char *path,
+                      unsigned timeout_ms, shards_asked *asked, void *arg);
 
 /* Whether a request is for all of them: there are shards, and it has no ?own. */
 bool shards_are_meant(struct worker *worker, const struct http_request *req) MUST_CHECK;

@@ -35,7 +35,7 @@ static void refresh(const struct shards *shards, struct shard_map *map, bool res
         return;
     index_id(shards->master->index, id);
     if (restored && (map->standing == SHARD_WHOLE || strcmp(id, self->id) != 0))
-        map->standing = SHARD_ASTRAY;
+        map->standing = SHARD_STALE;
     if (!restored && map->standing == SHARD_PLACED)
         map->standing = SHARD_WHOLE;
     memcpy(self->id, id, sizeof id);
@@ -50,7 +50,7 @@ static enum status decide(struct shards *shards, struct map_change *change)
 {
     struct index *index = shards->master->index;
     struct buf before = BUF_INIT, after = BUF_INIT;
-    enum status st = master_may_write(shards->master) ? index_health(index) : ST_NOT_WRITER;
+    enum status st = master_may_write(shards->master) ? index_health(index) : ST_NOT_LEADER;
     change->change.term = index_reading_term(index);
     const struct shard_map *now = shards_hold(shards);
     struct shard_map *map = st || shards->unread ? NULL : shard_map_copy(now, SHARDS_MAX);

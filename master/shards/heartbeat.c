@@ -3,7 +3,8 @@
  * its report, and gets the other's. That is all the talk there is, beside batches.
  *
  * The path: tick → greet → (send → answered → heard) for each address that the shard may have →
- * roll_taken → finish. A master that has no list yet greets the one of --join in the same way.
+ * volume_list_adopted → finish. A master that has no list yet greets the one of --join in the same
+ * way.
  */
 #include <signal.h>
 #include <stdlib.h>
@@ -29,7 +30,7 @@ enum {
 };
 
 struct greeting {
-    struct greeter *greeter;
+    struct heartbeat *greeter;
     unsigned shard; /* 0: whoever is at --join */
     size_t tried;   /* addresses */
     unsigned redirects;
@@ -47,7 +48,7 @@ struct headline {
     uint64_t number, roll, standing, has_sent, has_given, ready;
 };
 
-struct greeter {
+struct heartbeat {
     struct worker *worker;
     struct shards *shards;
     struct loop_timer *timer;
@@ -65,7 +66,7 @@ static void answered(void *arg, struct http_call *call, enum status st);
 
 static void finish(struct greeting *greeting, bool down)
 {
-    struct greeter *greeter = greeting->greeter;
+    struct heartbeat *greeter = greeting->greeter;
     (void)pthread_rwlock_wrlock(&greeter->shards->lock);
     struct peer *peer = shards_peer(greeter->shards, greeting->shard);
     down = down && (!peer || greeting->shard != greeter->shards->map->self);
@@ -94,7 +95,7 @@ static void finish(struct greeting *greeting, bool down)
 
 static void send_to(struct greeting *greeting, const char *address)
 {
-    const struct greeter *greeter = greeting->greeter;
+    const struct heartbeat *greeter = greeting->greeter;
     char url[SHARD_ADDRESS + 32];
     bool joins =
         !greeting->shard && greeter->shards->applies && master_may_write(greeter->worker->master);
@@ -144,7 +145,7 @@ static void failed(struct greeting *greeting, const char *why)
 }
 
 /* After an error the next answer has the volumes again. */
-static void roll_taken(void *greeting, enum status st UNUSED)
+static void volume_list_adopted(void *greeting, enum status st UNUSED)
 {
     finish(greeting, false);
 }
@@ -157,7 +158,7 @@ static void heard(void *arg, bool believed)
     if (greeting->shard && (!believed || greeting->hearing.report.map->self != greeting->shard))
         failed(greeting, "the master there has not the index of this shard");
     else if (greeting->shard && volumes && master_may_write(worker->master))
-        roll_take(worker, volumes, roll_taken, greeting);
+        volume_list_adopt(worker, volumes, volume_list_adopted, greeting);
     else
         finish(greeting, false);
 }
@@ -183,7 +184,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
     }
     int status = http_call_status(call);
     const char *body = http_call_body(call, &len);
-    const char *location = status == 307 ? http_call_field(call, "Location") : NULL;
+    const char *location = status == 307 ? http_call_header(call, "Location") : NULL;
     const char *host = location ? strstr(location, "://") : NULL;
     json_free(greeting->answer);
     free(greeting->hearing.report.map);
@@ -198,7 +199,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
         failed(greeting, status == 200 || !len ? "what answers there is no shard" : body);
 }
 
-static void greet(struct greeter *greeter, struct greeting *greeting)
+static void greet(struct heartbeat *greeter, struct greeting *greeting)
 {
     struct shards *shards = greeter->shards;
     greeting->greeter = greeter;
@@ -222,7 +223,7 @@ static void greet(struct greeter *greeter, struct greeting *greeting)
 
 /* NULL: nobody's time has come. Its own shard is greeted by one of several until it is known there.
  */
-static struct greeting *next_due(struct greeter *greeter, uint64_t now)
+static struct greeting *next_due(struct heartbeat *greeter, uint64_t now)
 {
     struct shards *shards = greeter->shards;
     struct greeting *greeting = NULL;
@@ -246,7 +247,7 @@ static struct greeting *next_due(struct greeter *greeter, uint64_t now)
     return greeting;
 }
 
-static void look_for_news(struct greeter *greeter)
+static void look_for_news(struct heartbeat *greeter)
 {
     struct shards *shards = greeter->shards;
     const struct shard_map *map = shards_hold(shards);
@@ -257,7 +258,7 @@ static void look_for_news(struct greeter *greeter)
                            .has_given = shard_map_has_given(map)};
     shards_release(shards);
     if (is_first)
-        shards->roll = roll_digest(shards->master->volumes);
+        shards->roll = volume_list_digest(shards->master->volumes);
     else if (!master_may_write(shards->master)) /* another's writes may have changed them */
         shards->roll = 0;
     now.roll = shards->roll;
@@ -274,20 +275,20 @@ static void look_for_news(struct greeter *greeter)
 
 static enum status decide(void *arg, struct shard_map *map, struct index_change *change UNUSED)
 {
-    const struct greeter *greeter = arg;
+    const struct heartbeat *greeter = arg;
     return members_go_on(greeter->shards, map);
 }
 
 /* What has failed is tried again by a later tick. */
 static void decided(void *arg, enum status st UNUSED)
 {
-    struct greeter *greeter = arg;
+    struct heartbeat *greeter = arg;
     greeter->changing = false;
 }
 
 static void look_at_room(void *arg)
 {
-    const struct greeter *greeter = arg;
+    const struct heartbeat *greeter = arg;
     struct shards *shards = greeter->shards;
     const struct shard_map *map = shards_hold(shards);
     uint64_t needed = (SPARE_MIB + map->count) << 20;
@@ -297,7 +298,7 @@ static void look_at_room(void *arg)
 
 static void go_on(void *arg)
 {
-    struct greeter *greeter = arg;
+    struct heartbeat *greeter = arg;
     map_change(greeter->shards, &greeter->change);
 }
 
@@ -311,7 +312,7 @@ static bool is_at_rest(struct shards *shards)
 
 static void tick(void *arg)
 {
-    struct greeter *greeter = arg;
+    struct heartbeat *greeter = arg;
     bool active = shards_active(greeter->shards);
     uint64_t now = loop_now_ms();
     loop_timer_set(greeter->timer, active ? TICK_MS : PERIOD_MS / 2);
@@ -322,7 +323,7 @@ static void tick(void *arg)
         greet(greeter, greeting);
     if (now < greeter->rest_ms && is_at_rest(greeter->shards))
         return;
-    giver_wake(greeter->shards->giver);
+    key_sender_wake(greeter->shards->giver);
     if (!greeter->changing) {
         greeter->rest_ms = now + PERIOD_MS;
         greeter->changing = true;
@@ -332,9 +333,9 @@ static void tick(void *arg)
     }
 }
 
-struct greeter *greeter_new(struct worker *worker)
+struct heartbeat *heartbeat_new(struct worker *worker)
 {
-    struct greeter *greeter = calloc(1, sizeof *greeter);
+    struct heartbeat *greeter = calloc(1, sizeof *greeter);
     if (!greeter || !(greeter->timer = loop_timer_new(worker->loop, tick, greeter))) {
         free(greeter);
         return NULL;
@@ -347,7 +348,7 @@ struct greeter *greeter_new(struct worker *worker)
     return greeter;
 }
 
-void greeter_stop(struct greeter *greeter)
+void heartbeat_stop(struct heartbeat *greeter)
 {
     greeter->stopped = true;
     loop_timer_clear(greeter->timer);
@@ -360,12 +361,12 @@ void greeter_stop(struct greeter *greeter)
     }
 }
 
-bool greeter_idle(const struct greeter *greeter)
+bool heartbeat_idle(const struct heartbeat *greeter)
 {
     return !greeter->greetings && !greeter->changing;
 }
 
-void greeter_free(struct greeter *greeter)
+void heartbeat_free(struct heartbeat *greeter)
 {
     if (greeter)
         loop_timer_free(greeter->timer);

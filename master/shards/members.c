@@ -326,7 +326,7 @@ static enum status decide_seeking(void *arg UNUSED, struct shard_map *map,
     uint64_t now = loop_wall_ms();
     if (!self || !map->number)
         return ST_SHARD;
-    if (map->standing == SHARD_ASTRAY) {
+    if (map->standing == SHARD_STALE) {
         map->standing = SHARD_SEEKING;
         self->life = now > self->life ? now : self->life + 1;
     }

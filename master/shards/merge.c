@@ -59,7 +59,7 @@ static void ask(struct scan *scan, bool second);
 void merge_add_key(struct buf *path, const char *name, const struct buf *bytes)
 {
     buf_addf(path, "&%s=", name);
-    key_encode(path, buf_text(bytes), bytes->len <= KEY_ROOM ? bytes->len : KEY_ROOM + 1);
+    key_encode(path, buf_text(bytes), bytes->len <= KEY_CAPACITY ? bytes->len : KEY_CAPACITY + 1);
 }
 
 static void end_round(struct scan *scan)

@@ -255,9 +255,9 @@ static void ranged(void *arg, enum status st, const char *why)
         http_text_reply(req, 410, HTTP_TEXT_JSON, &follow->text);
         follow_free(follow);
     } else {
-        http_reply_field(req, "Content-Type", "text/event-stream");
-        http_reply_field(req, "Cache-Control", "no-store");
-        http_reply_field(req, "Larder-Sequence", id_text(follow, &follow->id));
+        http_reply_header(req, "Content-Type", "text/event-stream");
+        http_reply_header(req, "Cache-Control", "no-store");
+        http_reply_header(req, "Larder-Sequence", id_text(follow, &follow->id));
         http_reply_start(req, 200);
         follow->begun = true;
         follow->last = http_request_method(req) == HTTP_HEAD;

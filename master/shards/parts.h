@@ -48,12 +48,12 @@ void report_hear(struct worker *worker, struct hearing *hearing);
 
 /* --- volume_list.c: all shards have the volumes of the first --- */
 
-uint64_t roll_digest(struct volumes *volumes);
+uint64_t volume_list_digest(struct volumes *volumes);
 /* Appends ,"volumes":[…] */
-void roll_write(struct volumes *volumes, struct buf *out);
+void volume_list_write(struct volumes *volumes, struct buf *out);
 /* `list` stays until `taken`, which may be called before this returns. */
-void roll_take(struct worker *worker, const struct json *list,
-               void (*taken)(void *arg, enum status st), void *arg);
+void volume_list_adopt(struct worker *worker, const struct json *list,
+                       void (*taken)(void *arg, enum status st), void *arg);
 
 /* --- members.c --- */
 
@@ -63,17 +63,17 @@ enum status members_go_on(struct shards *shards, struct shard_map *map) MUST_CHE
 /* --- heartbeat.c and send_keys.c: at work on the first loop. Freed when the loops have ended. ---
  */
 
-struct greeter *greeter_new(struct worker *worker) MUST_CHECK;
-void greeter_stop(struct greeter *greeter);
-bool greeter_idle(const struct greeter *greeter) MUST_CHECK;
-void greeter_free(struct greeter *greeter);
+struct heartbeat *heartbeat_new(struct worker *worker) MUST_CHECK;
+void heartbeat_stop(struct heartbeat *greeter);
+bool heartbeat_idle(const struct heartbeat *greeter) MUST_CHECK;
+void heartbeat_free(struct heartbeat *greeter);
 
-struct giver *giver_new(struct worker *worker) MUST_CHECK;
+struct key_sender *key_sender_new(struct worker *worker) MUST_CHECK;
 /* There may be something to give. */
-void giver_wake(struct giver *giver);
-void giver_stop(struct giver *giver);
-bool giver_idle(const struct giver *giver) MUST_CHECK;
-void giver_free(struct giver *giver);
+void key_sender_wake(struct key_sender *giver);
+void key_sender_stop(struct key_sender *giver);
+bool key_sender_idle(const struct key_sender *giver) MUST_CHECK;
+void key_sender_free(struct key_sender *giver);
 
 /* What stands before a key in the entries that move with it. */
 enum { MOVED_KINDS = 3 };

@@ -15,7 +15,7 @@
 struct take {
     struct master *master;
     struct http_request *req;
-    uint64_t number, giver_life, our_life;
+    uint64_t number, source_incarnation, our_incarnation;
     uint64_t after; /* the giver's events of these keys have no higher numbers */
     unsigned giver, self;
     char begin[SHARD_POSITION], end[SHARD_POSITION];
@@ -43,12 +43,12 @@ static enum status parse(struct take *take, const struct buf *body)
     struct entry entry;
     struct entry_op op;
     const char *raw = http_request_query(take->req, &len);
-    const char *range = http_request_field(take->req, "Larder-Batch");
+    const char *range = http_request_header(take->req, "Larder-Batch");
     (void)snprintf(query, sizeof query, "%.*s", (int)len, raw);
     if (sscanf(query,
                "list=%19" SCNu64 "&from=%9u.%19" SCNu64 "&to=%9u.%19" SCNu64 "&after=%19" SCNu64,
-               &take->number, &take->giver, &take->giver_life, &take->self, &take->our_life,
-               &take->after) < 5 ||
+               &take->number, &take->giver, &take->source_incarnation, &take->self,
+               &take->our_incarnation, &take->after) < 5 ||
         !range || key_query(range, strlen(range), "begin", take->begin, SHARD_POSITION) < 0 ||
         key_query(range, strlen(range), "end", take->end, SHARD_POSITION) < 0 ||
         strcmp(take->begin, take->end) > 0 || strcmp(take->end, SHARD_END) > 0 ||
@@ -70,7 +70,7 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     if (!giver || !self || take->self != map->self || take->number != map->number ||
         !shard_map_gives(map, take->giver, map->self))
         take->why = "the batch is of another move than this master knows";
-    else if (giver->life != take->giver_life || self->life != take->our_life ||
+    else if (giver->life != take->source_incarnation || self->life != take->our_incarnation ||
              map->standing != SHARD_WHOLE)
         take->why = "the index of one of the two shards is out of date; see 'larder status'";
     else if (!strcmp(giver->taken, take->end) && !planted("take-twice"))

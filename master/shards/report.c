@@ -70,7 +70,7 @@ void report_write(struct shards *shards, const struct shard_report *asker, struc
     if (asker && !report.astray &&
         (is_first ? asker->roll != report.roll && (placed || may_hand_out(master, asker->map))
                   : whole && asker->astray && asker->map->self == first))
-        roll_write(master->volumes, out);
+        volume_list_write(master->volumes, out);
     buf_adds(out, "}\n");
 }
 
@@ -196,7 +196,7 @@ static enum status learn(void *arg, struct shard_map *map, struct index_change *
     if (!is_of_store(shards, report) || is_bygone(shards, map, report->map))
         return ST_FOREIGN;
     learn_sender(shards, map, report);
-    bool astray = map->standing == SHARD_ASTRAY || map->standing == SHARD_SEEKING;
+    bool astray = map->standing == SHARD_STALE || map->standing == SHARD_SEEKING;
     const char *why = astray || !report->writes ? NULL : setback(map, report);
     if (why) {
         log_event(LOG_ERROR, "shards",
@@ -204,7 +204,7 @@ static enum status learn(void *arg, struct shard_map *map, struct index_change *
                   "and use the "
                   "shard's newest index; if that is lost, run 'larder verify --repair'\"",
                   map->self, report->address, why);
-        map->standing = SHARD_ASTRAY;
+        map->standing = SHARD_STALE;
         index_change_restored(change, true);
     }
     struct shard *self = shard_map_find(map, map->self);

@@ -30,7 +30,7 @@ struct purge {
 };
 
 /* 0: it is not placed. */
-static uint64_t placed_life(const struct shard_map *map)
+static uint64_t placed_incarnation(const struct shard_map *map)
 {
     const struct shard *self = shard_map_find(map, map->self);
     return self && map->standing == SHARD_PLACED ? self->life : 0;
@@ -43,7 +43,7 @@ bool shards_is_placed(struct shards *shards, const struct key *key)
         return true;
     index_id(shards->master->index, id);
     const struct shard_map *map = shards_hold(shards);
-    bool placed = !shards->unread && placed_life(map) &&
+    bool placed = !shards->unread && placed_incarnation(map) &&
                   !strcmp(shard_map_find(map, map->self)->id, id) &&
                   (!key || shard_map_holds(map, key->bytes, key->len));
     shards_release(shards);
@@ -82,7 +82,7 @@ static void collect(void *arg)
 static enum status decide(void *arg, struct shard_map *map, struct index_change *change)
 {
     const struct purge *purge = arg;
-    if (!purge->at.life || placed_life(map) != purge->at.life)
+    if (!purge->at.life || placed_incarnation(map) != purge->at.life)
         return ST_SHARD;
     buf_add(&change->ops, buf_text(&purge->ops), purge->ops.len);
     return buf_ok(&purge->ops) ? purge->st : ST_NO_MEMORY;
@@ -121,7 +121,7 @@ void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st)
     *purge = (struct purge){
         .shards = shards,
         .map = shard_map_copy(map, map->count),
-        .at.life = placed_life(map),
+        .at.life = placed_incarnation(map),
         .job = {.run = collect, .done = collected, .arg = purge, .loop = worker->loop},
         .change = {.decide = decide, .done = purged, .arg = purge, .loop = worker->loop},
         .done = done,

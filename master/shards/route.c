@@ -18,7 +18,7 @@ void route_to_master(struct worker *worker, struct http_request *req, const char
     if (worker->master->credentials) /* which clients do not take along to another host */
         secret_add_ticket(&url, TICKET_FOR_MASTER, http_request_head(req));
     if (buf_ok(&url)) {
-        http_reply_field(req, "Location", buf_text(&url));
+        http_reply_header(req, "Location", buf_text(&url));
         http_reply(req, 307, NULL, 0);
     } else {
         http_reply_status(req, ST_NO_MEMORY, NULL);
@@ -53,7 +53,7 @@ void route_answering(struct shards *shards, struct http_request *req)
     if (!shards_active(shards))
         return;
     const struct shard_map *map = shards_hold(shards);
-    http_reply_fieldf(req, "Larder-Shard", "%u %" PRIu64, map->self, map->number);
+    http_reply_headerf(req, "Larder-Shard", "%u %" PRIu64, map->self, map->number);
     shards_release(shards);
 }
 

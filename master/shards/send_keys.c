@@ -42,14 +42,14 @@ enum {
 const char *const moved_kinds[MOVED_KINDS] = {"", INDEX_META, INDEX_WORK};
 
 struct part {
-    struct giver *giver;
+    struct key_sender *giver;
     unsigned taker;
     bool has_it; /* he gets no entries: a rebuilt index has all that he has written there since */
     struct buf ops, body;
     struct http_call *call;
 };
 
-struct giver {
+struct key_sender {
     struct worker *worker;
     struct shards *shards;
     struct loop_timer *pause, *lock_timer;
@@ -80,7 +80,7 @@ static void set_position(char to[SHARD_POSITION], const char *key, size_t len)
 /* An index of minikeyvalue may have keys that are none; they move with those around them. */
 static bool is_position(const char *key, size_t len)
 {
-    return len <= KEY_ROOM && !memchr(key, 0, len);
+    return len <= KEY_CAPACITY && !memchr(key, 0, len);
 }
 
 static bool is_in_flight(const struct shard_map *map)
@@ -95,14 +95,14 @@ static void close_before(struct shards *shards, const char *position)
     shards_release(shards);
 }
 
-static void on_pool(struct giver *giver, void (*run)(void *arg), void (*done)(void *arg))
+static void on_pool(struct key_sender *giver, void (*run)(void *arg), void (*done)(void *arg))
 {
     giver->job =
         (struct pool_job){.run = run, .done = done, .arg = giver, .loop = giver->worker->loop};
     pool_continue(giver->worker->master->pool, &giver->job);
 }
 
-static void warn(struct giver *giver, unsigned shard, const char *why)
+static void warn(struct key_sender *giver, unsigned shard, const char *why)
 {
     if (giver->stopped || loop_now_ms() < giver->warned_ms + 10000)
         return;
@@ -113,7 +113,7 @@ static void warn(struct giver *giver, unsigned shard, const char *why)
 
 static void end_batch(void *arg, enum status st)
 {
-    struct giver *giver = arg;
+    struct key_sender *giver = arg;
     uint64_t givers = giver->map->joins ? giver->map->count - 1 : 1;
     uint64_t pause =
         giver->busy ? (loop_now_ms() - giver->began_ms) * (BUSY_SHARE * givers - 1) : 0;
@@ -133,7 +133,7 @@ static void end_batch(void *arg, enum status st)
 
 /* --- which keys --- */
 
-static void begin_at(struct giver *giver, struct index_cursor *cursor, const char *kind)
+static void begin_at(struct key_sender *giver, struct index_cursor *cursor, const char *kind)
 {
     struct buf start = BUF_INIT;
     char prefix[8];
@@ -145,7 +145,7 @@ static void begin_at(struct giver *giver, struct index_cursor *cursor, const cha
     buf_free(&start);
 }
 
-static void end_cursor(struct giver *giver, struct index_cursor *cursor)
+static void end_cursor(struct key_sender *giver, struct index_cursor *cursor)
 {
     enum status st = index_cursor_end(cursor);
     giver->st = giver->st ? giver->st : st;
@@ -154,7 +154,7 @@ static void end_cursor(struct giver *giver, struct index_cursor *cursor)
 /* A new shard takes an even share, so none of the keys has to be scored for this. */
 static void choose(void *arg)
 {
-    struct giver *giver = arg;
+    struct key_sender *giver = arg;
     struct index_cursor at;
     size_t keys =
         (giver->busy ? BATCH_BUSY : BATCH_KEYS) * (giver->map->joins ? giver->map->count : 1);
@@ -173,9 +173,9 @@ static void collected(void *arg);
 
 static void note_lock(void *arg, const char *key, size_t len)
 {
-    struct giver *giver = arg;
+    struct key_sender *giver = arg;
     if (shard_is_before(key, len, giver->locked) && !shard_is_before(key, len, giver->map->given) &&
-        shard_map_taker(giver->map, key, len))
+        shard_map_destination(giver->map, key, len))
         set_position(giver->locked, key, len);
 }
 
@@ -183,7 +183,7 @@ static void note_lock(void *arg, const char *key, size_t len)
  * has that alone. */
 static void await_locks(void *arg)
 {
-    struct giver *giver = arg;
+    struct key_sender *giver = arg;
     memcpy(giver->locked, giver->end, SHARD_POSITION);
     keylock_each(giver->worker->master->locks, note_lock, giver);
     if (strcmp(giver->locked, giver->end) != 0 && !is_in_flight(giver->map) &&
@@ -203,7 +203,7 @@ static void await_locks(void *arg)
 
 static void close_batch(void *arg)
 {
-    struct giver *giver = arg;
+    struct key_sender *giver = arg;
     if (giver->st) {
         end_batch(giver, giver->st);
         return;
@@ -238,7 +238,7 @@ static int compare(struct head a, struct head b)
 /* The kinds are read side by side, so that a batch that grows too large can end at any key. */
 static void collect(void *arg)
 {
-    struct giver *giver = arg;
+    struct key_sender *giver = arg;
     const struct shard_map *map = giver->map;
     struct index_cursor at[MOVED_KINDS];
     struct head heads[MOVED_KINDS];
@@ -257,7 +257,7 @@ static void collect(void *arg)
             set_position(giver->end, least.key, least.len);
             break;
         }
-        unsigned taker = shard_map_taker(map, least.key, least.len);
+        unsigned taker = shard_map_destination(map, least.key, least.len);
         for (size_t i = 0; i < MOVED_KINDS; i++)
             has[i] = !compare(heads[i], least);
         giver->passed += has[0];
@@ -287,7 +287,7 @@ static void collect(void *arg)
 /* --- handing them over --- */
 
 /* Nothing has come between: no other writer of this shard, and no repair of its index. */
-static bool is_current(const struct giver *giver, const struct shard_map *map,
+static bool is_current(const struct key_sender *giver, const struct shard_map *map,
                        const struct index_change *change)
 {
     const struct shard_map *then = giver->map;
@@ -298,10 +298,10 @@ static bool is_current(const struct giver *giver, const struct shard_map *map,
 
 static enum status decide_given(void *arg, struct shard_map *map, struct index_change *change)
 {
-    const struct giver *giver = arg;
+    const struct key_sender *giver = arg;
     struct entry_op op;
     if (!is_current(giver, map, change))
-        return ST_NOT_WRITER;
+        return ST_NOT_LEADER;
     for (const struct part *part = giver->parts; part < giver->parts + map->count; part++)
         for (const char *at = buf_text(&part->ops), *end = at + part->ops.len;
              entry_next_op(&at, end, &op);)
@@ -314,7 +314,7 @@ static enum status decide_given(void *arg, struct shard_map *map, struct index_c
     return ST_OK;
 }
 
-static void count_answer(struct giver *giver, enum status st)
+static void count_answer(struct key_sender *giver, enum status st)
 {
     giver->st = giver->st ? giver->st : st;
     if (--giver->unanswered)
@@ -339,7 +339,7 @@ static void part_answered(void *arg, struct http_call *call, enum status st)
     count_answer(part->giver, taken ? ST_OK : ST_SHARD);
 }
 
-static enum status send_part(struct giver *giver, struct part *part, const struct shard *taker)
+static enum status send_part(struct key_sender *giver, struct part *part, const struct shard *taker)
 {
     const struct shard_map *map = giver->map;
     struct buf url = BUF_INIT, range = BUF_INIT;
@@ -377,7 +377,7 @@ static enum status send_part(struct giver *giver, struct part *part, const struc
 
 static void send_parts(void *arg, enum status st)
 {
-    struct giver *giver = arg;
+    struct key_sender *giver = arg;
     const struct shard_map *map = giver->map;
     giver->unanswered = 1;
     for (size_t i = 0; i < map->count && !st; i++)
@@ -389,9 +389,9 @@ static void send_parts(void *arg, enum status st)
 /* A taker with a new life has been told `sent`: no later batch may reach its old index. */
 static enum status decide_sent(void *arg, struct shard_map *map, struct index_change *change)
 {
-    const struct giver *giver = arg;
+    const struct key_sender *giver = arg;
     if (!is_current(giver, map, change) || strcmp(map->sent, giver->map->sent) != 0)
-        return ST_NOT_WRITER;
+        return ST_NOT_LEADER;
     /* A client's failed write may have become visible since the entries were collected. Readers
      * have then seen it here, and the destination must not go back to the older entry. */
     if (index_reopenings(giver->worker->master->index) != giver->reopenings)
@@ -405,7 +405,7 @@ static enum status decide_sent(void *arg, struct shard_map *map, struct index_ch
 
 static void collected(void *arg)
 {
-    struct giver *giver = arg;
+    struct key_sender *giver = arg;
     close_before(giver->shards, giver->end); /* it may have ended early */
     giver->change.decide = decide_sent;
     giver->change.done = send_parts;
@@ -417,7 +417,7 @@ static void collected(void *arg)
 
 /* --- when --- */
 
-static void watch_clients(struct giver *giver)
+static void watch_clients(struct key_sender *giver)
 {
     uint64_t requests = master_requests(giver->worker->master), now = loop_now_ms();
     giver->busy = (requests - giver->requests) * 1000 > BUSY_RATE * (now - giver->began_ms);
@@ -436,7 +436,7 @@ static bool is_final(const struct shards *shards)
 /* A batch in flight keeps clients waiting, so it waits for nobody but its takers. */
 static void begin_batch(void *arg)
 {
-    struct giver *giver = arg;
+    struct key_sender *giver = arg;
     struct master *master = giver->worker->master;
     giver->pausing = false;
     giver->term = index_reading_term(master->index);
@@ -469,15 +469,15 @@ static void begin_batch(void *arg)
         on_pool(giver, choose, close_batch);
 }
 
-void giver_wake(struct giver *giver)
+void key_sender_wake(struct key_sender *giver)
 {
     if (!giver->map && !giver->pausing)
         begin_batch(giver);
 }
 
-struct giver *giver_new(struct worker *worker)
+struct key_sender *key_sender_new(struct worker *worker)
 {
-    struct giver *giver = calloc(1, sizeof *giver);
+    struct key_sender *giver = calloc(1, sizeof *giver);
     if (!giver)
         return NULL;
     giver->worker = worker;
@@ -487,11 +487,11 @@ struct giver *giver_new(struct worker *worker)
     giver->lock_timer = loop_timer_new(worker->loop, await_locks, giver);
     if (giver->pause && giver->lock_timer)
         return giver;
-    giver_free(giver);
+    key_sender_free(giver);
     return NULL;
 }
 
-void giver_stop(struct giver *giver)
+void key_sender_stop(struct key_sender *giver)
 {
     giver->stopped = true;
     if (!giver->unanswered)
@@ -503,12 +503,12 @@ void giver_stop(struct giver *giver)
     end_batch(giver, ST_CLOSED);
 }
 
-bool giver_idle(const struct giver *giver)
+bool key_sender_idle(const struct key_sender *giver)
 {
     return !giver->map;
 }
 
-void giver_free(struct giver *giver)
+void key_sender_free(struct key_sender *giver)
 {
     if (!giver)
         return;

@@ -168,20 +168,20 @@ enum status shards_start(struct shards *shards)
     struct worker *worker = shards->master->workers;
     config_address(shards->master->config, http_server_port(worker->server), shards->address,
                    SHARD_ADDRESS);
-    shards->giver = giver_new(worker);
-    shards->greeter = greeter_new(worker);
+    shards->giver = key_sender_new(worker);
+    shards->greeter = heartbeat_new(worker);
     return shards->giver && shards->greeter ? ST_OK : ST_NO_MEMORY;
 }
 
 void shards_stop(struct shards *shards)
 {
-    greeter_stop(shards->greeter);
-    giver_stop(shards->giver);
+    heartbeat_stop(shards->greeter);
+    key_sender_stop(shards->giver);
 }
 
 bool shards_idle(const struct shards *shards)
 {
-    return greeter_idle(shards->greeter) && giver_idle(shards->giver);
+    return heartbeat_idle(shards->greeter) && key_sender_idle(shards->giver);
 }
 
 void shards_free(struct shards *shards)
@@ -189,8 +189,8 @@ void shards_free(struct shards *shards)
     if (!shards)
         return;
     shards->master->shards = NULL; /* the loops still deliver what others have begun */
-    greeter_free(shards->greeter);
-    giver_free(shards->giver);
+    heartbeat_free(shards->greeter);
+    key_sender_free(shards->giver);
     (void)pthread_rwlock_destroy(&shards->lock);
     (void)pthread_mutex_destroy(&shards->queue_lock);
     free(shards->map);

@@ -2,7 +2,7 @@
  * The roll of volumes: the first shard's registry decides, and the others copy it into their own. A
  * digest in each report tells who is behind.
  *
- * The path: roll_take → (decide → noted) for each volume.
+ * The path: volume_list_adopt → (decide → noted) for each volume.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 #include "master/shards/parts.h"
 #include "master/volumes/registry.h"
 
-void roll_write(struct volumes *volumes, struct buf *out)
+void volume_list_write(struct volumes *volumes, struct buf *out)
 {
     struct buf text = BUF_INIT;
     struct volume_facts facts;
@@ -47,7 +47,7 @@ static void add_digest(uint64_t *digest, const char *name, const char *facts)
         *digest ^= (uint64_t)md5[i] << 8 * i;
 }
 
-uint64_t roll_digest(struct volumes *volumes)
+uint64_t volume_list_digest(struct volumes *volumes)
 {
     struct buf text = BUF_INIT;
     struct volume_facts facts;
@@ -65,7 +65,7 @@ uint64_t roll_digest(struct volumes *volumes)
 
 unsigned shards_unaware(struct shards *shards, bool all)
 {
-    uint64_t digest = roll_digest(shards->master->volumes);
+    uint64_t digest = volume_list_digest(shards->master->volumes);
     unsigned unaware = 0;
     const struct shard_map *map = shards_hold(shards);
     for (size_t i = 0; i < map->count && !unaware; i++)
@@ -125,8 +125,8 @@ static void noted(void *arg, enum status st)
     free(copying);
 }
 
-void roll_take(struct worker *worker, const struct json *list,
-               void (*taken)(void *arg, enum status st), void *arg)
+void volume_list_adopt(struct worker *worker, const struct json *list,
+                       void (*taken)(void *arg, enum status st), void *arg)
 {
     struct copying *copying = malloc(sizeof *copying);
     if (!copying) {

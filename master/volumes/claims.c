@@ -37,10 +37,10 @@ enum {
 struct disk {
     struct claims *claims;
     char name[16];
-    struct turn saw; /* of the owner that the claim replaces */
-    bool free;       /* it is to be claimed, */
-    bool if_empty;   /* … which holds only where there is no value on it */
-    int refused;     /* status of the last claim, -1 without an answer; 0: it was none */
+    struct epoch saw; /* of the owner that the claim replaces */
+    bool free;        /* it is to be claimed, */
+    bool if_empty;    /* … which holds only where there is no value on it */
+    int refused;      /* status of the last claim, -1 without an answer; 0: it was none */
     struct http_call *call;
 };
 
@@ -102,7 +102,7 @@ void claims_free(struct claims *claims)
 
 /* `owner` as the volume reads it; `saw` and `if_empty` as in the volume's struct owner_claim. */
 static struct http_call *post(struct claims *claims, const char *disk, const char *owner,
-                              const struct turn *saw, bool if_empty,
+                              const struct epoch *saw, bool if_empty,
                               void (*done)(void *arg, struct http_call *call, enum status st),
                               void *arg)
 {
@@ -110,13 +110,13 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
     buf_addf(&url, "%s%s/admin/owner?disk=%s", url_scheme(), claims->address, disk);
     buf_addf(&line, "Larder-Owner: %s", owner);
     buf_adds(&turn, "Larder-Turn: ");
-    owner_write_turn(&claims->owner.turn, &turn);
-    char shard[REACH_SHARD_FIELD];
+    owner_write_epoch(&claims->owner.turn, &turn);
+    char shard[REACH_SHARD_HEADER];
     const char *fields[7] = {"Larder-Internal: 1", buf_text(&line), buf_text(&turn)};
     size_t count = 3;
     if (saw && saw->id[0]) {
         buf_adds(&seen, "Larder-Saw: ");
-        owner_write_turn(saw, &seen);
+        owner_write_epoch(saw, &seen);
         fields[count++] = buf_text(&seen);
     }
     if (if_empty)
@@ -210,11 +210,11 @@ static void tell_list(struct claims *claims, const char *list)
 {
     struct reach reach;
     struct buf url = BUF_INIT;
-    const char *fields[1 + REACH_FIELDS + 1] = {"Larder-Internal: 1"};
+    const char *fields[1 + REACH_HEADERS + 1] = {"Larder-Internal: 1"};
     if (claims->telling || loop_now_ms() - claims->told_ms < TELL_MS)
         return;
     claims->told_ms = loop_now_ms();
-    reach_writer(claims->worker->master, &reach);
+    reach_leader(claims->worker->master, &reach);
     for (size_t i = 0; i < reach.count; i++)
         fields[1 + i] = reach.fields[i];
     buf_clear(&claims->list);
@@ -272,7 +272,7 @@ static void describe_owner(struct ownership_case *is, struct master *master,
     /* The place names a volume that was taken out of the store: it may stand anywhere now. */
     is->moved = owned && volumes_is_removed(master->volumes, owner->place);
     is->knows = owned && strcmp(owner->turn.id, is->turn.id) != 0 &&
-                index_turn_last(master->index, owner->turn.id, &is->last) == ST_OK;
+                index_epoch_last(master->index, owner->turn.id, &is->last) == ST_OK;
     is->blank = owned && strcmp(owner->store, is->store) != 0 && index_is_blank(master->index);
 }
 
@@ -337,7 +337,7 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
                                 .volume = name,
                                 .fresh = facts.fresh && !plain, /* nobody owned those before */
                                 .restored = index_restored(master->index)};
-    is.has_turn = index_turn(master->index, &is.turn);
+    is.has_epoch = index_epoch(master->index, &is.turn);
     self->turn = is.turn;
     enum ownership root = OWNERSHIP_OTHER, best = OWNERSHIP_OURS;
     for (size_t i = 0; i < report->subvolume_count; i++) {
@@ -402,7 +402,7 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
         if (idle && claim && usable && !plain) {
             claim->free = owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY;
             claim->if_empty = owned == OWNERSHIP_EMPTY;
-            claim->saw = beside ? (struct turn){.number = 0} : has->owner.turn;
+            claim->saw = beside ? (struct epoch){.number = 0} : has->owner.turn;
         }
         /* A disk that an upload has just made, of this shard or another, takes values unclaimed. */
         bool made =
@@ -429,8 +429,8 @@ static bool knows_owners(struct index *index, const char *store, const struct vo
     for (size_t i = 0; i < report->subvolume_count; i++) {
         const struct disk_owner *has = &report->owners[i];
         if (strcmp(has->owner.store, store) == 0 && !has->other_shard &&
-            strcmp(has->owner.turn.id, OWNER_NO_TURN) != 0 &&
-            !index_knows_turn(index, &has->owner.turn))
+            strcmp(has->owner.turn.id, OWNER_NO_EPOCH) != 0 &&
+            !index_knows_epoch(index, &has->owner.turn))
             return false;
     }
     return true;
@@ -457,8 +457,8 @@ static enum vote find_vote(const struct claims *claims, const char *name,
         return VOTE_SHARD_GONE;
     if (claims->older)
         return VOTE_NEWER_INDEX;
-    struct turn turn;
-    bool judged = index_turn(master->index, &turn) || knows_owners(master->index, store, report);
+    struct epoch turn;
+    bool judged = index_epoch(master->index, &turn) || knows_owners(master->index, store, report);
     return judged ? VOTE_ACCEPTS : VOTE_UNJUDGED;
 }
 
@@ -517,12 +517,12 @@ static void end(struct claims *claims, const char *owner, bool leaves)
 {
     plain_owner_end(claims->plain, claims->address, leaves);
     if (claims->ours && !claims->last &&
-        index_turn(claims->worker->master->index, &claims->owner.turn))
+        index_epoch(claims->worker->master->index, &claims->owner.turn))
         claims->last = post(claims, "", owner, NULL, leaves, has_let_go, claims);
     claims->ours = false;
 }
 
-void claims_let_go(struct claims *claims)
+void claims_release(struct claims *claims)
 {
     end(claims, "gone", false);
 }

@@ -41,7 +41,7 @@ bool claims_found_newer(const struct claims *claims) MUST_CHECK;
 bool claims_idle(const struct claims *claims) MUST_CHECK;
 
 /* Lets go of all disks of the volume that are ours; claims_idle() tells the end. */
-void claims_let_go(struct claims *claims);
+void claims_release(struct claims *claims);
 /* The same for a volume that has left the store: nobody owns its disks any more, where they are
  * empty. */
 void claims_end(struct claims *claims);

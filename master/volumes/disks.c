@@ -212,8 +212,8 @@ bool disks_learn(struct volumes *volumes, const char *name)
     return changed;
 }
 
-/* Any change that calls for a sweep raises the epoch, so a sweep of the current epoch has seen
- * every disk that is unswept in the stored facts. */
+/* Any change that calls for a sweep raises the loss_count, so a sweep of the current loss_count has
+ * seen every disk that is unswept in the stored facts. */
 bool disks_update(struct volumes *volumes, const char *name, bool decides,
                   struct volume_facts *facts)
 {
@@ -225,7 +225,7 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
         struct disk_facts *disk = &facts->local.disks[i];
         uint64_t mark = volume->marks[i];
         bool replaced = is_news(volume, facts, i);
-        bool swept = !replaced && disk->unswept && volumes->swept_epoch == volumes->epoch;
+        bool swept = !replaced && disk->unswept && volumes->swept_loss_count == volumes->loss_count;
         bool back = decides && facts->given_up[i] && mark != MARK_UNKNOWN;
         if (replaced) {
             disk->replacements++;
@@ -275,10 +275,10 @@ bool volumes_await_sweep(struct volumes *volumes)
     return awaits;
 }
 
-void volumes_swept(struct volumes *volumes, uint64_t epoch)
+void volumes_swept(struct volumes *volumes, uint64_t loss_count)
 {
     (void)pthread_rwlock_wrlock(&volumes->lock);
-    volumes->swept_epoch = epoch;
+    volumes->swept_loss_count = loss_count;
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 

@@ -46,7 +46,7 @@ enum {
 
 /* One question under way. */
 struct check {
-    struct health *health;
+    struct health_check *health;
     size_t volume;
     char address[VOLUME_NAME_MAX + 1]; /* that was asked */
     struct http_call *call;            /* NULL: none */
@@ -62,7 +62,7 @@ struct check {
     struct claims *claims;     /* of its disks */
 };
 
-struct health {
+struct health_check {
     struct worker *worker;
     struct loop_timer *timer;
     struct check **checks; /* one a volume */
@@ -71,11 +71,11 @@ struct health {
     struct trust *trust;
     struct member_list *members;
     struct disk_saver saver;
-    struct index_change restored;    /* that the index is an older copy */
-    bool leaving;                    /* disks are let go of; nobody is asked any more */
-    struct index_change turn;        /* of several masters: that this one begins */
-    char turn_id[IDENTITY_SIZE + 1]; /* … its name */
-    uint64_t turn_term;              /* … the term that it is for; 0: none is under way */
+    struct index_change restored;     /* that the index is an older copy */
+    bool leaving;                     /* disks are let go of; nobody is asked any more */
+    struct index_change turn;         /* of several masters: that this one begins */
+    char epoch_id[IDENTITY_SIZE + 1]; /* … its name */
+    uint64_t epoch_term;              /* … the term that it is for; 0: none is under way */
 };
 
 static void ask(struct check *check);
@@ -189,7 +189,7 @@ static void tell_name(struct check *check, const char *name)
 
 static void restored_noted(void *arg, enum status st)
 {
-    struct health *health = arg;
+    struct health_check *health = arg;
     health->worker->master->noting_restored = false;
     if (!st)
         log_event(LOG_ERROR, "health",
@@ -201,7 +201,7 @@ static void restored_noted(void *arg, enum status st)
 /* An old index that comes back must neither write nor clean up; that is what one that was restored
  * from a backup does. Only at the start: later it is the volume that has gone astray. `shards`:
  * what to say where they are the reason. */
-static void count_as_restored(struct health *health, const char *shards)
+static void count_as_restored(struct health_check *health, const char *shards)
 {
     struct index *index = health->worker->master->index;
     if (health->worker->master->vouched || health->worker->master->noting_restored ||
@@ -308,32 +308,32 @@ static void claims_settled(void *arg)
 
 static void turn_begun(void *arg, enum status st)
 {
-    struct health *health = arg;
+    struct health_check *health = arg;
     if (!st)
-        index_hold_turn(health->worker->master->index, health->turn_id, health->turn_term);
-    health->turn_term = 0;
+        index_hold_epoch(health->worker->master->index, health->epoch_id, health->epoch_term);
+    health->epoch_term = 0;
     if (!st)
         loop_timer_set(health->timer, 0); /* disks are claimed at once */
 }
 
 /* One master has a turn from its start on. */
-static void begin_turn(struct health *health)
+static void begin_turn(struct health_check *health)
 {
-    struct turn turn;
+    struct epoch turn;
     struct master *master = health->worker->master;
     uint64_t term = master_term(master);
-    if (!term || health->turn_term || index_turn(master->index, &turn) ||
-        durable_new_identity(health->turn_id))
+    if (!term || health->epoch_term || index_epoch(master->index, &turn) ||
+        durable_new_identity(health->epoch_id))
         return;
-    health->turn_term = term;
+    health->epoch_term = term;
     index_change_begin(&health->turn, health->worker->loop, turn_begun, health);
     health->turn.term = term;
-    index_change_turn(master->index, &health->turn, health->turn_id);
+    index_change_epoch(master->index, &health->turn, health->epoch_id);
     index_commit(master->index, &health->turn);
 }
 
 /* There may be more volumes than at the last time. */
-static void grow(struct health *health, size_t count)
+static void grow(struct health_check *health, size_t count)
 {
     struct check **more = realloc(health->checks, (count + 1) * sizeof(struct check *));
     if (!more)
@@ -360,7 +360,7 @@ static void grow(struct health *health, size_t count)
 /* Removed volumes keep their position in the table, and are passed over. */
 static void period_over(void *arg)
 {
-    struct health *health = arg;
+    struct health_check *health = arg;
     if (health->leaving)
         return;
     begin_turn(health);
@@ -385,9 +385,9 @@ static void period_over(void *arg)
     loop_timer_set(health->timer, PERIOD_MS);
 }
 
-struct health *health_new(struct worker *worker)
+struct health_check *health_check_new(struct worker *worker)
 {
-    struct health *health = calloc(1, sizeof *health);
+    struct health_check *health = calloc(1, sizeof *health);
     if (!health)
         return NULL;
     health->worker = worker;
@@ -395,7 +395,7 @@ struct health *health_new(struct worker *worker)
     health->trust = trust_new(worker->master);
     health->members = member_list_new(worker);
     if (!health->timer || !health->trust || !health->members) {
-        health_free(health);
+        health_check_free(health);
         return NULL;
     }
     loop_timer_set(health->timer, 0);
@@ -404,7 +404,7 @@ struct health *health_new(struct worker *worker)
 
 /* After all loops have ended: only then a note may be freed that is still under way (registry.h).
  */
-void health_free(struct health *health)
+void health_check_free(struct health_check *health)
 {
     if (!health)
         return;
@@ -427,7 +427,7 @@ void health_free(struct health *health)
     free(health);
 }
 
-void health_let_go(struct health *health)
+void health_check_release_disks(struct health_check *health)
 {
     health->leaving = true;
     loop_timer_clear(health->timer);
@@ -438,11 +438,11 @@ void health_let_go(struct health *health)
             http_call_cancel(check->call);
         check->call = NULL;
         if (volumes_state(health->worker->master->volumes, name) < VOLUME_DOWN)
-            claims_let_go(check->claims);
+            claims_release(check->claims);
     }
 }
 
-bool health_idle(const struct health *health)
+bool health_check_idle(const struct health_check *health)
 {
     for (size_t i = 0; i < health->count; i++)
         if (!claims_idle(health->checks[i]->claims))

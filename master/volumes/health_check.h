@@ -7,16 +7,16 @@
 
 #include "common/base/attr.h"
 
-struct health;
+struct health_check;
 struct worker;
 
-struct health *health_new(struct worker *worker) MUST_CHECK;
-void health_free(struct health *health);
+struct health_check *health_check_new(struct worker *worker) MUST_CHECK;
+void health_check_free(struct health_check *health);
 
 /* The master stops, and nothing is under way any more: lets go of all disks, so that the next one
- * need not wait, nor others who know of no owners. health_idle(): it is done, or cannot be. On its
- * loop. */
-void health_let_go(struct health *health);
-bool health_idle(const struct health *health) MUST_CHECK;
+ * need not wait, nor others who know of no owners. health_check_idle(): it is done, or cannot be.
+ * On its loop. */
+void health_check_release_disks(struct health_check *health);
+bool health_check_idle(const struct health_check *health) MUST_CHECK;
 
 #endif

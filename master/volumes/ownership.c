@@ -5,7 +5,7 @@
 
 static enum ownership judge_unowned(const struct ownership_case *is, char why[OWNERSHIP_WHY])
 {
-    if (!is->has_turn || is->restored)
+    if (!is->has_epoch || is->restored)
         return OWNERSHIP_WAIT;
     if (!is->fresh)
         return OWNERSHIP_FREE;
@@ -22,12 +22,12 @@ static enum ownership judge_unowned(const struct ownership_case *is, char why[OW
 static enum ownership judge_turn(const struct ownership_case *is, char why[OWNERSHIP_WHY])
 {
     const struct owner *owner = is->owner;
-    if (is->has_turn && strcmp(owner->turn.id, is->turn.id) == 0)
+    if (is->has_epoch && strcmp(owner->turn.id, is->turn.id) == 0)
         return OWNERSHIP_OURS;
     if (is->knows && is->last >= owner->turn.number) {
-        if (!is->has_turn || is->restored)
+        if (!is->has_epoch || is->restored)
             return OWNERSHIP_WAIT;
-        if (owner_has_let_go(owner) || !is->heard)
+        if (owner_has_released(owner) || !is->heard)
             return OWNERSHIP_FREE;
         if (strcmp(owner->master, is->master) == 0) /* ourselves, before we were killed */
             return OWNERSHIP_WAIT;
@@ -37,13 +37,13 @@ static enum ownership judge_turn(const struct ownership_case *is, char why[OWNER
                        owner->master, is->volume);
         return OWNERSHIP_WAIT;
     }
-    if (!is->has_turn)
+    if (!is->has_epoch)
         return OWNERSHIP_WAIT;
     (void)snprintf(why, OWNERSHIP_WHY,
                    "this index is older than %s: %s%s wrote there later; stop this master and use "
                    "that one's index, or if it is lost 'larder verify --repair'",
-                   is->volume, owner_has_let_go(owner) ? "another master" : "the master ",
-                   owner_has_let_go(owner) ? "" : owner->master);
+                   is->volume, owner_has_released(owner) ? "another master" : "the master ",
+                   owner_has_released(owner) ? "" : owner->master);
     return is->restored ? OWNERSHIP_WAIT : OWNERSHIP_OLDER;
 }
 
@@ -54,7 +54,7 @@ enum ownership ownership_judge(const struct ownership_case *is, char why[OWNERSH
     if (!owner->store[0])
         return judge_unowned(is, why);
     if (strcmp(owner->store, is->store) != 0) {
-        const char *master = owner_has_let_go(owner) ? "stopped" : owner->master;
+        const char *master = owner_has_released(owner) ? "stopped" : owner->master;
         if (is->blank)
             (void)snprintf(why, OWNERSHIP_WHY,
                            "%s belongs to store %s (master %s), and this index is new: is --db "
@@ -67,15 +67,15 @@ enum ownership ownership_judge(const struct ownership_case *is, char why[OWNERSH
                            "remove it there first",
                            is->volume, owner->store, master, is->store);
         /* Where there is no value nothing would be lost. */
-        bool silent = owner_has_let_go(owner) || !is->heard;
-        return silent && is->has_turn && !is->restored ? OWNERSHIP_EMPTY : OWNERSHIP_OTHER;
+        bool silent = owner_has_released(owner) || !is->heard;
+        return silent && is->has_epoch && !is->restored ? OWNERSHIP_EMPTY : OWNERSHIP_OTHER;
     }
     if (strcmp(owner->place, is->place) != 0 && !is->moved) {
         (void)snprintf(why, OWNERSHIP_WHY, "the disk at %s is %s: mount it there, or empty it",
                        is->place, owner->place);
         return OWNERSHIP_OTHER;
     }
-    if (is->other_shard || strcmp(owner->turn.id, OWNER_NO_TURN) == 0)
-        return is->has_turn && !is->restored ? OWNERSHIP_FREE : OWNERSHIP_WAIT;
+    if (is->other_shard || strcmp(owner->turn.id, OWNER_NO_EPOCH) == 0)
+        return is->has_epoch && !is->restored ? OWNERSHIP_FREE : OWNERSHIP_WAIT;
     return judge_turn(is, why);
 }

@@ -27,9 +27,9 @@ struct ownership_case {
     const char *master;        /* this one, as owners name it */
     const char *place;         /* where this store has the disk */
     const char *volume;        /* how people know it */
-    bool moved;    /* the place that the owner names is no place of this store any more */
-    bool has_turn; /* this master writes now, in: */
-    struct turn turn;
+    bool moved;     /* the place that the owner names is no place of this store any more */
+    bool has_epoch; /* this master writes now, in: */
+    struct epoch turn;
     bool knows;    /* this index has had the owner's turn, */
     uint64_t last; /* and came so far in it */
     bool fresh;    /* the volume was added to this store, and never claimed yet */

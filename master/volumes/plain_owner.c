@@ -358,7 +358,7 @@ void plain_owner_write(struct plain_owner *plain, const struct owner *owner, boo
     plain->owner = *owner;
     plain->marks = plain->shard > 1 && !plain_shards_first(&plain->shards);
     if (plain->marks) {
-        plain->owner.turn = (struct turn){.id = OWNER_NO_TURN};
+        plain->owner.turn = (struct epoch){.id = OWNER_NO_EPOCH};
         (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_GONE);
     }
     plain->claims = claims;

@@ -147,7 +147,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
 bool probe_is_master(const struct http_call *call)
 {
     static const char name[] = "larder-master";
-    const char *server = http_call_field(call, "Server");
+    const char *server = http_call_header(call, "Server");
     return server && strncmp(server, name, sizeof name - 1) == 0;
 }
 
@@ -183,7 +183,7 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
     char meant[sizeof "Larder-Identity: " + IDENTITY_SIZE];
     char master[VOLUME_NAME_MAX + 32];
     const struct config *config = worker->master->config;
-    const char *fields[3 + REACH_FIELDS + 1] = {"Larder-Internal: 1"};
+    const char *fields[3 + REACH_HEADERS + 1] = {"Larder-Internal: 1"};
     size_t count = 1;
     if (shards_self(worker->master->shards))
         fields[count++] = master;
@@ -195,7 +195,7 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
     if (id) {
         (void)snprintf(meant, sizeof meant, "Larder-Identity: %s", id);
         fields[count++] = meant;
-        reach_writer(worker->master, &reach);
+        reach_leader(worker->master, &reach);
         for (size_t i = 0; i < reach.count; i++)
             fields[count++] = reach.fields[i];
     } else {

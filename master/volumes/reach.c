@@ -15,12 +15,12 @@ static void add(struct reach *reach, const char *field)
         reach->fields[reach->count++] = field;
 }
 
-const char *reach_shard(const struct master *master, char field[REACH_SHARD_FIELD])
+const char *reach_shard(const struct master *master, char field[REACH_SHARD_HEADER])
 {
     unsigned self = shards_active(master->shards) ? shards_self(master->shards) : 0;
     if (!self)
         return NULL;
-    (void)snprintf(field, REACH_SHARD_FIELD, "Larder-Shard: %u", self);
+    (void)snprintf(field, REACH_SHARD_HEADER, "Larder-Shard: %u", self);
     return field;
 }
 
@@ -28,18 +28,18 @@ const char *reach_shard(const struct master *master, char field[REACH_SHARD_FIEL
  * another shard for the first one's. */
 static void add_writer(struct master *master, struct reach *reach)
 {
-    struct turn turn;
+    struct epoch turn;
     add(reach, reach_shard(master, reach->shard));
     if (shards_self(master->shards) == 1)
-        add(reach, master_term_field(master, reach->term));
-    if (!index_turn(master->index, &turn))
+        add(reach, master_term_header(master, reach->term));
+    if (!index_epoch(master->index, &turn))
         return;
     (void)snprintf(reach->turn, sizeof reach->turn, "Larder-Turn: %s %" PRIu64, turn.id,
                    turn.number);
     add(reach, reach->turn);
 }
 
-void reach_writer(struct master *master, struct reach *reach)
+void reach_leader(struct master *master, struct reach *reach)
 {
     reach->count = 0;
     add_writer(master, reach);
@@ -53,7 +53,7 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
     struct http_call *call = NULL;
     struct reach reach = {.count = 0};
     struct buf url = BUF_INIT;
-    const char *fields[1 + REACH_OWN + REACH_FIELDS + 1] = {"Larder-Internal: 1"};
+    const char *fields[1 + REACH_OWN + REACH_HEADERS + 1] = {"Larder-Internal: 1"};
     char batch_url[sizeof "https://" + VOLUME_NAME_MAX + sizeof HTTP_BATCH_PATH];
     size_t count = 1, batch_base;
     bool reads = strcmp(spec->method, "GET") == 0 || strcmp(spec->method, "HEAD") == 0;

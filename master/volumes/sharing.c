@@ -16,7 +16,7 @@ void sharing_add_other(struct sharing *sharing, const char *line, bool heard)
     struct disk_owner other = {.other_shard = true};
     if (!line || !owner_parse(&other.owner, line))
         return;
-    other.heard = heard && !owner_has_let_go(&other.owner);
+    other.heard = heard && !owner_has_released(&other.owner);
     struct disk_owner *more = realloc(sharing->others, (sharing->other_count + 1) * sizeof *more);
     if (!more) {
         sharing->failed = true;
@@ -81,7 +81,7 @@ static enum ownership judge_without_shards(const struct look *look, struct buf *
         if (strcmp(other->store, look->store) != 0)
             continue;
         older =
-            older || index_turn_last(index, other->turn.id, &known) || known < other->turn.number;
+            older || index_epoch_last(index, other->turn.id, &known) || known < other->turn.number;
         heard = heard || found->others[i].heard;
         last = found->highest > last ? found->highest : last;
     }

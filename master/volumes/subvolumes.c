@@ -49,7 +49,8 @@ static enum status look_at(struct numbers *numbers, const struct volumes *volume
 {
     struct key key;
     struct record_view view;
-    if (key_from_bytes(&key, at->key, at->key_len) || record_look(&view, at->value, at->value_len))
+    if (key_from_bytes(&key, at->key, at->key_len) ||
+        record_view_decode(&view, at->value, at->value_len))
         return ST_OK;
     enum status st = ST_OK;
     for (size_t i = 0; i < view.place_count && !st; i++)

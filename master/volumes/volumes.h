@@ -61,10 +61,10 @@ struct subvolume_report {
     uint64_t stalled_ms;        /* for how long its syncs have not completed; 0 if they do */
     char id[IDENTITY_SIZE + 1]; /* empty if it has none yet, or its volume does not report it */
     struct disk_stamps stamps;
-    uint64_t device;   /* the same for disks that share a file system; 0: it does not tell */
-    struct turn owner; /* of this store, but not of this master's turn; "": none such */
-    bool owner_heard;  /* … within the last second */
-    bool plain_files;  /* its file system keeps no attributes: damage is not noticed there */
+    uint64_t device;    /* the same for disks that share a file system; 0: it does not tell */
+    struct epoch owner; /* of this store, but not of this master's turn; "": none such */
+    bool owner_heard;   /* … within the last second */
+    bool plain_files;   /* its file system keeps no attributes: damage is not noticed there */
     /* The table's own, as of a volume: a disk can be lost while its volume goes on. */
     uint64_t down_since_ms; /* of loop_now_ms(); 0 while it is there */
     bool lost;              /* for longer than --down-after */
@@ -172,9 +172,9 @@ void volumes_add_address(struct volumes *volumes, const char *place, struct buf 
  * volume refuses it then. Returns `field`; NULL, so that it can end a list of fields, where its
  * identity is not known. Both are of one moment. If the volume accepts batches, `*batch_base` is
  * set to the length that `out` has up to the end of the volume's address, otherwise to 0. */
-enum { VOLUMES_FIELD = 64 };
+enum { VOLUMES_HEADER = 64 };
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
-                          char field[VOLUMES_FIELD], size_t *batch_base);
+                          char field[VOLUMES_HEADER], size_t *batch_base);
 
 size_t volumes_count(struct volumes *volumes);
 /* The same without those that were removed. */
@@ -213,15 +213,15 @@ bool volumes_is_removed(struct volumes *volumes, const char *place);
 size_t volumes_keeping(struct volumes *volumes);
 /* Rises whenever copies somewhere cease to count: time to look through the index for those keys.
  * Notices also which volumes have become lost. */
-enum { VOLUMES_FIRST_EPOCH = 1 };
-uint64_t volumes_epoch(struct volumes *volumes);
+enum { VOLUMES_FIRST_LOSS_COUNT = 1 };
+uint64_t volumes_loss_count(struct volumes *volumes);
 /* Returns true if a replica cannot be assumed to exist, because its disk was replaced (disks.h).
  * `suspect_ms` is the unix time since which its key has been suspect, or 0 if it is not. */
 bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms);
 /* Returns true if a disk was replaced, and the keys on it have not all been flagged yet. */
 bool volumes_await_sweep(struct volumes *volumes);
-/* Reports that a sweep which began in `epoch` has flagged every key that needed it. */
-void volumes_swept(struct volumes *volumes, uint64_t epoch);
+/* Reports that a sweep which began in `loss_count` has flagged every key that needed it. */
+void volumes_swept(struct volumes *volumes, uint64_t loss_count);
 /* Returns true if syncs on its disk have not completed for several seconds. */
 bool volumes_stalled(struct volumes *volumes, const char *place);
 /* A request found nobody there, or had no answer in time: its volume counts as down until a health
@@ -286,7 +286,7 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
 
 /* Calls fn for each disk that another turn of this store has owned last; fn must not block. */
 void volumes_each_owner(struct volumes *volumes,
-                        void (*fn)(void *arg, const char *volume, const struct turn *owner,
+                        void (*fn)(void *arg, const char *volume, const struct epoch *owner,
                                    bool heard),
                         void *arg);
 

@@ -109,8 +109,8 @@ static void forget_state(struct volume *volume)
 }
 
 /* With the lock held for writing. Everything that follows from new facts: an address that changed
- * makes the state unknown, draining and removal make copies cease to count (epoch), and `turns`
- * tells a removal whether its volume was kept in between. */
+ * makes the state unknown, draining and removal make copies cease to count (loss_count), and
+ * `turns` tells a removal whether its volume was kept in between. */
 static void replace(struct volumes *volumes, struct volume *volume,
                     const struct volume_facts *facts)
 {
@@ -126,7 +126,7 @@ static void replace(struct volumes *volumes, struct volume *volume,
         forget_state(volume);
     if (before.draining != facts->draining || (facts->removed && !before.removed) ||
         disks_need_sweep(volume, &before))
-        volumes->epoch++;
+        volumes->loss_count++;
 }
 
 enum status volumes_set(struct volumes *volumes, const char *name, const struct volume_facts *facts)
@@ -229,7 +229,7 @@ void volumes_add_address(struct volumes *volumes, const char *place, struct buf 
 }
 
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
-                          char field[VOLUMES_FIELD], size_t *batch_base)
+                          char field[VOLUMES_HEADER], size_t *batch_base)
 {
     const char *rest;
     (void)pthread_rwlock_rdlock(&volumes->lock);

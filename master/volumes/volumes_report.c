@@ -28,7 +28,7 @@ void volumes_tally(struct volumes *volumes, size_t *writable, size_t *checked, s
 }
 
 void volumes_each_owner(struct volumes *volumes,
-                        void (*fn)(void *arg, const char *volume, const struct turn *owner,
+                        void (*fn)(void *arg, const char *volume, const struct epoch *owner,
                                    bool heard),
                         void *arg)
 {

@@ -56,9 +56,9 @@ struct volumes {
     pthread_rwlock_t lock; /* over all below, and all volumes */
     unsigned subvolumes;   /* --subvolumes */
     uint64_t down_after_ms;
-    uint64_t epoch;       /* rises where copies cease to count */
-    uint64_t swept_epoch; /* see volumes_swept() */
-    struct volume **list; /* never shorter; a volume stays where it is in memory */
+    uint64_t loss_count;       /* rises where copies cease to count */
+    uint64_t swept_loss_count; /* see volumes_swept() */
+    struct volume **list;      /* never shorter; a volume stays where it is in memory */
     size_t count;
 };
 

@@ -57,7 +57,7 @@ struct volumes *volumes_new(unsigned subvolumes, uint64_t down_after_ms)
         return NULL;
     volumes->subvolumes = subvolumes;
     volumes->down_after_ms = down_after_ms;
-    volumes->epoch = VOLUMES_FIRST_EPOCH;
+    volumes->loss_count = VOLUMES_FIRST_LOSS_COUNT;
     if (pthread_rwlock_init(&volumes->lock, NULL)) {
         free(volumes);
         return NULL;
@@ -334,11 +334,11 @@ static bool becomes_lost(struct volumes *volumes, const struct volume *volume, c
         return false;
     log_event(LOG_WARN, "volumes", "volume=%s%s%s event=lost down_seconds=%" PRIu64, volume->name,
               *disk ? " disk=" : "", disk, (now - down_since_ms) / 1000);
-    volumes->epoch++;
+    volumes->loss_count++;
     return true;
 }
 
-uint64_t volumes_epoch(struct volumes *volumes)
+uint64_t volumes_loss_count(struct volumes *volumes)
 {
     uint64_t now = loop_now_ms();
     (void)pthread_rwlock_wrlock(&volumes->lock);
@@ -352,9 +352,9 @@ uint64_t volumes_epoch(struct volumes *volumes)
         volume->lost =
             volume->lost || becomes_lost(volumes, volume, "", volume->down_since_ms, now);
     }
-    uint64_t epoch = volumes->epoch;
+    uint64_t loss_count = volumes->loss_count;
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return epoch;
+    return loss_count;
 }
 
 void volumes_set_state(struct volume *volume, enum volume_state state, const char *why)
@@ -534,7 +534,7 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
         volumes_set_state(volume, VOLUME_FOREIGN,
                           "it is another volume of this store under a second name");
     } else if (facts->id[0] && strcmp(facts->id, report->id) != 0) {
-        volumes->epoch += volume->state != VOLUME_FOREIGN; /* Its replicas are gone. */
+        volumes->loss_count += volume->state != VOLUME_FOREIGN; /* Its replicas are gone. */
         volumes_set_state(
             volume, VOLUME_FOREIGN,
             report->id[0]

@@ -89,7 +89,7 @@ static bool get_one(struct http_fetcher *fetcher, unsigned long key)
             .method = "GET", .url = url, .write = drop, .timeout_ms = TIMEOUT_MS};
         if (http_fetch(fetcher, &spec))
             return false;
-        const char *location = http_fetch_field(fetcher, "Location");
+        const char *location = http_fetch_header(fetcher, "Location");
         if (http_fetch_status(fetcher) != 302 || !location)
             return http_fetch_status(fetcher) == 200;
         (void)snprintf(url, sizeof url, "%s", location);

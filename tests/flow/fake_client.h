@@ -85,13 +85,13 @@ int http_call_status(const struct http_call *call)
     return call->status;
 }
 
-void http_call_each_field(const struct http_call *call,
-                          void (*fn)(void *arg, const char *name, const char *value), void *arg)
+void http_call_each_header(const struct http_call *call,
+                           void (*fn)(void *arg, const char *name, const char *value), void *arg)
 {
     fn(arg, "Content-Type", call->type);
 }
 
-const char *http_call_field(const struct http_call *call, const char *name)
+const char *http_call_header(const struct http_call *call, const char *name)
 {
     if (strcmp(name, "Content-MD5") == 0)
         return call->md5;

@@ -209,14 +209,14 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms 
         etcd_answer_free(&lost);
         return ST_NO_SPACE;
     case FAULT_LOST:
-        return ST_UNKNOWN;
+        return ST_OUTCOME_UNKNOWN;
     case FAULT_LATE:
         fake_delay(txn);
-        return ST_UNKNOWN;
+        return ST_OUTCOME_UNKNOWN;
     case FAULT_DONE:
         fake_do(txn, &lost);
         etcd_answer_free(&lost);
-        return ST_UNKNOWN;
+        return ST_OUTCOME_UNKNOWN;
     case FAULT_USURPED:
         fake_etcd.usurp();
         break;

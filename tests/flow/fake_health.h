@@ -5,14 +5,14 @@
 #include "common/base/attr.h"
 #include "master/objects/health.h"
 
-const char *verdict_why(struct master *master UNUSED, enum status st UNUSED,
-                        char text[VERDICT_TEXT] UNUSED)
+const char *health_explain(struct master *master UNUSED, enum status st UNUSED,
+                           char text[HEALTH_TEXT] UNUSED)
 {
     return NULL;
 }
 
-void verdict_of_draining(struct volumes *volumes UNUSED, unsigned replicas UNUSED,
-                         struct verdict *verdict UNUSED)
+void health_of_draining(struct volumes *volumes UNUSED, unsigned replicas UNUSED,
+                        struct health *verdict UNUSED)
 {
 }
 

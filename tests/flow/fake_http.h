@@ -144,7 +144,7 @@ bool http_request_has(const struct http_request *req, const char *name)
     return key_query_has(query, len, name);
 }
 
-const char *http_request_field(const struct http_request *req, const char *name)
+const char *http_request_header(const struct http_request *req, const char *name)
 {
     check_request(req);
     if (strcmp(name, "Content-MD5") == 0)
@@ -198,21 +198,21 @@ void http_request_resume_body(struct http_request *req)
     note("resume");
 }
 
-void http_reply_field(struct http_request *req, const char *name, const char *value)
+void http_reply_header(struct http_request *req, const char *name, const char *value)
 {
     check_request(req);
     size_t len = strlen(client.fields);
     (void)snprintf(client.fields + len, sizeof client.fields - len, "%s: %s\n", name, value);
 }
 
-void http_reply_fieldf(struct http_request *req, const char *name, const char *format, ...)
+void http_reply_headerf(struct http_request *req, const char *name, const char *format, ...)
 {
     char text[256];
     va_list values;
     va_start(values, format);
     (void)vsnprintf(text, sizeof text, format, values);
     va_end(values);
-    http_reply_field(req, name, text);
+    http_reply_header(req, name, text);
 }
 
 void http_reply(struct http_request *req, int status, const void *body, size_t len)

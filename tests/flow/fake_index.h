@@ -87,7 +87,7 @@ enum status index_look(struct index *index UNUSED, const struct key *key UNUSED,
     buf_adds(text, fake_index.value);
     if (fake_index.read_fails || !fake_index.value[0])
         return fake_index.read_fails ? fake_index.read_fails : ST_NOT_FOUND;
-    return buf_ok(text) ? record_look(view, text->data, text->len) : ST_NO_MEMORY;
+    return buf_ok(text) ? record_view_decode(view, text->data, text->len) : ST_NO_MEMORY;
 }
 
 void index_keep(struct index *index UNUSED, const struct key *key UNUSED,

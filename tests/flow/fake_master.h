@@ -14,7 +14,7 @@ static struct worker fake_worker;
 static struct key fake_key;
 
 /* What is played changes nothing on a disk that has an owner. */
-bool index_turn(struct index *index UNUSED, struct turn *turn UNUSED)
+bool index_epoch(struct index *index UNUSED, struct epoch *turn UNUSED)
 {
     return false;
 }

@@ -88,11 +88,11 @@ void volumes_add_address(struct volumes *volumes UNUSED, const char *place, stru
 }
 
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
-                          char field[VOLUMES_FIELD], size_t *batch_base)
+                          char field[VOLUMES_HEADER], size_t *batch_base)
 {
     *batch_base = 0;
     volumes_add_address(volumes, place, out);
-    (void)snprintf(field, VOLUMES_FIELD, "Larder-Identity: id-of-%.4s", place);
+    (void)snprintf(field, VOLUMES_HEADER, "Larder-Identity: id-of-%.4s", place);
     return field;
 }
 
@@ -142,7 +142,7 @@ bool volumes_await_sweep(struct volumes *volumes UNUSED)
     return awaits;
 }
 
-void volumes_swept(struct volumes *volumes UNUSED, uint64_t epoch UNUSED)
+void volumes_swept(struct volumes *volumes UNUSED, uint64_t loss_count UNUSED)
 {
     for (size_t i = 0; i < FAKE_VOLUMES; i++)
         fake_volumes[i].replaced = false;

@@ -70,14 +70,14 @@ uint64_t census_below(const struct census_count *count UNUSED, unsigned wanted U
     return 0;
 }
 
-static struct verdict verdict;
-static char sentence[VERDICT_TEXT];
+static struct health verdict;
+static char sentence[HEALTH_TEXT];
 
 static const char *look(void)
 {
     fake_master.volumes = volumes;
-    verdict_look(&fake_master, &verdict);
-    verdict_sentence(&verdict, sentence);
+    health_assess(&fake_master, &verdict);
+    health_sentence(&verdict, sentence);
     return sentence;
 }
 
@@ -100,10 +100,10 @@ START_TEST(not_asked_yet)
     (void)checked(0, "");
     ck_sentence("writes are refused: not every volume was asked yet how it is, or has had its "
                 "disks claimed");
-    ck_assert(!verdict_is_ready(&verdict));
+    ck_assert(!health_is_ready(&verdict));
     all_are_up();
     ck_sentence("ready");
-    ck_assert(verdict_is_ready(&verdict));
+    ck_assert(health_is_ready(&verdict));
 }
 END_TEST
 
@@ -112,7 +112,7 @@ START_TEST(down)
     all_are_up();
     volumes_failed(volumes, "a:1/sv00");
     ck_sentence("ready, but of 3 volumes, 1 is down (a:1)");
-    ck_assert_int_eq(verdict_effect(&verdict), VERDICT_CARE);
+    ck_assert_int_eq(health_effect(&verdict), HEALTH_WARNING);
     volumes_failed(volumes, "b:1/sv00");
     ck_sentence("writes are refused: of 3 volumes, 2 are down (a:1, b:1), and a write needs 2");
     ck_assert(strstr(verdict.list[0].advice, "Start it again") != NULL);
@@ -131,7 +131,7 @@ START_TEST(full_disks)
     checked_subvolume(1, "sv01", VOLUME_FULL);
     ck_sentence("ready, but some writes are refused: of 3 volumes, 2 disks are full (a:1/sv00, "
                 "b:1/sv01), and a write needs 2");
-    ck_assert(verdict_is_ready(&verdict));
+    ck_assert(health_is_ready(&verdict));
     /* A subvolume that is not used here, with three of them. */
     checked_subvolume(0, "sv03", VOLUME_FULL);
     checked_subvolume(1, "sv03", VOLUME_FULL);
@@ -183,7 +183,7 @@ START_TEST(disks_that_need_a_look)
     ck_sentence("ready, but damage is not noticed on disks that keep no user attributes (a:1)");
     ck_assert_uint_eq(verdict.count, 2);
     ck_assert_str_eq(verdict.list[1].what, "3 damaged values were set aside (a:1)");
-    ck_assert_int_eq(verdict_effect(&verdict), VERDICT_CARE);
+    ck_assert_int_eq(health_effect(&verdict), HEALTH_WARNING);
 }
 END_TEST
 
@@ -191,21 +191,21 @@ START_TEST(the_worst_comes_first)
 {
     struct buf text = BUF_INIT;
     verdict.count = 0;
-    verdict_add(&verdict, VERDICT_CARE, NULL, "a");
-    verdict_add(&verdict, VERDICT_WRITES, "Do it", "\"%s\"", "b");
-    verdict_add(&verdict, VERDICT_CARE, NULL, "c");
-    verdict_json(&verdict, &text);
+    health_add(&verdict, HEALTH_WARNING, NULL, "a");
+    health_add(&verdict, HEALTH_WRITES, "Do it", "\"%s\"", "b");
+    health_add(&verdict, HEALTH_WARNING, NULL, "c");
+    health_json(&verdict, &text);
     ck_assert_str_eq(buf_text(&text),
                      "\"ready\":false,\"verdict\":\"writes are refused: \\\"b\\\"\",\"problems\":["
                      "\n{\"problem\":\"\\\"b\\\"\",\"advice\":\"Do it\",\"refuses\":\"writes\"},"
                      "\n{\"problem\":\"a\",\"advice\":\"\",\"refuses\":\"nothing\"},"
                      "\n{\"problem\":\"c\",\"advice\":\"\",\"refuses\":\"nothing\"}],\n");
     buf_free(&text);
-    for (size_t i = 0; i <= VERDICT_FINDINGS; i++)
-        verdict_add(&verdict, VERDICT_CARE, NULL, "many");
-    verdict_add(&verdict, VERDICT_ALL, NULL, "worse");
-    ck_assert_uint_eq(verdict.count, VERDICT_FINDINGS);
-    ck_assert_int_eq(verdict_effect(&verdict), VERDICT_ALL);
+    for (size_t i = 0; i <= HEALTH_FINDINGS; i++)
+        health_add(&verdict, HEALTH_WARNING, NULL, "many");
+    health_add(&verdict, HEALTH_ALL, NULL, "worse");
+    ck_assert_uint_eq(verdict.count, HEALTH_FINDINGS);
+    ck_assert_int_eq(health_effect(&verdict), HEALTH_ALL);
 }
 END_TEST
 

@@ -138,7 +138,7 @@ void audit_json(struct audit *audit UNUSED, struct buf *out UNUSED)
 
 static enum status fake_health;
 static struct index_change *fake_probe;
-static uint64_t epoch;
+static uint64_t loss_count;
 static size_t writable;
 
 bool index_restored(const struct index *index UNUSED)
@@ -175,9 +175,9 @@ void index_commit(struct index *index UNUSED, struct index_change *change)
     fake_probe = change;
 }
 
-uint64_t volumes_epoch(struct volumes *volumes UNUSED)
+uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
 {
-    return epoch;
+    return loss_count;
 }
 
 void volumes_tally(struct volumes *volumes UNUSED, size_t *is_writable, size_t *checked,
@@ -378,7 +378,7 @@ START_TEST(so_does_a_volume)
     time_passes(1000);
     round_ends(REPAIR_KEY_LATER); /* the pause is two seconds now */
     if (_i)
-        epoch++;
+        loss_count++;
     else
         writable++;
     time_passes(260);

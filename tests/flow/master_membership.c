@@ -22,9 +22,9 @@ void shards_reply_when_known(struct worker *worker UNUSED, struct http_request *
     http_reply_status(req, ST_OK, text);
 }
 
-void shards_ask_all(struct worker *worker UNUSED, const char *method UNUSED,
-                    const char *path UNUSED, unsigned timeout_ms UNUSED, shards_asked *asked,
-                    void *arg)
+void shards_broadcast(struct worker *worker UNUSED, const char *method UNUSED,
+                      const char *path UNUSED, unsigned timeout_ms UNUSED, shards_asked *asked,
+                      void *arg)
 {
     asked(arg, NULL);
 }

@@ -144,13 +144,13 @@ START_TEST(a_claim_that_ends_leaves_what_is_in_doubt_unknown)
     patience = 2;
     for (size_t i = 0; i < FAKE_STEPS; i++)
         fake_etcd.script[i] = FAULT_LOST;
-    ck_assert_int_eq(append(&entry), ST_UNKNOWN);
+    ck_assert_int_eq(append(&entry), ST_OUTCOME_UNKNOWN);
 
     pauses = 0;
     fake_etcd.requests = 0;
     for (size_t i = 0; i < FAKE_STEPS; i++)
         fake_etcd.script[i] = FAULT_AWAY;
-    ck_assert_int_eq(append(&entry), ST_NOT_WRITER); /* nothing was ever sent */
+    ck_assert_int_eq(append(&entry), ST_NOT_LEADER); /* nothing was ever sent */
     ck_head("10");
 }
 END_TEST
@@ -171,9 +171,9 @@ START_TEST(what_is_told_is_what_came_of_it)
         bool there = is_in_log(&entry);
         if (st == ST_OK)
             ck_assert_msg(there, "script %u", n);
-        else if (st != ST_UNKNOWN)
+        else if (st != ST_OUTCOME_UNKNOWN)
             ck_assert_msg(!there, "script %u: %d", n, st);
-        outcomes[st == ST_OK ? 0 : st == ST_UNKNOWN ? 1 : 2]++;
+        outcomes[st == ST_OK ? 0 : st == ST_OUTCOME_UNKNOWN ? 1 : 2]++;
         teardown();
     }
     for (size_t i = 0; i < 3; i++)
@@ -187,7 +187,7 @@ START_TEST(nothing_late_succeeds_after_a_refusal)
     struct entry entry;
     fake_etcd.script[0] = FAULT_LOST;
     fake_etcd.script[1] = FAULT_USURPED;
-    ck_assert_int_eq(append(&entry), ST_NOT_WRITER);
+    ck_assert_int_eq(append(&entry), ST_NOT_LEADER);
     ck_assert(!is_in_log(&entry));
     ck_head("11");
 }

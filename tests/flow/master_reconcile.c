@@ -21,13 +21,13 @@ void index_change_reconciling(struct index_change *change UNUSED)
     fake_index.restored = true;
 }
 
-void index_change_known_turn(struct index *index UNUSED, struct index_change *change UNUSED,
-                             const struct turn *turn UNUSED)
+void index_change_known_epoch(struct index *index UNUSED, struct index_change *change UNUSED,
+                              const struct epoch *turn UNUSED)
 {
 }
 
 void volumes_each_owner(struct volumes *volumes UNUSED,
-                        void (*fn)(void *arg, const char *volume, const struct turn *owner,
+                        void (*fn)(void *arg, const char *volume, const struct epoch *owner,
                                    bool heard) UNUSED,
                         void *arg UNUSED)
 {

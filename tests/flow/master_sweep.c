@@ -11,12 +11,12 @@
 
 enum { AT_ONCE = 128, PAGE = 256 };
 
-static uint64_t epoch;
+static uint64_t loss_count;
 static size_t keeping;
 
-uint64_t volumes_epoch(struct volumes *volumes UNUSED)
+uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
 {
-    return epoch;
+    return loss_count;
 }
 
 size_t volumes_keeping(struct volumes *volumes UNUSED)
@@ -123,7 +123,7 @@ static void setup(void)
     keys_are(0, VALUE);
     memset(&flags, 0, sizeof flags);
     memset(&fake_pool, 0, sizeof fake_pool);
-    epoch = 1;
+    loss_count = 1;
     keeping = 6;
     sweep = sweep_new(&fake_worker);
     ck_assert_ptr_nonnull(sweep);
@@ -157,7 +157,7 @@ static bool runs(void)
 static void volume_is_lost(void)
 {
     fake_volumes[0].discounted = true;
-    epoch++;
+    loss_count++;
     keeping--;
 }
 
@@ -238,7 +238,7 @@ START_TEST(another_volume_is_lost_meanwhile)
     volume_is_lost();
     sweep_tick(sweep);
     pool_runs();
-    epoch++;
+    loss_count++;
     runs_to_the_end();
     ck_assert(begins_again());
     runs_to_the_end();

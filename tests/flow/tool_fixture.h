@@ -276,7 +276,7 @@ int http_fetch_status(const struct http_fetcher *fetcher)
     return fetcher->status;
 }
 
-const char *http_fetch_field(const struct http_fetcher *fetcher, const char *name)
+const char *http_fetch_header(const struct http_fetcher *fetcher, const char *name)
 {
     size_t len = strlen(name);
     for (size_t i = 0; i < 2 && fetcher->fields; i++) {
@@ -291,9 +291,9 @@ const char *http_fetch_field(const struct http_fetcher *fetcher, const char *nam
     return NULL;
 }
 
-void http_fetch_each_field(const struct http_fetcher *fetcher UNUSED,
-                           void (*fn)(void *arg, const char *name, const char *value) UNUSED,
-                           void *arg UNUSED)
+void http_fetch_each_header(const struct http_fetcher *fetcher UNUSED,
+                            void (*fn)(void *arg, const char *name, const char *value) UNUSED,
+                            void *arg UNUSED)
 {
     ck_abort_msg("no flow test lists the headers of a response");
 }

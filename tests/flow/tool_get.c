@@ -86,7 +86,7 @@ START_TEST(the_first_copy_will_do)
 {
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
     write_old();
-    ck_assert_int_eq(get(), EXIT_WELL);
+    ck_assert_int_eq(get(), EXIT_OK);
     check_file("xxxxx");
 }
 END_TEST
@@ -94,7 +94,7 @@ END_TEST
 START_TEST(a_missing_copy_is_passed_over)
 {
     (void)fake_copy("b:1/sv01", "/k", 0, 5, NULL, "");
-    ck_assert_int_eq(get(), EXIT_WELL);
+    ck_assert_int_eq(get(), EXIT_OK);
     check_file("xxxxx");
 }
 END_TEST
@@ -103,7 +103,7 @@ START_TEST(a_volume_that_is_down_is_passed_over)
 {
     fake_servers[1] = "nobody:1";
     (void)fake_copy("b:1/sv01", "/k", 0, 5, NULL, "");
-    ck_assert_int_eq(get(), EXIT_WELL);
+    ck_assert_int_eq(get(), EXIT_OK);
     check_file("xxxxx");
 }
 END_TEST
@@ -124,7 +124,7 @@ START_TEST(a_damaged_copy_is_passed_over)
     with_md5(MD5_X);
     (void)fake_copy("a:1/sv00", "/k", 0, 6, NULL, "");
     (void)fake_copy("b:1/sv01", "/k", 0, 5, NULL, "");
-    ck_assert_int_eq(get(), EXIT_WELL);
+    ck_assert_int_eq(get(), EXIT_OK);
     check_file("xxxxx");
 }
 END_TEST

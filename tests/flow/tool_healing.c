@@ -119,7 +119,7 @@ START_TEST(drain_waits_until_it_is_empty)
 {
     master.keys = 5;
     master.keys_shrink = 2;
-    ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait a:1"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait a:1"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/drain"), 1);
     ck_assert_uint_eq(master.keys, 0);
 }
@@ -128,9 +128,9 @@ END_TEST
 START_TEST(drain_does_not_wait)
 {
     master.keys = 5;
-    ck_assert_int_eq(fake_run(drain_run, "-m m:1 --no-wait http://a:1/"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(drain_run, "-m m:1 --no-wait http://a:1/"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/drain"), 1);
-    ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait --stop a:1"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait --stop a:1"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/drain?stop"), 1);
     ck_assert_uint_eq(posts("http://m:1/admin/drain"), 1);
 }
@@ -150,7 +150,7 @@ START_TEST(drain_has_the_master_look_again)
     master.keys = 5;
     master.keys_shrink = 5;
     master.sweep_helps = true;
-    ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait a:1"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait a:1"), EXIT_OK);
     ck_assert_uint_ge(posts("http://m:1/admin/repair"), 1);
 }
 END_TEST
@@ -173,7 +173,7 @@ START_TEST(a_volume_with_keys_is_not_removed)
     answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
     ck_assert_int_eq(fake_run(removevolume_run, "-m m:1 a:1"), EXIT_FAILED);
     ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 0);
-    ck_assert_int_eq(fake_run(removevolume_run, "-m m:1 --lost a:1"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(removevolume_run, "-m m:1 --lost a:1"), EXIT_OK);
 }
 END_TEST
 
@@ -181,9 +181,9 @@ START_TEST(a_replaced_volume_is_accepted)
 {
     answer("POST", "http://m:1/admin/add-volume", 200, "it was there\n");
     answer("POST", "http://m:1/admin/add-volume?replace", 200, "accepted\n");
-    ck_assert_int_eq(fake_run(addvolume_run, "-m m:1 a:1"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(addvolume_run, "-m m:1 a:1"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/add-volume?replace"), 0);
-    ck_assert_int_eq(fake_run(addvolume_run, "-m m:1 --replace a:1"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(addvolume_run, "-m m:1 --replace a:1"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/add-volume"), 1);
 }
 END_TEST
@@ -195,7 +195,7 @@ START_TEST(repair_waits_for_sweep_and_queue)
     master.sweeps_left = 2;
     master.queue = 3;
     master.queue_shrinks = 1;
-    ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/repair"), 1);
     ck_assert_uint_eq(master.queue, 0); /* the zero of the first rounds was not believed */
 }
@@ -211,7 +211,7 @@ START_TEST(repair_waits_for_the_master_that_writes)
     answer("POST", "http://n:1/admin/repair", 204, "");
     master.queue = 3;
     master.queue_shrinks = 1;
-    ck_assert_int_eq(fake_run(repair_run, "-m n:1 --wait"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(repair_run, "-m n:1 --wait"), EXIT_OK);
     ck_assert_uint_eq(master.queue, 0);
 }
 END_TEST
@@ -222,7 +222,7 @@ START_TEST(repair_waits_for_large_values)
     master.queue = 2;
     master.queue_shrinks = 1;
     master.slow = 5;
-    ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait --patience 700ms"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait --patience 700ms"), EXIT_OK);
     ck_assert_uint_eq(master.queue, 0);
 }
 END_TEST
@@ -231,7 +231,7 @@ START_TEST(repair_gives_up)
 {
     master.queue = 3;
     ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait --patience 500ms"), EXIT_FAILED);
-    ck_assert_int_eq(fake_run(repair_run, "-m m:1 --no-wait"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(repair_run, "-m m:1 --no-wait"), EXIT_OK);
     answer("POST", "http://m:1/admin/repair", 404, "");
     ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait"), EXIT_FAILED);
 }
@@ -243,7 +243,7 @@ START_TEST(scrub_of_all)
 {
     master.volume_left = 2;
     master.audits_left = 2;
-    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait"), EXIT_OK);
     ck_assert_uint_eq(posts("http://a:1/admin/scrub"), 1);
     ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 1);
     ck_assert_uint_eq(master.volume_left, 0);
@@ -253,10 +253,10 @@ END_TEST
 
 START_TEST(scrub_of_one_part)
 {
-    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --no-wait --master-only"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --no-wait --master-only"), EXIT_OK);
     ck_assert_uint_eq(posts("http://a:1/admin/scrub"), 0);
     ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 1);
-    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --no-wait --volumes-only"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --no-wait --volumes-only"), EXIT_OK);
     ck_assert_uint_eq(posts("http://a:1/admin/scrub"), 1);
     ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 1);
     ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --volumes-only --master-only"), EXIT_TROUBLE);
@@ -277,7 +277,7 @@ END_TEST
 START_TEST(an_older_volume_is_passed_over)
 {
     answer("POST", "http://a:1/admin/scrub", 404, "");
-    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait"), EXIT_WELL);
+    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 1);
 }
 END_TEST

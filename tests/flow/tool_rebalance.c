@@ -64,7 +64,7 @@ START_TEST(only_what_stands_wrong_is_moved)
     (void)fake_method("REBALANCE", "http://m:1/order", 204, "Larder-Moved: 1");
     (void)fake_method("REBALANCE", "http://m:1/dead", 500, NULL);
     (void)fake_method("REBALANCE", "http://m:1/young", 500, NULL);
-    ck_assert_int_eq(rebalance(""), EXIT_WELL);
+    ck_assert_int_eq(rebalance(""), EXIT_OK);
     ck_assert_uint_eq(asked("http://m:1/right"), 0);
     ck_assert_uint_eq(asked("http://m:1/wrong"), 1);
     ck_assert_uint_eq(asked("http://m:1/order"), 1);
@@ -77,7 +77,7 @@ START_TEST(a_dry_run_moves_nothing)
 {
     add_key("/wrong", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/wrong", 204, "Larder-Moved: 10");
-    ck_assert_int_eq(rebalance("--dry-run"), EXIT_WELL);
+    ck_assert_int_eq(rebalance("--dry-run"), EXIT_OK);
     ck_assert_uint_eq(asked("http://m:1/wrong"), 0);
 }
 END_TEST
@@ -86,7 +86,7 @@ START_TEST(a_key_that_is_gone_is_fine)
 {
     add_key("/gone", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/gone", 404, NULL);
-    ck_assert_int_eq(rebalance(""), EXIT_WELL);
+    ck_assert_int_eq(rebalance(""), EXIT_OK);
     ck_assert_uint_eq(asked("http://m:1/gone"), 1);
 }
 END_TEST
@@ -100,7 +100,7 @@ START_TEST(all_hands_over_every_visible_key)
     (void)fake_method("REBALANCE", "http://m:1/right", 204, "Larder-Moved: 10");
     (void)fake_method("REBALANCE", "http://m:1/hidden", 204, "Larder-Moved: 0");
     (void)fake_method("REBALANCE", "http://m:1/dead", 500, NULL);
-    ck_assert_int_eq(rebalance("--all"), EXIT_WELL);
+    ck_assert_int_eq(rebalance("--all"), EXIT_OK);
     ck_assert_uint_eq(asked("http://m:1/right"), 1);
     ck_assert_uint_eq(asked("http://m:1/hidden"), 1);
     ck_assert_uint_eq(asked("http://m:1/dead"), 0);
@@ -124,12 +124,12 @@ START_TEST(what_was_moved_is_waited_for)
 {
     add_key("/right", "live", "[\"a:1\"]", "[\"a:1\"]");
     (void)fake_answer("http://m:1/admin/status", 200, "{}");
-    ck_assert_int_eq(rebalance("--wait"), EXIT_WELL);
+    ck_assert_int_eq(rebalance("--wait"), EXIT_OK);
     ck_assert_uint_eq(fake_find(NULL, "http://m:1/admin/status")->requests, 0);
     add_key("/wrong", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/wrong", 204, "Larder-Moved: 10");
     fake_before = work_shrinks;
-    ck_assert_int_eq(rebalance("--wait"), EXIT_WELL);
+    ck_assert_int_eq(rebalance("--wait"), EXIT_OK);
     ck_assert_uint_ge(fake_find(NULL, "http://m:1/admin/status")->requests, 5);
 }
 END_TEST
@@ -147,7 +147,7 @@ START_TEST(a_key_in_use_is_tried_again)
     add_key("/busy", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/busy", 409, NULL);
     fake_before = free_it_later;
-    ck_assert_int_eq(rebalance(""), EXIT_WELL);
+    ck_assert_int_eq(rebalance(""), EXIT_OK);
     ck_assert_uint_eq(asked("http://m:1/busy"), 3);
 }
 END_TEST
@@ -182,7 +182,7 @@ START_TEST(many_keys)
         add_key(key, "live", "[\"a:1\"]", "[\"c:1\"]");
         (void)fake_method("REBALANCE", url, 204, "Larder-Moved: 10");
     }
-    ck_assert_int_eq(rebalance("--rate 1M"), EXIT_WELL);
+    ck_assert_int_eq(rebalance("--rate 1M"), EXIT_OK);
     for (int i = 0; i < 500; i++) {
         (void)snprintf(url, sizeof url, "http://m:1/k%d", i);
         ck_assert_uint_eq(asked(url), 1);

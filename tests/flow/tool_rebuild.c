@@ -24,7 +24,7 @@ START_TEST(files_become_records)
     (void)fake_copy("a:1", "/plain", 0, 5, MD5_A, "");
     (void)fake_copy("b:1/sv00", "/second", 1790000000000, 5, MD5_A, "");
     (void)fake_copy("a:1/sv00", "/second", 1790000000000, 5, MD5_A, ",\"unlinked\":true");
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     struct buf value = read_index("/one");
     ck_assert(strcmp(buf_text(&value), "a:1/sv03,b:1/sv0A") == 0 ||
               strcmp(buf_text(&value), "b:1/sv0A,a:1/sv03") == 0);
@@ -57,7 +57,7 @@ START_TEST(a_volume_that_has_moved_keeps_its_name)
     (void)fake_copy("b:1/sv01", "/one", 0, 5, MD5_A, "");
     moved_volume_says("c:1");
     for (size_t i = 0; i < 3; i++) {
-        ck_assert_int_eq(rebuild(""), EXIT_WELL);
+        ck_assert_int_eq(rebuild(""), EXIT_OK);
         check_has("/one", "c:1/sv01");
         check_index("!vb:1", "");
         check_has("!vc:1", "{\"id\":\"" MD5_B "\",");
@@ -91,7 +91,7 @@ START_TEST(every_kind_of_name_is_found)
     char *url = fake_url("a:1/sv00", "/k?k?k?", 0, NAMING_MKV);
     fake_add(url)->size = 5;
     free(url);
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index(key, "L1 live 12 larder - a:1/sv00");
     check_index("/k?k?k?", "a:1/sv00"); /* minikeyvalue's form says its own naming */
 }
@@ -104,7 +104,7 @@ START_TEST(stray_files_are_no_error)
     fake_add("http://a:1/sv00/aa/bb/hello")->size = 5;
     fake_add("http://a:1/sv00/aa/bb/cc/dd/hello")->size = 5;
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k", "a:1/sv00");
 }
 END_TEST
@@ -126,7 +126,7 @@ START_TEST(names_that_are_not_utf8_are_stray_files)
     (void)fake_answer("http://b:1/?meta", 200,
                       "[{ \"name\":\"\xff\", \"type\":\"file\", \"size\":1 },"
                       "{ \"name\":\"\\udcff\", \"type\":\"file\", \"size\":1 }]");
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k", "a:1/sv00");
 }
 END_TEST
@@ -161,7 +161,7 @@ START_TEST(listings_that_came_along_are_not_asked_for)
     struct fake_entry *deep = fake_answer("http://a:1/sv00/54/57/deep/?meta", 200, "[]");
     struct fake_entry *second =
         fake_answer("http://a:1/sv00/54/8f/?meta", 200, "[" FILE_OF("L2s0MTI=") "]");
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k153", "HASH" MD5_A "a:1/sv00");
     check_index("/k412", "HASH" MD5_A "a:1/sv00");
     check_index("/k483", "a:1/sv00");
@@ -186,7 +186,7 @@ START_TEST(a_deleted_key_stays_deleted)
     larder_volume("", tombstones);
     (void)fake_copy("a:1/sv00", "/alive", 0, 5, MD5_A, "");
     (void)fake_copy("b:1/sv05", "/dead", 7, 5, MD5_A, "");
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/dead", "");
     check_index("!w/dead", "W1\ntombstone 7\ngarbage 7 larder b:1/sv05\nholder a:1/sv00\n");
     check_has("!va:1", "\"id\":\"" MD5_B "\"");
@@ -211,7 +211,7 @@ START_TEST(a_damaged_copy_is_left_out_and_removed)
 {
     (void)fake_copy("a:1/sv00", "/k", 3, 5, MD5_A, ",\"expected\":6");
     (void)fake_copy("b:1/sv00", "/k", 3, 6, MD5_A, ",\"expected\":6");
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k", "L1 live 3 larder " MD5_A " b:1/sv00");
     check_index("!w/k", "W1\nfew 1\ngarbage 3 larder a:1/sv00\n");
 }
@@ -255,7 +255,7 @@ START_TEST(a_volume_that_was_forgotten_stops_it)
     check_index("/old", "a:1");
     ck_assert_uint_eq(count_files("db"), 1);
     ck_assert_int_eq(rebuild("--without d:1"), EXIT_TROUBLE); /* misspelt */
-    ck_assert_int_eq(rebuild("--without c:1"), EXIT_WELL);
+    ck_assert_int_eq(rebuild("--without c:1"), EXIT_OK);
     check_index("!vc:1", "");
     ck_assert_uint_eq(count_files("db"), 2); /* and the old one */
 }
@@ -265,7 +265,7 @@ START_TEST(the_old_index_is_kept_beside_the_new_one)
 {
     old_index();
     (void)fake_copy("a:1", "/new", 0, 5, NULL, "");
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/new", "a:1");
     check_index("/old", "");
     ck_assert_uint_eq(count_files("db.old-"), 1);
@@ -287,7 +287,7 @@ START_TEST(unless_it_is_left_out)
 {
     fake_server_count = 1;
     (void)fake_copy("a:1", "/k", 0, 5, NULL, "");
-    ck_assert_int_eq(rebuild("--without b:1"), EXIT_WELL);
+    ck_assert_int_eq(rebuild("--without b:1"), EXIT_OK);
     check_index("/k", "a:1");
     check_index("!w/k", "W1\nfew 1\n");
     check_has("!vb:1", "\"added\":"); /* placement counts it */
@@ -298,7 +298,7 @@ START_TEST(a_missing_disk_stops_it_unless_it_is_left_out)
 {
     larder_volume("\"sv04\":{\"state\":\"missing\"}", "{\"tombstones\":[]}");
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
-    ck_assert_int_eq(rebuild("--without a:1/sv04"), EXIT_WELL);
+    ck_assert_int_eq(rebuild("--without a:1/sv04"), EXIT_OK);
 }
 END_TEST
 
@@ -347,7 +347,7 @@ START_TEST(a_damaged_index_is_replaced)
     (void)snprintf(file, sizeof file, "%s/CURRENT", db);
     ck_assert_int_eq(unlink(file), 0);
     (void)fake_copy("a:1", "/k", 0, 5, NULL, "");
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k", "a:1");
 }
 END_TEST
@@ -360,7 +360,7 @@ START_TEST(many_directories_by_many_threads)
         (void)snprintf(key, sizeof key, "/many/%d", i);
         (void)fake_copy(i % 2 ? "a:1/sv00" : "b:1/sv00", key, 0, 5, NULL, "");
     }
-    ck_assert_int_eq(rebuild("--threads 12"), EXIT_WELL);
+    ck_assert_int_eq(rebuild("--threads 12"), EXIT_OK);
     for (int i = 0; i < KEYS; i += 97) {
         (void)snprintf(key, sizeof key, "/many/%d", i);
         check_index(key, i % 2 ? "a:1/sv00" : "b:1/sv00");

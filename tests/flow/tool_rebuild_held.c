@@ -41,7 +41,7 @@ START_TEST(an_index_in_use_is_refused)
     ck_assert_uint_eq(count_files("db"), 1);
     (void)close(release);
     ck_assert_int_eq(waitpid(child, NULL, 0), child);
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
 }
 END_TEST
 
@@ -70,7 +70,7 @@ START_TEST(a_directory_that_was_not_there_is_held)
     intrusion = -1;
     fake_before = intrude;
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     ck_assert_int_eq(intrusion, 0);
     check_index("/k", "a:1/sv00");
     ck_assert_uint_eq(count_files("db"), 1);
@@ -103,7 +103,7 @@ START_TEST(a_directory_that_is_no_index_is_refused)
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     ck_assert_int_eq(access(file, F_OK), 0);
     ck_assert_int_eq(unlink(file), 0);
-    ck_assert_int_eq(rebuild(""), EXIT_WELL); /* an empty one is fine */
+    ck_assert_int_eq(rebuild(""), EXIT_OK); /* an empty one is fine */
     ck_assert_uint_eq(count_files("db"), 1);
 }
 END_TEST
@@ -123,7 +123,7 @@ START_TEST(leftovers_of_a_killed_run_are_removed)
         ldb_batch_free(batch);
         ldb_close(left);
     }
-    ck_assert_int_eq(rebuild(""), EXIT_WELL);
+    ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/left", "");
     ck_assert_uint_eq(count_files("db"), 1);
 }

@@ -114,7 +114,7 @@ static void restore_meets(int which)
 {
     lock_to_meet = which;
     int result = restore();
-    ck_assert_int_eq(result, came ? EXIT_FAILED : EXIT_WELL);
+    ck_assert_int_eq(result, came ? EXIT_FAILED : EXIT_OK);
     lock_to_meet = 0;
     ck_assert(has_key("/precious") == came);
     ck_assert(has_key("/key/a/0/000") != came);

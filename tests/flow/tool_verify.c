@@ -130,7 +130,7 @@ START_TEST(a_volume_that_has_moved)
         (void)fake_copy("a:1/sv00", two_keys[i], 3, 5, MD5_X, "");
         moved = fake_copy("c:1/sv00", two_keys[i], 3, 5, MD5_X, "");
     }
-    verify_says("--deep", EXIT_WELL, "2 keys, 4 files, 20 bytes; every copy was read; all is well");
+    verify_says("--deep", EXIT_OK, "2 keys, 4 files, 20 bytes; every copy was read; all is well");
     moved->gone = true;
     verify_says("--deep", EXIT_FAILED, "missing   /b on b:1/sv00");
 }
@@ -139,7 +139,7 @@ END_TEST
 START_TEST(all_is_well)
 {
     two_keys_stand(MD5_A);
-    verify_says("", EXIT_WELL, "2 keys, 4 files, 20 bytes; all is well");
+    verify_says("", EXIT_OK, "2 keys, 4 files, 20 bytes; all is well");
 }
 END_TEST
 
@@ -189,7 +189,7 @@ END_TEST
 START_TEST(only_a_deep_check_reads_the_values)
 {
     two_keys_stand(MD5_A); /* the fixture's values have another */
-    ck_assert_int_eq(verify(""), EXIT_WELL);
+    ck_assert_int_eq(verify(""), EXIT_OK);
     verify_says("--deep", EXIT_FAILED, "4 problems: 4 md5\n");
 }
 END_TEST
@@ -199,7 +199,7 @@ START_TEST(a_deep_check_of_good_values)
     index_has(two_keys, MD5_X, "");
     both_copies("/a", MD5_X);
     both_copies("/b", NULL);
-    verify_says("--deep", EXIT_WELL, "every copy was read; all is well");
+    verify_says("--deep", EXIT_OK, "every copy was read; all is well");
 }
 END_TEST
 
@@ -219,7 +219,7 @@ START_TEST(a_value_written_after_the_scan_is_no_fault)
     two_keys_stand(MD5_A);
     /* The listings are older than the record. */
     (void)fake_answer("http://a:1/sv00/?meta", 200, "[]");
-    ck_assert_int_eq(verify(""), EXIT_WELL);
+    ck_assert_int_eq(verify(""), EXIT_OK);
 }
 END_TEST
 
@@ -241,7 +241,7 @@ START_TEST(a_value_deleted_after_the_scan_is_no_fault)
     (void)fake_answer(listing, 200, buf_text(&list));
     free(entry->url);
     entry->url = strdup(directory); /* so that the directory is still found */
-    ck_assert_int_eq(verify(""), EXIT_WELL);
+    ck_assert_int_eq(verify(""), EXIT_OK);
     buf_free(&list);
 }
 END_TEST
@@ -322,7 +322,7 @@ START_TEST(unless_it_is_left_out)
 {
     two_keys_stand(MD5_A);
     fake_server_count = 2;
-    ck_assert_int_eq(verify("--without b:1"), EXIT_WELL);
+    ck_assert_int_eq(verify("--without b:1"), EXIT_OK);
     ck_assert_int_eq(verify("--without b:1 --deep"), EXIT_FAILED); /* a:1 is read */
 }
 END_TEST

@@ -77,10 +77,10 @@ static bool is_stored(void)
 START_TEST(test_copies)
 {
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 201);
-    ck_assert_str_eq(http_fetch_field(fetcher, "Content-MD5"), value_md5);
+    ck_assert_str_eq(http_fetch_header(fetcher, "Content-MD5"), value_md5);
     ck_assert_int_eq(ask("GET", TO, NULL, 0, "Range: bytes=2499990-"), 206);
     ck_assert(body_is(value + 2499990, 11));
-    ck_assert_str_eq(http_fetch_field(fetcher, "Content-Type"), "image/png");
+    ck_assert_str_eq(http_fetch_header(fetcher, "Content-Type"), "image/png");
     ck_assert_int_eq(ask("GET", TO, NULL, 0, "Range: bytes=1048570-1048580"), 206);
     ck_assert(body_is(value + 1048570, 11));
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 204); /* replaced */

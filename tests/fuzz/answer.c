@@ -6,16 +6,16 @@
 
 #include "tests/fuzz/fuzz.h"
 
-static size_t feed(struct http_answer *answer, const char *bytes, size_t len, size_t piece)
+static size_t feed(struct response_parser *answer, const char *bytes, size_t len, size_t piece)
 {
     size_t used = 0;
-    http_answer_begin(answer, len % 3 == 0);
-    while (used < len && answer->state != HTTP_ANSWER_DONE && answer->state != HTTP_ANSWER_BAD) {
+    response_parser_begin(answer, len % 3 == 0);
+    while (used < len && answer->state != RESPONSE_DONE && answer->state != RESPONSE_BAD) {
         size_t n = len - used < piece ? len - used : piece;
-        size_t took = http_answer_feed(answer, bytes + used, n);
+        size_t took = response_parser_feed(answer, bytes + used, n);
         check(took <= n, "no more is taken than was given");
         used += took;
-        bool over = answer->state == HTTP_ANSWER_DONE || answer->state == HTTP_ANSWER_BAD;
+        bool over = answer->state == RESPONSE_DONE || answer->state == RESPONSE_BAD;
         check(over || took == n, "all is taken of an answer that goes on");
     }
     return used;
@@ -37,33 +37,33 @@ static void count(void *arg, const char *name, const char *value)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct http_answer whole = {0};
+    struct response_parser whole = {0};
     struct buf body = BUF_INIT;
-    const struct http_answer_sink sink = {keep, &body};
-    struct http_answer pieces = {.sink = &sink};
+    const struct response_parser_sink sink = {keep, &body};
+    struct response_parser pieces = {.sink = &sink};
     if (len < 1)
         return 0;
     const char *text = (const char *)bytes + 1;
     size_t used = feed(&whole, text, len - 1, len);
     size_t used_in_pieces = feed(&pieces, text, len - 1, bytes[0] % 40u + 1);
     check(whole.state == pieces.state, "the same result, whole and in pieces");
-    if (whole.state == HTTP_ANSWER_DONE || whole.state == HTTP_ANSWER_BODY) {
+    if (whole.state == RESPONSE_DONE || whole.state == RESPONSE_BODY) {
         check(used == used_in_pieces, "the same bytes");
         check(whole.status == pieces.status && whole.status >= 200 && whole.status <= 599,
               "a final status");
-        size_t kept = body.len < HTTP_ANSWER_BODY_MAX ? body.len : HTTP_ANSWER_BODY_MAX;
+        size_t kept = body.len < RESPONSE_BODY_MAX ? body.len : RESPONSE_BODY_MAX;
         check(whole.got == body.len && whole.body.len == kept, "the same body");
         check(!kept || !memcmp(whole.body.data, body.data, kept), "the same bytes of it");
         size_t fields = 0;
-        http_answer_each_field(&whole, count, &fields);
+        response_parser_each_header(&whole, count, &fields);
         check(fields == whole.head.len, "every field is reached, and nothing else");
-        (void)http_answer_field(&whole, "content-md5");
+        (void)response_parser_header(&whole, "content-md5");
     }
-    http_answer_end(&whole);
+    response_parser_end(&whole);
     check(!whole.reusable, "no connection is used after its end");
-    check(whole.state == HTTP_ANSWER_DONE || whole.state == HTTP_ANSWER_BAD, "it is over");
-    http_answer_free(&whole);
-    http_answer_free(&pieces);
+    check(whole.state == RESPONSE_DONE || whole.state == RESPONSE_BAD, "it is over");
+    response_parser_free(&whole);
+    response_parser_free(&pieces);
     buf_free(&body);
     return 0;
 }

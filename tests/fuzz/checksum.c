@@ -9,11 +9,12 @@
 
 static void read_as_headers(char *lines)
 {
-    struct http_head head = {.field_count = 0};
+    struct http_head head = {.header_count = 0};
     struct checksum_request request;
     const char *why;
-    for (const char *name, *value; head.field_count < 8 && kept_fields_next(&lines, &name, &value);)
-        head.fields[head.field_count++] = (struct http_field){name, value};
+    for (const char *name, *value;
+         head.header_count < 8 && stored_headers_next(&lines, &name, &value);)
+        head.fields[head.header_count++] = (struct http_header){name, value};
     bool refused = checksum_read_request(&request, &head, &why) != ST_OK;
     check(refused == (why != NULL), "a refusal has a reason");
 }
@@ -22,13 +23,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct buf lines = BUF_INIT, again = BUF_INIT;
     struct checksum_value part;
-    buf_adds(&lines, KEPT_CHECKSUM ": CRC32 ");
+    buf_adds(&lines, STORED_CHECKSUM ": CRC32 ");
     buf_add(&lines, bytes, len);
-    struct kept_checksum kept = kept_checksum_of(lines.data);
-    while (kept_checksum_next_part(&kept, &part))
+    struct stored_checksum kept = stored_checksum_of(lines.data);
+    while (stored_checksum_next_part(&kept, &part))
         check(part.algorithm == kept.value.algorithm, "a part has the object's algorithm");
-    kept_checksum_add(&again, &kept.value, NULL);
-    const struct checksum_value read = kept_checksum_of(buf_text(&again)).value;
+    stored_checksum_add(&again, &kept.value, NULL);
+    const struct checksum_value read = stored_checksum_of(buf_text(&again)).value;
     check(!kept.value.base64[0] || checksum_matches(&kept.value, &read), "it is read as the same");
     read_as_headers(lines.data);
     buf_free(&lines);

@@ -18,15 +18,15 @@ static void check_fields(const struct http_head *head)
 {
     size_t lengths = 0;
     size_t hosts = 0;
-    check(head->field_count <= HTTP_FIELDS_MAX, "at most 100 fields");
-    for (size_t i = 0; i < head->field_count; i++) {
-        const struct http_field *field = &head->fields[i];
+    check(head->header_count <= HTTP_HEADERS_MAX, "at most 100 fields");
+    for (size_t i = 0; i < head->header_count; i++) {
+        const struct http_header *field = &head->fields[i];
         check(*field->name && !strpbrk(field->name, " \t\r\n:"), "a name is a token");
         check(!strpbrk(field->value, "\r\n"), "a value is one line");
         check(!strchr(" \t", *field->value) || !*field->value, "no white space before a value");
         lengths += strcasecmp(field->name, "content-length") == 0;
         hosts += strcasecmp(field->name, "host") == 0;
-        check(http_head_field(head, field->name) != NULL, "a field is found by its name");
+        check(http_head_header(head, field->name) != NULL, "a field is found by its name");
     }
     check(lengths == (head->has_length ? 1 : 0), "at most one length");
     check(hosts == 1 || (hosts == 0 && head->minor == 0), "one host");

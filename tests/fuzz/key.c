@@ -23,7 +23,7 @@ static void check_round_trip(const struct key *key)
 static void check_query(const struct key *key)
 {
     struct buf query = BUF_INIT;
-    char value[KEY_ROOM + 1];
+    char value[KEY_CAPACITY + 1];
     buf_adds(&query, "list&start=");
     key_encode(&query, key->bytes, key->len);
     buf_adds(&query, "&limit=5");
@@ -47,7 +47,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     if (len)
         memcpy(copy, bytes, len);
     if (key_from_path(&key, copy, len) == ST_OK || key_from_bytes(&key, copy, len) == ST_OK) {
-        check(key.len >= KEY_MIN && key.len <= KEY_ROOM && *key.bytes == '/' &&
+        check(key.len >= KEY_MIN && key.len <= KEY_CAPACITY && *key.bytes == '/' &&
                   strlen(key.bytes) == key.len,
               "a key is what the contract says");
         check_round_trip(&key);

@@ -23,11 +23,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         check(strchr(etag + 1, '"') == etag + strlen(etag) - 1, "a tag stands in quotes");
     }
     char *at = text.data;
-    for (const char *name, *value; kept_fields_next(&at, &name, &value);) {
+    for (const char *name, *value; stored_headers_next(&at, &name, &value);) {
         check(!strpbrk(name, ": \r\n"), "a name is one word");
-        kept_fields_collect(&kept, name, value);
+        stored_headers_collect(&kept, name, value);
     }
-    check(kept.len <= KEPT_FIELDS_MAX, "no more is kept than there is room for");
+    check(kept.len <= STORED_HEADERS_MAX, "no more is kept than there is room for");
     buf_free(&text);
     buf_free(&again);
     buf_free(&kept);

@@ -26,11 +26,11 @@ static void check_owner(const char *text)
 
 static void check_turn(const char *text)
 {
-    struct turn turn, again;
+    struct epoch turn, again;
     struct buf out = BUF_INIT;
-    if (owner_parse_turn(&turn, text)) {
-        owner_write_turn(&turn, &out);
-        check(owner_parse_turn(&again, buf_text(&out)), "a turn is read again");
+    if (owner_parse_epoch(&turn, text)) {
+        owner_write_epoch(&turn, &out);
+        check(owner_parse_epoch(&again, buf_text(&out)), "a turn is read again");
         check(strcmp(turn.id, again.id) == 0 && turn.number == again.number, "and is the same");
     } else {
         check(!turn.id[0] && !turn.number, "what cannot be read is no turn");

@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     check(!allow_find_ambiguous(&head) || len, "an empty query is not ambiguous");
     if (query_headers_merge(&head, &merged) || !merged)
         return 0;
-    for (size_t i = 0; i < merged->field_count; i++)
+    for (size_t i = 0; i < merged->header_count; i++)
         check(!strpbrk(merged->fields[i].name, ": \r\n") &&
                   !strpbrk(merged->fields[i].value, "\r\n"),
               "a parameter cannot add further headers");

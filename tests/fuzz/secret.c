@@ -32,7 +32,7 @@ static void follow_redirect(struct http_head *head)
     if (buf_ok(&url)) {
         head->query = strchr(url.data, '?') + 1;
         head->query_len = strlen(head->query);
-        head->field_count = 0;
+        head->header_count = 0;
         check(!secret_refusal(head, TICKET_FOR_MASTER), "its ticket is taken");
         check(secret_refusal(head, TICKET_FOR_VOLUME) != NULL, "but not elsewhere");
     }

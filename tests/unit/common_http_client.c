@@ -71,7 +71,7 @@ static void call_over(void *arg, struct http_call *call, enum status st)
     const char *body = http_call_body(call, &len);
     of->body_len = len;
     (void)snprintf(of->body, sizeof of->body, "%.*s", len < 100 ? (int)len : 100, body);
-    const char *word = http_call_field(call, "x-WORD");
+    const char *word = http_call_header(call, "x-WORD");
     (void)snprintf(of->word, sizeof of->word, "%s", word ? word : "-");
     loop_stop(loop);
 }

@@ -26,20 +26,20 @@ START_TEST(blocking_fetches)
     ck_assert_ptr_nonnull(fetcher);
     struct http_call_spec spec = {.method = "GET", .url = url("/hello")};
     size_t len;
-    ck_assert_ptr_null(http_fetch_field(fetcher, "X-Word")); /* no answer yet */
+    ck_assert_ptr_null(http_fetch_header(fetcher, "X-Word")); /* no answer yet */
     for (int i = 0; i < 3; i++) {
         ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
         ck_assert_int_eq(http_fetch_status(fetcher), 200);
         ck_assert_str_eq(http_fetch_body(fetcher, &len), "hello");
         ck_assert_uint_eq(len, 5);
-        ck_assert_str_eq(http_fetch_field(fetcher, "X-Word"), "one");
+        ck_assert_str_eq(http_fetch_header(fetcher, "X-Word"), "one");
     }
     ck_assert_int_eq(atomic_load(&connections), 1);
     spec.url = url("/big"); /* kept whole */
     ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
     (void)http_fetch_body(fetcher, &len);
     ck_assert_uint_eq(len, BIG);
-    ck_assert_ptr_null(http_fetch_field(fetcher, "X-Word"));
+    ck_assert_ptr_null(http_fetch_header(fetcher, "X-Word"));
     spec.url = url("/cut");
     ck_assert_int_eq(http_fetch(fetcher, &spec), ST_PEER);
     http_fetcher_free(fetcher);

@@ -65,9 +65,9 @@ START_TEST(plain_get)
     ck_assert_uint_eq(head.minor, 1);
     ck_assert(head.keep_alive && !head.chunked && !head.has_length && !head.expects_continue);
     ck_assert(!http_head_has_body(&head));
-    ck_assert_str_eq(http_head_field(&head, "HOST"), "h:1");
-    ck_assert_str_eq(http_head_field(&head, "x-Y"), "z");
-    ck_assert_ptr_null(http_head_field(&head, "x"));
+    ck_assert_str_eq(http_head_header(&head, "HOST"), "h:1");
+    ck_assert_str_eq(http_head_header(&head, "x-Y"), "z");
+    ck_assert_ptr_null(http_head_header(&head, "x"));
 }
 END_TEST
 
@@ -357,12 +357,12 @@ END_TEST
 START_TEST(many_fields)
 {
     char text[2048] = "GET /" REST;
-    for (int i = 1; i < HTTP_FIELDS_MAX; i++)
+    for (int i = 1; i < HTTP_HEADERS_MAX; i++)
         put(text + strlen(text), "X: y\r\n");
     size_t len = strlen(text);
     put(text + len, "\r\n");
     ck_assert_int_eq(parse(text), ST_OK);
-    ck_assert_uint_eq(head.field_count, HTTP_FIELDS_MAX);
+    ck_assert_uint_eq(head.header_count, HTTP_HEADERS_MAX);
     (void)snprintf(text + len, sizeof text - len, "X: y\r\n\r\n");
     ck_assert_int_eq(parse(text), ST_HEAD_TOO_LARGE);
 }

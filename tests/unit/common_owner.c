@@ -46,7 +46,7 @@ START_TEST(what_was_written_is_read)
 {
     struct buf text = BUF_INIT;
     struct owner again;
-    struct turn turn;
+    struct epoch turn;
     seed = 1;
     for (int i = 0; i < 20000; i++) {
         struct owner owner = random_owner();
@@ -57,8 +57,8 @@ START_TEST(what_was_written_is_read)
         ck_assert_msg(owner_parse(&again, buf_text(&text)), "seed 1, %d: %s", i, buf_text(&text));
         check_same(&again, &owner);
         buf_clear(&text);
-        owner_write_turn(&owner.turn, &text);
-        ck_assert(owner_parse_turn(&turn, buf_text(&text)));
+        owner_write_epoch(&owner.turn, &text);
+        ck_assert(owner_parse_epoch(&turn, buf_text(&text)));
         ck_assert_str_eq(turn.id, owner.turn.id);
         ck_assert_uint_eq(turn.number, owner.turn.number);
     }
@@ -122,7 +122,7 @@ START_TEST(what_is_none)
     }
     ck_assert(owner_parse(&owner, STORE " " TURN " 18446744073709551615 v1:1/sv00 -\n"));
     ck_assert_uint_eq(owner.turn.number, UINT64_MAX);
-    ck_assert(owner_has_let_go(&owner));
+    ck_assert(owner_has_released(&owner));
 }
 END_TEST
 

@@ -395,7 +395,7 @@ START_TEST(holders_and_maybes)
     ck_assert_uint_eq(rec.maybe_count, 1);
     rec.state = KEY_LIVE;
     ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, "h:3", 99), ST_OK);
-    ck_assert_int_eq(record_entomb(&rec), ST_OK);
+    ck_assert_int_eq(record_mark_deleted(&rec), ST_OK);
     ck_assert(record_has_due(&rec, 1));
     ck_assert_uint_eq(rec.holder_count, 0);
     ck_assert_uint_eq(rec.maybe_count, 2);

@@ -4,7 +4,7 @@
 #include "common/format/record.h"
 #include "tests/unit/suite.h"
 
-/* record_look() and record_decode() read the same, and refuse the same. */
+/* record_view_decode() and record_decode() read the same, and refuse the same. */
 static void check_look(const char *value)
 {
     char text[8192];
@@ -16,7 +16,7 @@ static void check_look(const char *value)
     text[len] = '#'; /* stands where the NUL goes */
     record_init(&rec);
     enum status st = record_decode(&rec, value, len, NULL, 0);
-    ck_assert_msg(record_look(&view, text, len) == st, "'%s'", value);
+    ck_assert_msg(record_view_decode(&view, text, len) == st, "'%s'", value);
     if (!st) {
         ck_assert_int_eq(view.state, rec.state);
         ck_assert_uint_eq(view.generation, rec.generation);

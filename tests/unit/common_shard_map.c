@@ -41,7 +41,7 @@ START_TEST(a_new_shard_takes_an_even_share_from_each)
         char key[16];
         struct shard_way way = shard_map_way(map, key, (size_t)snprintf(key, sizeof key, "/%u", n));
         ck_assert(way.from < 4 && (way.to == way.from || way.to == 4));
-        ck_assert_uint_eq(shard_map_taker(map, key, strlen(key)),
+        ck_assert_uint_eq(shard_map_destination(map, key, strlen(key)),
                           way.from == 1 && way.to == 4 ? 4 : 0);
         given[way.from] += way.to == 4;
     }

@@ -12,17 +12,17 @@ START_TEST(lines_and_back)
 {
     struct buf lines = BUF_INIT;
     const char *name, *value;
-    ck_assert_int_eq(kept_fields_add(&lines, "Cache-Control", "no-store"), ST_OK);
-    ck_assert_int_eq(kept_fields_add(&lines, "Content-Language", NULL), ST_OK);
-    ck_assert_int_eq(kept_fields_add(&lines, "Content-Encoding", ""), ST_OK);
-    ck_assert_int_eq(kept_fields_add(&lines, "Expires", "0"), ST_OK);
+    ck_assert_int_eq(stored_headers_add(&lines, "Cache-Control", "no-store"), ST_OK);
+    ck_assert_int_eq(stored_headers_add(&lines, "Content-Language", NULL), ST_OK);
+    ck_assert_int_eq(stored_headers_add(&lines, "Content-Encoding", ""), ST_OK);
+    ck_assert_int_eq(stored_headers_add(&lines, "Expires", "0"), ST_OK);
     ck_assert_str_eq(buf_text(&lines), "Cache-Control: no-store\nExpires: 0\n");
     char *at = lines.data;
-    ck_assert(kept_fields_next(&at, &name, &value));
+    ck_assert(stored_headers_next(&at, &name, &value));
     ck_assert_str_eq(value, "no-store");
-    ck_assert(kept_fields_next(&at, &name, &value));
+    ck_assert(stored_headers_next(&at, &name, &value));
     ck_assert_str_eq(name, "Expires");
-    ck_assert(!kept_fields_next(&at, &name, &value));
+    ck_assert(!stored_headers_next(&at, &name, &value));
     buf_free(&lines);
 }
 END_TEST
@@ -30,13 +30,13 @@ END_TEST
 START_TEST(the_limit_is_for_all_lines)
 {
     struct buf lines = BUF_INIT;
-    char value[KEPT_HTTP_MAX];
+    char value[STORED_HTTP_MAX];
     memset(value, 'x', sizeof value);
-    value[KEPT_HTTP_MAX - strlen("Expires: \n")] = 0;
-    ck_assert_int_eq(kept_fields_add(&lines, "Expires", value), ST_OK);
-    ck_assert_uint_eq(lines.len, KEPT_HTTP_MAX);
-    ck_assert_int_eq(kept_fields_add(&lines, "Expires", "0"), ST_FIELDS_TOO_LARGE);
-    ck_assert_uint_eq(lines.len, KEPT_HTTP_MAX);
+    value[STORED_HTTP_MAX - strlen("Expires: \n")] = 0;
+    ck_assert_int_eq(stored_headers_add(&lines, "Expires", value), ST_OK);
+    ck_assert_uint_eq(lines.len, STORED_HTTP_MAX);
+    ck_assert_int_eq(stored_headers_add(&lines, "Expires", "0"), ST_METADATA_TOO_LARGE);
+    ck_assert_uint_eq(lines.len, STORED_HTTP_MAX);
     buf_free(&lines);
 }
 END_TEST
@@ -44,12 +44,12 @@ END_TEST
 START_TEST(no_more_than_there_can_be)
 {
     struct buf lines = BUF_INIT;
-    ck_assert_int_eq(kept_fields_add(&lines, "Cookie", "a"), ST_OK);
-    ck_assert_int_eq(kept_fields_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
+    ck_assert_int_eq(stored_headers_add(&lines, "Cookie", "a"), ST_OK);
+    ck_assert_int_eq(stored_headers_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
     ck_assert_str_eq(buf_text(&lines), "x-amz-meta-a: \n");
-    for (unsigned i = 1; i < KEPT_FIELDS; i++)
-        ck_assert_int_eq(kept_fields_add(&lines, "x-amz-meta-b", "c"), ST_OK);
-    ck_assert_int_eq(kept_fields_add(&lines, "x-amz-meta-b", "c"), ST_FIELDS_TOO_LARGE);
+    for (unsigned i = 1; i < STORED_HEADERS; i++)
+        ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_OK);
+    ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_METADATA_TOO_LARGE);
     buf_free(&lines);
 }
 END_TEST

@@ -288,9 +288,9 @@ static inline void reply_described(struct http_request *req)
                        http_request_path(req, &path), http_request_query(req, &query),
                        http_request_has_body(req), http_request_no_length(req),
                        (long long)http_request_body_length(req));
-    http_reply_field(req, "Good", "value");
-    http_reply_field(req, "Bad", "a\r\nEvil: b");
-    http_reply_fieldf(req, "Long", "%0300d", 7);
+    http_reply_header(req, "Good", "value");
+    http_reply_header(req, "Bad", "a\r\nEvil: b");
+    http_reply_headerf(req, "Long", "%0300d", 7);
     http_reply(req, 200, text, (size_t)len);
 }
 

@@ -35,33 +35,33 @@ static void copy_index(const char *from, const char *to)
     ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c) */
 }
 
-static struct turn turn_now(void)
+static struct epoch turn_now(void)
 {
-    struct turn turn;
-    ck_assert(index_turn(tested, &turn));
+    struct epoch turn;
+    ck_assert(index_epoch(tested, &turn));
     ck_assert_uint_eq(strlen(turn.id), IDENTITY_SIZE);
     return turn;
 }
 
-static bool knows(const struct turn *turn)
+static bool knows(const struct epoch *turn)
 {
     uint64_t last;
-    enum status st = index_turn_last(tested, turn->id, &last);
+    enum status st = index_epoch_last(tested, turn->id, &last);
     ck_assert(st == ST_OK || st == ST_NOT_FOUND);
     return st == ST_OK && last >= turn->number;
 }
 
 /* Sorted out by volumes: whoever knows neither a turn nor all of its changes is older. */
-static void ck_last(const struct turn *turn, uint64_t expected)
+static void ck_last(const struct epoch *turn, uint64_t expected)
 {
     uint64_t last;
-    ck_assert_int_eq(index_turn_last(tested, turn->id, &last), ST_OK);
+    ck_assert_int_eq(index_epoch_last(tested, turn->id, &last), ST_OK);
     ck_assert_uint_eq(last, expected);
 }
 
 START_TEST(each_run_is_a_turn_and_all_are_known)
 {
-    struct turn turns[4];
+    struct epoch turns[4];
     char store[IDENTITY_SIZE + 1], again[IDENTITY_SIZE + 1];
     index_store(tested, store);
     uint64_t owning = index_owning_ms(tested);
@@ -86,15 +86,15 @@ END_TEST
 START_TEST(a_copy_and_its_original)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
-    struct turn common = turn_now();
+    struct epoch common = turn_now();
     close_index();
     copy_index(path, copy);
     open_at(path);
     ck_assert_int_eq(save("/k", "v2:1", ""), ST_OK);
-    struct turn original = turn_now();
+    struct epoch original = turn_now();
     close_index();
     open_at(copy);
-    struct turn other = turn_now();
+    struct epoch other = turn_now();
     ck_assert(knows(&common));
     ck_assert(!knows(&original));
     close_index();
@@ -109,10 +109,10 @@ END_TEST
 START_TEST(a_copy_of_one_in_use)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
-    struct turn at_copy = turn_now();
+    struct epoch at_copy = turn_now();
     copy_index(path, copy);
     ck_assert_int_eq(save("/k", "v2:1", ""), ST_OK);
-    struct turn later = turn_now();
+    struct epoch later = turn_now();
     ck_assert_str_eq(later.id, at_copy.id);
     close_index();
 
@@ -139,7 +139,7 @@ START_TEST(what_is_not_synced_is_not_told)
 {
     struct commit commit;
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
-    struct turn before = turn_now();
+    struct epoch before = turn_now();
     begin_change(&commit);
     add_record(&commit, "/k", "v2:1", "");
     commit.change.lazy = true;
@@ -151,20 +151,20 @@ START_TEST(what_is_not_synced_is_not_told)
 }
 END_TEST
 
-static void learn(const struct turn *turn)
+static void learn(const struct epoch *turn)
 {
     struct commit commit;
     begin_change(&commit);
     add_record(&commit, "/k", "v1:1", "");
-    index_change_known_turn(tested, &commit.change, turn);
+    index_change_known_epoch(tested, &commit.change, turn);
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
 }
 
 /* What `verify --repair` has read of another copy's writing. */
 START_TEST(turns_of_another_copy_are_learnt)
 {
-    struct turn other = {"0123456789abcdef0123456789abcdef", 70};
-    struct turn less = other;
+    struct epoch other = {"0123456789abcdef0123456789abcdef", 70};
+    struct epoch less = other;
     ck_assert(!knows(&other));
     learn(&other);
     ck_last(&other, 70);
@@ -203,9 +203,9 @@ static void begin_turn(const char *id, uint64_t term)
     struct commit commit;
     index_begin_term(tested, term);
     begin_change(&commit);
-    index_change_turn(tested, &commit.change, id);
+    index_change_epoch(tested, &commit.change, id);
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
-    index_hold_turn(tested, id, term);
+    index_hold_epoch(tested, id, term);
 }
 
 START_TEST(each_term_of_a_writer_is_a_turn)
@@ -213,23 +213,23 @@ START_TEST(each_term_of_a_writer_is_a_turn)
     static const char *const ids[] = {"11111111111111111111111111111111",
                                       "22222222222222222222222222222222"};
     const struct index_options options = {.path = path, .sync = true, .log = &log_of_all};
-    struct turn turn;
+    struct epoch turn;
     close_index();
     index_is_opened(&options);
-    ck_assert(!index_turn(tested, &turn));
+    ck_assert(!index_epoch(tested, &turn));
     begin_turn(ids[0], 5);
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
-    struct turn first = turn_now();
+    struct epoch first = turn_now();
     ck_assert_str_eq(first.id, ids[0]);
     ck_assert_uint_eq(first.number, index_sequence(tested));
     index_end_term(tested, 5);
-    ck_assert(!index_turn(tested, &turn));
+    ck_assert(!index_epoch(tested, &turn));
     index_begin_term(tested, 6);
-    ck_assert(!index_turn(tested, &turn)); /* it has not begun one yet */
+    ck_assert(!index_epoch(tested, &turn)); /* it has not begun one yet */
     begin_turn(ids[1], 6);
     ck_assert_str_eq(turn_now().id, ids[1]);
     ck_assert(knows(&first));
-    index_hold_turn(tested, ids[0], 6); /* an answer that comes late */
+    index_hold_epoch(tested, ids[0], 6); /* an answer that comes late */
     ck_assert_str_eq(turn_now().id, ids[1]);
 }
 END_TEST

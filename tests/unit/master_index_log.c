@@ -134,7 +134,7 @@ END_TEST
 
 START_TEST(nothing_is_taken_outside_of_a_term)
 {
-    ck_assert_int_eq(put("/a", "v1:1"), ST_NOT_WRITER);
+    ck_assert_int_eq(put("/a", "v1:1"), ST_NOT_LEADER);
     ck_assert_uint_eq(fake.appends, 0);
     ck_assert_str_eq(place_of("/a"), "");
 }
@@ -150,7 +150,7 @@ START_TEST(a_record_of_another_term_is_refused)
         read_record("/a", &rec);
         index_end_term(tested, 5);
         index_begin_term(tested, 6);
-        ck_assert_int_eq(commit_record("/a", &rec, "v1:1"), ST_NOT_WRITER);
+        ck_assert_int_eq(commit_record("/a", &rec, "v1:1"), ST_NOT_LEADER);
         ck_assert_uint_eq(fake.appends, 0);
         index_end_term(tested, 6);
         record_free(&rec);
@@ -160,13 +160,13 @@ END_TEST
 
 START_TEST(what_is_unknown_ends_the_term)
 {
-    static const enum status ends[] = {ST_UNKNOWN, ST_NOT_WRITER};
+    static const enum status ends[] = {ST_OUTCOME_UNKNOWN, ST_NOT_LEADER};
     for (size_t i = 0; i < 2; i++) {
         index_begin_term(tested, 5 + i);
         fake.answer = ends[i];
         ck_assert_int_eq(put("/a", "v1:1"), ends[i]);
         ck_assert_uint_eq(index_term(tested), 0);
-        ck_assert_int_eq(put("/a", "v1:1"), ST_NOT_WRITER);
+        ck_assert_int_eq(put("/a", "v1:1"), ST_NOT_LEADER);
         ck_assert_str_eq(place_of("/a"), "");
     }
     ck_assert_uint_eq(fake.appends, 2);
@@ -176,7 +176,7 @@ END_TEST
 /* The answer to an append of the term before comes late. */
 START_TEST(the_next_term_is_not_ended_with_the_last)
 {
-    static const enum status ends[] = {ST_UNKNOWN, ST_NOT_WRITER};
+    static const enum status ends[] = {ST_OUTCOME_UNKNOWN, ST_NOT_LEADER};
     for (size_t i = 0; i < 2; i++) {
         index_begin_term(tested, 5 + i);
         fake.answer = ends[i];

@@ -155,14 +155,14 @@ START_TEST(a_disk_may_be_lost_while_its_volume_is_up)
     struct ranked *list;
     size_t count;
     checked_subvolume(0, "sv01", VOLUME_DOWN);
-    uint64_t epoch = volumes_epoch(volumes);
+    uint64_t loss_count = volumes_loss_count(volumes);
     time_passes(590000);
     checked_subvolume(0, "sv01", VOLUME_DOWN); /* it has been so all the time */
-    ck_assert_uint_eq(volumes_epoch(volumes), epoch);
+    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count);
     ck_assert(volumes_keeps(volumes, "a:1/sv01"));
     time_passes(11000);
-    ck_assert_uint_eq(volumes_epoch(volumes), epoch + 1);
-    ck_assert_uint_eq(volumes_epoch(volumes), epoch + 1); /* once */
+    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1);
+    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1); /* once */
     checked_subvolume(0, "sv01", VOLUME_DOWN);
     ck_assert(!volumes_keeps(volumes, "a:1/sv01"));
     ck_assert(volumes_keeps(volumes, "a:1/sv00")); /* the others go on */
@@ -174,7 +174,7 @@ START_TEST(a_disk_may_be_lost_while_its_volume_is_up)
     checked_subvolume(0, "sv01", VOLUME_UP);
     ck_assert(volumes_keeps(volumes, "a:1/sv01")); /* at once */
     checked_subvolume(0, "sv01", VOLUME_DOWN);
-    ck_assert_uint_eq(volumes_epoch(volumes), epoch + 1); /* from the beginning */
+    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1); /* from the beginning */
 }
 END_TEST
 

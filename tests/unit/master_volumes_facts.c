@@ -97,7 +97,7 @@ END_TEST
 /* With the identity of who is meant, where that is known. */
 START_TEST(requests_name_who_is_meant)
 {
-    char field[VOLUMES_FIELD];
+    char field[VOLUMES_HEADER];
     size_t batch_base;
     struct buf text = BUF_INIT;
     const char *said = volumes_reach(volumes, "a:1/sv01", &text, field, &batch_base);
@@ -166,19 +166,19 @@ END_TEST
 START_TEST(copies_cease_to_count)
 {
     struct volume_facts facts;
-    uint64_t epoch = volumes_epoch(volumes);
+    uint64_t loss_count = volumes_loss_count(volumes);
     (void)volumes_facts(volumes, "b:1", &facts);
     ck_assert_int_eq(volumes_set(volumes, "b:1", &facts), ST_OK);
-    ck_assert_uint_eq(volumes_epoch(volumes), epoch); /* nothing has changed */
+    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count); /* nothing has changed */
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, "b:1", &facts), ST_OK);
-    ck_assert_uint_gt(volumes_epoch(volumes), epoch);
+    ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
     ck_assert(!volumes_keeps(volumes, "b:1/sv00"));
-    epoch = volumes_epoch(volumes);
+    loss_count = volumes_loss_count(volumes);
     (void)volumes_facts(volumes, "b:1", &facts);
     ck_assert_uint_eq(facts.turns, 1);
     removed("a:1/sub");
-    ck_assert_uint_gt(volumes_epoch(volumes), epoch);
+    ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
     ck_assert_uint_eq(volumes_members(volumes), 2);
 }
 END_TEST

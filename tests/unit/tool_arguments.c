@@ -138,9 +138,9 @@ END_TEST
 
 START_TEST(help_is_no_failure)
 {
-    ck_assert_int_eq(run(put_run, "--help", NULL, NULL), EXIT_WELL);
-    ck_assert_int_eq(run(rebuild_run, "-help", NULL, NULL), EXIT_WELL);
-    ck_assert_int_eq(run(verify_run, "--version", NULL, NULL), EXIT_WELL);
+    ck_assert_int_eq(run(put_run, "--help", NULL, NULL), EXIT_OK);
+    ck_assert_int_eq(run(rebuild_run, "-help", NULL, NULL), EXIT_OK);
+    ck_assert_int_eq(run(verify_run, "--version", NULL, NULL), EXIT_OK);
 }
 END_TEST
 

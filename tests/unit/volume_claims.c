@@ -13,9 +13,9 @@
 
 enum { SOON_MS = 30000 };
 
-static const struct turn nobody;
-static const struct turn first = {"11111111111111111111111111111111", 5};
-static const struct turn second = {"22222222222222222222222222222222", 9};
+static const struct epoch nobody;
+static const struct epoch first = {"11111111111111111111111111111111", 5};
+static const struct epoch second = {"22222222222222222222222222222222", 9};
 static char why[OWNERS_WHY];
 
 static void volume_starts(void)
@@ -49,7 +49,7 @@ static void end(void)
     dir_remove();
 }
 
-static struct owner_claim claim_for(const struct turn *turn, const struct turn *saw)
+static struct owner_claim claim_for(const struct epoch *turn, const struct epoch *saw)
 {
     struct owner_claim claim = {
         .owner = {.turn = *turn, .place = "v1:1/sv00", .master = "m1:1"}, .by = *turn, .saw = *saw};
@@ -57,14 +57,14 @@ static struct owner_claim claim_for(const struct turn *turn, const struct turn *
     return claim;
 }
 
-static enum status claim(const struct turn *turn, const struct turn *saw)
+static enum status claim(const struct epoch *turn, const struct epoch *saw)
 {
     const struct owner_claim one = claim_for(turn, saw);
     return owners_claim(all, 1, &one, why);
 }
 
 /* Once the owner before is not heard any more. */
-static void claim_soon(const struct turn *turn, const struct turn *saw)
+static void claim_soon(const struct epoch *turn, const struct epoch *saw)
 {
     uint64_t until = loop_now_ms() + SOON_MS;
     enum status st;
@@ -73,20 +73,20 @@ static void claim_soon(const struct turn *turn, const struct turn *saw)
     ck_assert_msg(st == ST_OK, "%s: %s", status_text(st), why);
 }
 
-static struct store_at at_by(const char *file, const struct turn *by)
+static struct store_at at_by(const char *file, const struct epoch *by)
 {
     struct store_at where = at(file);
     where.by = *by;
     return where;
 }
 
-static enum status put_by(const char *file, const struct turn *by)
+static enum status put_by(const char *file, const struct epoch *by)
 {
     const struct store_at where = at_by(file, by);
     return put_at(&where, "text", NULL);
 }
 
-static enum status delete_by(const char *file, const struct turn *by)
+static enum status delete_by(const char *file, const struct epoch *by)
 {
     const struct store_at where = at_by(file, by);
     return store_delete(&where);
@@ -119,12 +119,12 @@ static struct owner owner_on_disk(const char *subvolume)
 
 START_TEST(only_its_owner_changes_a_disk)
 {
-    ck_assert_int_eq(put_by("early", &first), ST_NOT_WRITER); /* it has to claim it first */
+    ck_assert_int_eq(put_by("early", &first), ST_NOT_LEADER); /* it has to claim it first */
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_str_eq(owner_on_disk("sv00").turn.id, first.id);
     ck_assert_int_eq(put_by("a", &first), ST_OK);
-    ck_assert_int_eq(put_by("b", &second), ST_NOT_WRITER);
-    ck_assert_int_eq(delete_by("a", &second), ST_NOT_WRITER);
+    ck_assert_int_eq(put_by("b", &second), ST_NOT_LEADER);
+    ck_assert_int_eq(delete_by("a", &second), ST_NOT_LEADER);
     ck_assert(exists("sv00/a") && !exists("sv00/b") && !exists("sv00/early"));
     ck_assert(owners_hear(all, 1, &first));
     ck_assert(!owners_hear(all, 1, &second));
@@ -148,15 +148,15 @@ START_TEST(without_a_turn)
     struct owner_claim gone = claim_for(&first, &nobody);
     ck_assert_int_eq(owners_end(all, &gone, why), ST_OK);
     const struct owner left = owner_on_disk("sv00");
-    ck_assert(owner_has_let_go(&left));
-    ck_assert_int_eq(put_by("late", &first), ST_NOT_WRITER); /* that turn is over */
+    ck_assert(owner_has_released(&left));
+    ck_assert_int_eq(put_by("late", &first), ST_NOT_LEADER); /* that turn is over */
     ck_assert_int_eq(delete_by("owned", &nobody), ST_OK);
 }
 END_TEST
 
 START_TEST(one_that_is_heard_keeps_it)
 {
-    struct turn seen = first;
+    struct epoch seen = first;
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(claim(&second, &nobody), ST_CONFLICT);
     ck_assert_ptr_nonnull(strstr(why, "changed meanwhile"));
@@ -167,7 +167,7 @@ START_TEST(one_that_is_heard_keeps_it)
         ck_assert_ptr_nonnull(strstr(why, "m1:1"));
     }
     claim_soon(&second, &seen);
-    ck_assert_int_eq(put_by("a", &first), ST_NOT_WRITER);
+    ck_assert_int_eq(put_by("a", &first), ST_NOT_LEADER);
     ck_assert_int_eq(put_by("a", &second), ST_OK);
 }
 END_TEST
@@ -175,7 +175,7 @@ END_TEST
 /* Who saw an owner before its last change does not know of that. */
 START_TEST(a_claim_names_what_was_written_last)
 {
-    struct turn later = first;
+    struct epoch later = first;
     later.number++;
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &later), ST_OK);
@@ -229,7 +229,7 @@ START_TEST(a_claim_waits_for_changes)
     owners_end_change(subvolumes_find(all, 1));
     ck_assert_int_eq(pthread_join(thread, &failed), 0);
     ck_assert_msg(!failed, "%s", why);
-    ck_assert_int_eq(store_begin_change(&where, root), ST_NOT_WRITER);
+    ck_assert_int_eq(store_begin_change(&where, root), ST_NOT_LEADER);
     (void)close(root);
 }
 END_TEST
@@ -238,7 +238,7 @@ END_TEST
 
 START_TEST(a_restart_keeps_owner_and_number)
 {
-    struct turn later = first;
+    struct epoch later = first;
     later.number = 77;
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &later), ST_OK);
@@ -265,7 +265,7 @@ START_TEST(a_new_subvolume)
     memcpy(root.owner.place, "v1:1", sizeof "v1:1");
     ck_assert_int_eq(owners_claim(all, 0, &root, why), ST_OK);
     where.subvolume = 2;
-    ck_assert_int_eq(put_at(&where, "text", NULL), ST_NOT_WRITER);
+    ck_assert_int_eq(put_at(&where, "text", NULL), ST_NOT_LEADER);
     where.by = first;
     ck_assert_int_eq(put_at(&where, "text", NULL), ST_OK);
     ck_assert_str_eq(owner_on_disk("sv01").turn.id, first.id);
@@ -297,7 +297,7 @@ START_TEST(another_disk_has_its_own_owner)
     write_file("copy/.larder/owner", OTHER " 22222222222222222222222222222222 9 v7:1/sv00 m7:1\n");
     move("sv00", "away");
     move("copy", "sv00");
-    ck_assert_int_eq(put_by("b", &first), ST_NOT_WRITER);
+    ck_assert_int_eq(put_by("b", &first), ST_NOT_LEADER);
     ck_assert_str_eq(owner_of(1).store, OTHER);
     ck_assert(!exists("sv00/b"));
     move("sv00", "copy");

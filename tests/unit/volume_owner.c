@@ -17,14 +17,14 @@ static void restart(void)
     dir_open();
 }
 
-static struct turn turn(const char *id, uint64_t number)
+static struct epoch turn(const char *id, uint64_t number)
 {
-    struct turn made = {.number = number};
+    struct epoch made = {.number = number};
     (void)snprintf(made.id, sizeof made.id, "%s", id);
     return made;
 }
 
-static enum status claim(const char *id, uint64_t number, struct turn saw)
+static enum status claim(const char *id, uint64_t number, struct epoch saw)
 {
     struct owner_claim asked = {
         .owner = {.store = STORE, .turn = turn(id, number), .place = "v", .master = "m:1"},
@@ -85,7 +85,7 @@ END_TEST
 /* The record of a value has a later number than the request that brought the value. */
 START_TEST(test_number_after_a_change)
 {
-    struct turn later = turn(TURN, 8);
+    struct epoch later = turn(TURN, 8);
     ck_assert_int_eq(claim(TURN, 5, turn("", 0)), ST_OK);
     put_one(7);
     owners_save(all);

@@ -155,9 +155,9 @@ START_TEST(test_a_term_that_is_over)
     late.fence = &fence;
     late.term = 5;
     ck_assert(fence_hear(&fence, 6, loop_now_ms()));
-    ck_assert_int_eq(put_at(&late, "new", NULL), ST_NOT_WRITER);
-    ck_assert_int_eq(store_unlink(&late), ST_NOT_WRITER);
-    ck_assert_int_eq(store_delete(&late), ST_NOT_WRITER);
+    ck_assert_int_eq(put_at(&late, "new", NULL), ST_NOT_LEADER);
+    ck_assert_int_eq(store_unlink(&late), ST_NOT_LEADER);
+    ck_assert_int_eq(store_delete(&late), ST_NOT_LEADER);
     ck_assert_int_eq(open_value("x", &value), ST_OK);
     ck_assert_uint_eq(value.size, 3);
     ck_assert_str_eq(value.attributes.md5, "149603e6c03516362a8da23f624db945"); /* of "old" */

@@ -94,8 +94,8 @@ START_TEST(test_a_term_that_is_over)
     where.fence = &fence;
     where.term = 5;
     ck_assert(fence_hear(&fence, 6, loop_now_ms()));
-    ck_assert_int_eq(tombstone_put(&where, &key, 8), ST_NOT_WRITER);
-    ck_assert_int_eq(tombstone_drop(&where, &key), ST_NOT_WRITER);
+    ck_assert_int_eq(tombstone_put(&where, &key, 8), ST_NOT_LEADER);
+    ck_assert_int_eq(tombstone_drop(&where, &key), ST_NOT_LEADER);
     ck_assert_int_eq(listed(&key), 7);
 }
 END_TEST

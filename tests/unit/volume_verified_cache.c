@@ -9,40 +9,40 @@
 #include "volume/objects/store.h"
 #include "volume/objects/verified_cache.h"
 
-static struct trusted *table;
+static struct verified_cache *table;
 
 static void setup(void)
 {
-    table = trusted_new();
+    table = verified_cache_new();
     ck_assert_ptr_nonnull(table);
 }
 
 static void teardown(void)
 {
-    trusted_free(table);
+    verified_cache_free(table);
 }
 
-static struct trusted_file identify(dev_t device, ino_t inode, struct timespec changed, off_t size)
+static struct verified_file identify(dev_t device, ino_t inode, struct timespec changed, off_t size)
 {
     const struct stat file = {
         .st_dev = device, .st_ino = inode, .st_ctim = changed, .st_size = size};
     return store_identify_file(&file);
 }
 
-static struct trusted_file file_of(ino_t inode)
+static struct verified_file file_of(ino_t inode)
 {
     return identify(7, inode, (struct timespec){1700000000, 123456789}, 1000);
 }
 
 START_TEST(test_known_and_unknown)
 {
-    struct trusted_file file = file_of(5);
-    ck_assert(!trusted_has(table, &file));
-    trusted_add(table, &file, NULL);
-    ck_assert(trusted_has(table, &file));
-    trusted_remove(table, &file);
-    ck_assert(!trusted_has(table, &file));
-    trusted_remove(table, &file);
+    struct verified_file file = file_of(5);
+    ck_assert(!verified_cache_has(table, &file));
+    verified_cache_add(table, &file, NULL);
+    ck_assert(verified_cache_has(table, &file));
+    verified_cache_remove(table, &file);
+    ck_assert(!verified_cache_has(table, &file));
+    verified_cache_remove(table, &file);
 }
 END_TEST
 
@@ -50,89 +50,93 @@ END_TEST
 START_TEST(test_every_field_counts)
 {
     const struct timespec changed = {1700000000, 123456789};
-    struct trusted_file file = file_of(5);
-    const struct trusted_file others[] = {
+    struct verified_file file = file_of(5);
+    const struct verified_file others[] = {
         identify(8, 5, changed, 1000),
         identify(7, 6, changed, 1000),
         identify(7, 5, (struct timespec){1700000000, 123456790}, 1000),
         identify(7, 5, (struct timespec){1700000001, 123456789}, 1000),
         identify(7, 5, changed, 1001),
     };
-    trusted_add(table, &file, NULL);
+    verified_cache_add(table, &file, NULL);
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
-        ck_assert_msg(!trusted_has(table, &others[i]), "%zu", i);
-    ck_assert(trusted_has(table, &file));
+        ck_assert_msg(!verified_cache_has(table, &others[i]), "%zu", i);
+    ck_assert(verified_cache_has(table, &file));
 }
 END_TEST
 
 /* A file has one entry: its newest state. */
 START_TEST(test_new_state_replaces_the_old)
 {
-    struct trusted_file before = file_of(5);
-    struct trusted_file after = identify(7, 5, (struct timespec){1700000009, 0}, 1000);
-    trusted_add(table, &before, NULL);
-    trusted_add(table, &after, NULL);
-    ck_assert(!trusted_has(table, &before));
-    ck_assert(trusted_has(table, &after));
+    struct verified_file before = file_of(5);
+    struct verified_file after = identify(7, 5, (struct timespec){1700000009, 0}, 1000);
+    verified_cache_add(table, &before, NULL);
+    verified_cache_add(table, &after, NULL);
+    ck_assert(!verified_cache_has(table, &before));
+    ck_assert(verified_cache_has(table, &after));
 }
 END_TEST
 
 START_TEST(test_it_expires)
 {
-    struct trusted_file file = file_of(5);
-    trusted_add_at(table, &file, NULL, 1000);
-    ck_assert(trusted_has_at(table, &file, 1000));
-    ck_assert(trusted_has_at(table, &file, 1000 + TRUSTED_MS - 1));
-    ck_assert(!trusted_has_at(table, &file, 1000 + TRUSTED_MS));
-    trusted_add_at(table, &file, NULL, 1000 + TRUSTED_MS);
-    ck_assert(trusted_has_at(table, &file, 1000 + TRUSTED_MS));
+    struct verified_file file = file_of(5);
+    verified_cache_add_at(table, &file, NULL, 1000);
+    ck_assert(verified_cache_has_at(table, &file, 1000));
+    ck_assert(verified_cache_has_at(table, &file, 1000 + VERIFIED_CACHE_MS - 1));
+    ck_assert(!verified_cache_has_at(table, &file, 1000 + VERIFIED_CACHE_MS));
+    verified_cache_add_at(table, &file, NULL, 1000 + VERIFIED_CACHE_MS);
+    ck_assert(verified_cache_has_at(table, &file, 1000 + VERIFIED_CACHE_MS));
 }
 END_TEST
 
 START_TEST(test_attributes)
 {
-    struct trusted_file file = file_of(5), changed = file_of(5);
+    struct verified_file file = file_of(5), changed = file_of(5);
     struct store_attributes is = {.md5 = "0123456789abcdef0123456789abcdef", .type = "text/plain"};
     struct store_attributes got = {.type = "before", .unlinked = true, .broken = true};
-    trusted_describe(table, &file, &is);
-    ck_assert(!trusted_has(table, &file));
-    trusted_add(table, &file, NULL);
-    ck_assert(!trusted_attributes(table, &file, &got));
-    trusted_describe(table, &file, &is);
-    ck_assert(trusted_attributes(table, &file, &got));
+    verified_cache_describe(table, &file, &is);
+    ck_assert(!verified_cache_has(table, &file));
+    verified_cache_add(table, &file, NULL);
+    ck_assert(!verified_cache_attributes(table, &file, &got));
+    verified_cache_describe(table, &file, &is);
+    ck_assert(verified_cache_attributes(table, &file, &got));
     ck_assert_str_eq(got.md5, is.md5);
     ck_assert_str_eq(got.type, is.type);
     ck_assert(got.has_size && got.size == 1000 && !got.unlinked && !got.broken);
     changed.changed_ns++;
-    ck_assert(!trusted_attributes(table, &changed, &got));
-    trusted_add(table, &changed, &is);
-    ck_assert(trusted_attributes(table, &changed, &got));
+    ck_assert(!verified_cache_attributes(table, &changed, &got));
+    verified_cache_add(table, &changed, &is);
+    ck_assert(verified_cache_attributes(table, &changed, &got));
 }
 END_TEST
 
 /* What does not fit, or cannot be right, is not kept in part. */
 START_TEST(test_attributes_that_are_not_kept)
 {
-    struct trusted_file file = file_of(5);
+    struct verified_file file = file_of(5);
     struct store_attributes got, longer = {.type = "application/of-a-type-that-is-rather-long"};
     struct store_attributes broken = {.broken = true};
-    trusted_add(table, &file, &longer);
-    ck_assert(trusted_has(table, &file));
-    ck_assert(!trusted_attributes(table, &file, &got));
-    trusted_describe(table, &file, &broken);
-    ck_assert(!trusted_attributes(table, &file, &got));
+    verified_cache_add(table, &file, &longer);
+    ck_assert(verified_cache_has(table, &file));
+    ck_assert(!verified_cache_attributes(table, &file, &got));
+    verified_cache_describe(table, &file, &broken);
+    ck_assert(!verified_cache_attributes(table, &file, &got));
 }
 END_TEST
 
 START_TEST(test_no_file)
 {
-    struct trusted_file none = {.inode = 0};
-    trusted_add(table, &none, NULL);
-    ck_assert(!trusted_has(table, &none));
+    struct verified_file none = {.inode = 0};
+    verified_cache_add(table, &none, NULL);
+    ck_assert(!verified_cache_has(table, &none));
 }
 END_TEST
 
-enum { FITS = TRUSTED_ENTRIES / 2, MORE = TRUSTED_ENTRIES * 4, NEVER = TRUSTED_ENTRIES * 5 };
+enum {
+    FITS = VERIFIED_CACHE_ENTRIES / 2,
+    MORE = VERIFIED_CACHE_ENTRIES * 4,
+    NEVER = VERIFIED_CACHE_ENTRIES * 5
+};
 
 /* It keeps most of a working set that fits, the newest of one that does not, and never says of a
  * file that was not added that it was. */
@@ -140,24 +144,24 @@ START_TEST(test_full)
 {
     unsigned kept = 0;
     for (ino_t inode = 1; inode <= FITS; inode++) {
-        struct trusted_file file = file_of(inode);
-        trusted_add_at(table, &file, NULL, inode);
+        struct verified_file file = file_of(inode);
+        verified_cache_add_at(table, &file, NULL, inode);
     }
     for (ino_t inode = 1; inode <= FITS; inode++) {
-        struct trusted_file file = file_of(inode);
-        kept += trusted_has_at(table, &file, inode);
+        struct verified_file file = file_of(inode);
+        kept += verified_cache_has_at(table, &file, inode);
     }
     ck_assert_uint_gt(kept, FITS - FITS / 10);
     ino_t good = 0; /* one assertion, for each of them takes its time */
     for (ino_t inode = 1; inode <= MORE; inode++) {
-        struct trusted_file file = file_of(inode);
-        trusted_add_at(table, &file, NULL, inode);
-        good += trusted_has_at(table, &file, inode);
+        struct verified_file file = file_of(inode);
+        verified_cache_add_at(table, &file, NULL, inode);
+        good += verified_cache_has_at(table, &file, inode);
     }
     ck_assert_uint_eq(good, MORE);
     for (ino_t inode = NEVER; inode < NEVER + FITS; inode++) {
-        struct trusted_file file = file_of(inode);
-        good -= trusted_has_at(table, &file, 1);
+        struct verified_file file = file_of(inode);
+        good -= verified_cache_has_at(table, &file, 1);
     }
     ck_assert_uint_eq(good, MORE);
 }
@@ -169,13 +173,13 @@ static void *add_and_look(void *arg)
     ino_t first = *(const ino_t *)arg;
     for (int round = 0; round < 200; round++) {
         for (ino_t inode = first; inode < first + 100; inode++) {
-            struct trusted_file file = file_of(inode), changed = file;
+            struct verified_file file = file_of(inode), changed = file;
             changed.changed_ns++;
-            trusted_add(table, &file, NULL);
-            if (trusted_has(table, &changed))
+            verified_cache_add(table, &file, NULL);
+            if (verified_cache_has(table, &changed))
                 return arg;
-            trusted_remove(table, &file);
-            if (trusted_has(table, &file))
+            verified_cache_remove(table, &file);
+            if (verified_cache_has(table, &file))
                 return arg;
         }
     }

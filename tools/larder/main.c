@@ -40,7 +40,7 @@ static const struct command commands[] = {
      removeshard_run},
     {"repair", "larder repair", "makes the copies that keys lack", repair_run},
     {"scrub", "larder scrub", "has all values read and compared, and repaired", scrub_run},
-    {"watch", "larder watch", "prints what happens to keys", watchkeys_run},
+    {"watch", "larder watch", "prints what happens to keys", watch_run},
     {"backup", "larder backup", "writes the index of a running master to a file", backup_run},
     {"restore", "larder restore", "makes an index of a backup", restore_run},
     {"rebuild", "larder rebuild", "makes a new index from the volumes", rebuild_run},
@@ -78,17 +78,17 @@ static int help(void)
         "KEY is written as in a URL: %%XX is the byte XX, every other byte stands for itself; its\n"
         "leading '/' may be left off.\n"
         "Exit status: 0 all went well, 1 it failed, 2 wrong usage.\n");
-    return say_flush() ? EXIT_WELL : EXIT_FAILED;
+    return output_flush() ? EXIT_OK : EXIT_FAILED;
 }
 
 /* Not the whole help: the message would scroll away. */
 static int unknown(const char *name)
 {
     if (*name == '-')
-        say_error("'%s' is not an option that can precede the command; see 'larder help'",
-                  options_redact(name));
+        output_error("'%s' is not an option that can precede the command; see 'larder help'",
+                     options_redact(name));
     else
-        say_error("there is no command '%s'; see 'larder help'", options_redact(name));
+        output_error("there is no command '%s'; see 'larder help'", options_redact(name));
     return EXIT_TROUBLE;
 }
 
@@ -166,14 +166,14 @@ int main(int argc, char **argv)
     const char *name = argc > 1 ? argv[1] : "";
     if (strcmp(name, "--version") == 0 || strcmp(name, "-version") == 0) {
         say("larder %s\n", LARDER_VERSION);
-        return say_flush() ? EXIT_WELL : EXIT_FAILED;
+        return output_flush() ? EXIT_OK : EXIT_FAILED;
     }
     if (strcmp(name, "--help") == 0 || strcmp(name, "-help") == 0 || strcmp(name, "-h") == 0)
         return help();
     if (strcmp(name, "help") == 0)
         return run_help(argc - 1, argv + 1);
     if (!*name) {
-        say_error("a command is missing; see 'larder help'");
+        output_error("a command is missing; see 'larder help'");
         return EXIT_TROUBLE;
     }
     const struct command *command = find(name);

@@ -75,17 +75,17 @@ static struct shard_owner *of_shard(const struct disk_owner *known, unsigned sha
 }
 
 /* A turn that has let go is over. */
-static struct shard_owner *of_turn(const struct disk_owner *known, const struct turn *by)
+static struct shard_owner *of_turn(const struct disk_owner *known, const struct epoch *by)
 {
     struct shard_owner *one = known->first;
-    while (one && (strcmp(one->owner.turn.id, by->id) != 0 || owner_has_let_go(&one->owner)))
+    while (one && (strcmp(one->owner.turn.id, by->id) != 0 || owner_has_released(&one->owner)))
         one = one->next;
     return one;
 }
 
 static bool is_heard(const struct shard_owner *one)
 {
-    return !owner_has_let_go(&one->owner) && loop_now_ms() - one->heard_ms < HEARD_MS;
+    return !owner_has_released(&one->owner) && loop_now_ms() - one->heard_ms < HEARD_MS;
 }
 
 /* Puts it in the place of the shard's owner; without a store there is none afterwards. It counts as
@@ -257,7 +257,7 @@ void owners_save(struct subvolumes *all)
 /* --- Who is heard --- */
 
 /* With `about` held. */
-static void note_heard(struct shard_owner *one, const struct turn *by)
+static void note_heard(struct shard_owner *one, const struct epoch *by)
 {
     one->heard_ms = loop_now_ms();
     if (by->number > one->owner.turn.number)
@@ -265,7 +265,7 @@ static void note_heard(struct shard_owner *one, const struct turn *by)
 }
 
 /* The shard for which the turn owns the disk, and its line; 0: for none. `sub` may be NULL. */
-static unsigned owned_by(struct subvolume *sub, const struct turn *by, struct owner *owner)
+static unsigned owned_by(struct subvolume *sub, const struct epoch *by, struct owner *owner)
 {
     if (!sub)
         return 0;
@@ -279,7 +279,7 @@ static unsigned owned_by(struct subvolume *sub, const struct turn *by, struct ow
 }
 
 /* Whether the turn owns the disk, or nobody does. */
-static bool hear(struct subvolume *sub, const struct turn *by)
+static bool hear(struct subvolume *sub, const struct epoch *by)
 {
     struct disk_owner *known = subvolume_owner(sub);
     (void)pthread_mutex_lock(&known->about);
@@ -292,7 +292,7 @@ static bool hear(struct subvolume *sub, const struct turn *by)
 }
 
 /* At a disk that is new to its shard owners_begin_change() looks. */
-bool owners_hear(struct subvolumes *all, unsigned subvolume, const struct turn *by)
+bool owners_hear(struct subvolumes *all, unsigned subvolume, const struct epoch *by)
 {
     struct owner owner;
     bool heard;
@@ -308,9 +308,9 @@ static void hear_one(void *arg, struct subvolume *sub)
     (void)hear(sub, arg);
 }
 
-void owners_hear_all(struct subvolumes *all, const struct turn *by)
+void owners_hear_all(struct subvolumes *all, const struct epoch *by)
 {
-    struct turn turn = *by;
+    struct epoch turn = *by;
     if (by->id[0])
         subvolumes_each(all, hear_one, &turn);
 }
@@ -388,7 +388,7 @@ static enum status take_new(const struct owners_change *change, struct disk_owne
     char name[PATH_SUBVOLUME_NAME];
     unsigned shard = owned_by(subvolumes_find(change->all, 0), change->by, &owner);
     if (change->subvolume == 0 || !shard)
-        return ST_NOT_WRITER;
+        return ST_NOT_LEADER;
     path_subvolume_name(change->subvolume, name);
     size_t len = strlen(owner.place);
     if ((size_t)snprintf(owner.place + len, sizeof owner.place - len, "/%s", name) >=
@@ -400,7 +400,7 @@ static enum status take_new(const struct owners_change *change, struct disk_owne
         const struct owner *other = known->first ? &known->first->owner : NULL;
         bool may = other ? !strcmp(other->store, owner.store) && !strcmp(other->place, owner.place)
                          : !has_values(change->root, ".", 0, false);
-        st = may ? change_owner(known, change->root, shard, &owner, other != NULL) : ST_NOT_WRITER;
+        st = may ? change_owner(known, change->root, shard, &owner, other != NULL) : ST_NOT_LEADER;
     }
     (void)pthread_rwlock_unlock(&known->changes);
     return st;
@@ -425,7 +425,7 @@ static enum status judge(const struct owners_change *change, struct disk_owner *
     struct shard_owner *ours = of_turn(known, change->by);
     bool free_now = true;
     for (const struct shard_owner *one = known->first; one && free_now; one = one->next)
-        free_now = owner_has_let_go(&one->owner);
+        free_now = owner_has_released(&one->owner);
     if (ours) {
         note_heard(ours, change->by);
         ours->changed_ms = loop_now_ms();
@@ -450,7 +450,7 @@ enum status owners_begin_change(const struct owners_change *change)
             return ST_OK;
         (void)pthread_rwlock_unlock(&known->changes);
         if (st == ST_NOT_FOUND)
-            st = tries ? ST_NOT_WRITER : take_new(change, known);
+            st = tries ? ST_NOT_LEADER : take_new(change, known);
     }
     if (st == ST_FORBIDDEN) {
         struct owner owner;
@@ -643,7 +643,7 @@ static unsigned find_left(struct disk_owner *known, owners_left *has_left, void 
     for (const struct shard_owner *one = known->first; one && !used; one = one->next)
         used = is_heard(one) && !has_left(arg, one->owner.store, one->shard);
     for (const struct shard_owner *one = known->first; one && !shard; one = one->next)
-        if ((used || !owner_has_let_go(&one->owner)) &&
+        if ((used || !owner_has_released(&one->owner)) &&
             has_left(arg, one->owner.store, one->shard)) {
             shard = one->shard;
             *next = used ? nobody : one->owner;

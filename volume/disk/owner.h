@@ -23,19 +23,19 @@ struct subvolumes;
 /* A request of this turn has come, for one disk or (a health check) for all. False where another
  * owns the disk: nothing is to be done for it. A request without a turn always passes here. Never
  * blocks. */
-bool owners_hear(struct subvolumes *all, unsigned subvolume, const struct turn *by) MUST_CHECK;
-void owners_hear_all(struct subvolumes *all, const struct turn *by);
+bool owners_hear(struct subvolumes *all, unsigned subvolume, const struct epoch *by) MUST_CHECK;
+void owners_hear_all(struct subvolumes *all, const struct epoch *by);
 
 /* What is to be changed, and for whom; the strings are the caller's. */
 struct owners_change {
     struct subvolumes *all;
     unsigned subvolume;
     int root; /* the open directory of the subvolume */
-    const struct turn *by;
+    const struct epoch *by;
     const char *file, *request;
 };
 /* The last question before a rename, an unlink or the like. ST_OK: nobody else becomes the owner
- * before owners_end_change(), which must follow soon. ST_NOT_WRITER: another owns the disk;
+ * before owners_end_change(), which must follow soon. ST_NOT_LEADER: another owns the disk;
  * ST_FORBIDDEN: there is a value that only its owner may touch. Blocks. */
 enum status owners_begin_change(const struct owners_change *change) MUST_CHECK;
 void owners_end_change(struct subvolume *sub);
@@ -46,8 +46,8 @@ void owners_stop_changes(struct subvolume *sub);
 /* What a master wants to become of a disk. */
 struct owner_claim {
     struct owner owner; /* the new one; without a store: none */
-    struct turn by;     /* who asks: the owner may always */
-    struct turn saw;    /* of the owner that the master has seen; "": none */
+    struct epoch by;    /* who asks: the owner may always */
+    struct epoch saw;   /* of the owner that the master has seen; "": none */
     bool empty;         /* only if there is no value on the disk */
     unsigned shard;     /* 0: of a store without shards, which counts as 1 */
 };

@@ -88,7 +88,7 @@ static bool is_skipped(struct lookups *all, uint64_t hash, int *status)
 
 static uint64_t hash_file(const struct store_value *value)
 {
-    const struct trusted_file file = store_identify(value);
+    const struct verified_file file = store_identify(value);
     return hash_bytes(0, (const char *)&file, sizeof file);
 }
 
@@ -167,7 +167,7 @@ static int ask(struct lookups *all, struct http_fetcher *fetcher, const struct b
     (void)snprintf(url, sizeof url, "%s%s/admin/replica-info", url_scheme(), master);
     for (unsigned i = 0;; i++) {
         int status = send_to(all, fetcher, url, body);
-        const char *location = status == 307 ? http_fetch_field(fetcher, "Location") : NULL;
+        const char *location = status == 307 ? http_fetch_header(fetcher, "Location") : NULL;
         if (!location || i == REDIRECTS)
             return status;
         (void)snprintf(url, sizeof url, "%s", location);
@@ -180,10 +180,10 @@ static bool take_headers(struct store_value *value, const char *text)
     struct buf copy = BUF_INIT, kept = BUF_INIT;
     buf_adds(&copy, text);
     char *at = buf_ok(&copy) ? copy.data : NULL;
-    for (const char *name, *line; at && kept_fields_next(&at, &name, &line);) {
+    for (const char *name, *line; at && stored_headers_next(&at, &name, &line);) {
         if (strcmp(name, "Content-Type") != 0)
-            (void)kept_fields_add(&kept, name, line);
-        else if (!value->attributes.type[0] && store_is_field_value(line))
+            (void)stored_headers_add(&kept, name, line);
+        else if (!value->attributes.type[0] && store_is_header_value(line))
             (void)snprintf(value->attributes.type, sizeof value->attributes.type, "%s", line);
     }
     if (!value->fields[0])

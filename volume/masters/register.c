@@ -167,7 +167,7 @@ static void registration_answered(void *arg, struct http_call *call, enum status
 {
     struct registration *reg = arg;
     int answer = st ? 0 : http_call_status(call);
-    const char *location = answer == 307 ? http_call_field(call, "Location") : NULL;
+    const char *location = answer == 307 ? http_call_header(call, "Location") : NULL;
     reg->call = NULL;
     if (location && reg->redirects < REDIRECTS && (reg->elsewhere = strdup(location))) {
         reg->redirects++;

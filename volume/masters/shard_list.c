@@ -136,7 +136,7 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
 /* What the owners of the volume's own directory say of who tells a list. */
 struct teller {
     const char *store;
-    const struct turn *by;
+    const struct epoch *by;
     bool of_store, owns, another_heard;
 };
 
@@ -145,13 +145,13 @@ static void compare_owner(void *arg, const struct shard_owner *one, bool heard)
     struct teller *teller = arg;
     bool same = teller->by && strcmp(one->owner.turn.id, teller->by->id) == 0;
     teller->of_store = strcmp(one->owner.store, teller->store) == 0;
-    teller->owns = teller->owns || (same && !owner_has_let_go(&one->owner));
+    teller->owns = teller->owns || (same && !owner_has_released(&one->owner));
     teller->another_heard = teller->another_heard || (!same && heard);
 }
 
 /* NULL: there is none. */
 static const char *refusal(struct shard_list *shards, const struct owner_list *list,
-                           const struct turn *by)
+                           const struct epoch *by)
 {
     const struct owner_list *now = &shards->list;
     struct teller teller = {.store = list->store, .by = by};
@@ -166,7 +166,7 @@ static const char *refusal(struct shard_list *shards, const struct owner_list *l
     return NULL;
 }
 
-enum status shard_list_set(struct shard_list *shards, const char *text, const struct turn *by,
+enum status shard_list_set(struct shard_list *shards, const char *text, const struct epoch *by,
                            const char *peer, char why[OWNERS_WHY])
 {
     struct owner_list list;

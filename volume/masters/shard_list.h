@@ -20,7 +20,7 @@ void shard_list_free(struct shard_list *shards);
 bool shard_list_get(struct shard_list *shards, struct buf *out);
 
 /* Takes the list that `by` tells from `peer`. ST_CONFLICT: `why` says it. Blocks. */
-enum status shard_list_set(struct shard_list *shards, const char *text, const struct turn *by,
+enum status shard_list_set(struct shard_list *shards, const char *text, const struct epoch *by,
                            const char *peer, char why[OWNERS_WHY]) MUST_CHECK;
 
 /* False, with `why`, where the list speaks against the claim. */

@@ -20,7 +20,7 @@ enum {
 
 struct backfill {
     struct backfills *all;
-    struct trusted_file file;
+    struct verified_file file;
     /* Guarded by the lock of `all`: */
     struct backfill *next;
     unsigned users;
@@ -44,7 +44,7 @@ static void backfill_free(struct backfill *backfill)
     free(backfill);
 }
 
-static struct backfill *backfill_new(struct backfills *all, const struct trusted_file *file)
+static struct backfill *backfill_new(struct backfills *all, const struct verified_file *file)
 {
     struct backfill *backfill = malloc(sizeof *backfill);
     if (!backfill)
@@ -83,7 +83,7 @@ void backfills_free(struct backfills *all)
 
 struct backfill *backfill_join(struct backfills *all, const struct store_value *value)
 {
-    const struct trusted_file file = store_identify(value);
+    const struct verified_file file = store_identify(value);
     (void)pthread_mutex_lock(&all->lock);
     struct backfill **link = &all->first;
     while (*link && memcmp(&(*link)->file, &file, sizeof file) != 0)

@@ -51,7 +51,7 @@ enum status store_begin_change(const struct store_at *at, int root)
                                          .file = at->file,
                                          .request = at->request};
     if (at->fence && !fence_holds(at->fence, at->term, loop_now_ms()))
-        return ST_NOT_WRITER;
+        return ST_NOT_LEADER;
     return owners_begin_change(&change);
 }
 
@@ -86,7 +86,7 @@ static bool read_decimal(const char *text, uint64_t *number)
     return errno == 0 && *end == '\0' && *number <= INT64_MAX;
 }
 
-bool store_is_field_value(const char *text)
+bool store_is_header_value(const char *text)
 {
     for (; *text; text++)
         if (((unsigned char)*text < 0x20 && *text != '\t') || *text == 0x7f)
@@ -129,8 +129,8 @@ static enum status read_header(struct subvolume *sub, int fd, const struct store
                                struct store_value *value)
 {
     char *type = value->attributes.type;
-    enum status st = read_attribute(sub, fd, at, "user.larder.type", type, STORE_TYPE_MAX + 1);
-    if (!st && !store_is_field_value(type))
+    enum status st = read_attribute(sub, fd, at, "user.larder.type", type, META_TYPE_MAX + 1);
+    if (!st && !store_is_header_value(type))
         type[0] = '\0';
     if (!st)
         st = read_attribute(sub, fd, at, "user.larder.fields", value->fields, sizeof value->fields);
@@ -190,7 +190,7 @@ static void describe(struct store_value *value, const struct stat *is)
     value->changed = is->st_ctim;
 }
 
-struct trusted_file store_identify(const struct store_value *value)
+struct verified_file store_identify(const struct store_value *value)
 {
     const struct stat file = {.st_dev = value->device,
                               .st_ino = value->inode,
@@ -199,9 +199,9 @@ struct trusted_file store_identify(const struct store_value *value)
     return store_identify_file(&file);
 }
 
-struct trusted_file store_identify_file(const struct stat *file)
+struct verified_file store_identify_file(const struct stat *file)
 {
-    return (struct trusted_file){
+    return (struct verified_file){
         .device = file->st_dev,
         .inode = file->st_ino,
         .changed_ns =
@@ -242,17 +242,19 @@ enum status store_open(const struct store_at *at, struct store_value *value)
 
 /* The attributes are those of the file in this very state, or it is not found. It was opened by way
  * of the right disk once, and its device and inode say that it is that file still. */
-static bool is_known(const struct disk *disk, struct trusted *trusted, struct store_value *value)
+static bool is_known(const struct disk *disk, struct verified_cache *trusted,
+                     struct store_value *value)
 {
     struct stat is;
     if (disk->stat(value->fd, &is) || !S_ISREG(is.st_mode))
         return false;
     describe(value, &is);
-    struct trusted_file file = store_identify(value);
-    return trusted_attributes(trusted, &file, &value->attributes);
+    struct verified_file file = store_identify(value);
+    return verified_cache_attributes(trusted, &file, &value->attributes);
 }
 
-bool store_open_now(const struct store_at *at, struct trusted *trusted, struct store_value *value)
+bool store_open_now(const struct store_at *at, struct verified_cache *trusted,
+                    struct store_value *value)
 {
     struct subvolume *sub = subvolumes_find(at->all, at->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
@@ -280,7 +282,7 @@ static bool write_attribute(const struct disk *disk, int fd, const char *name, c
  * file and whether it can be an orphan. */
 void store_restore_attributes(const struct store_at *at, const struct store_value *value)
 {
-    const struct trusted_file verified = store_identify(value);
+    const struct verified_file verified = store_identify(value);
     struct subvolume *sub;
     struct stat is;
     enum status st;
@@ -293,7 +295,7 @@ void store_restore_attributes(const struct store_at *at, const struct store_valu
     (void)disk->close(root);
     if (fd < 0)
         return;
-    const struct trusted_file now = store_identify_file(&is);
+    const struct verified_file now = store_identify_file(&is);
     (void)snprintf(size, sizeof size, "%" PRIu64, value->size);
     if (!memcmp(&now, &verified, sizeof now) &&
         write_attribute(disk, fd, "user.larder.size", size) &&

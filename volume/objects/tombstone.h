@@ -18,13 +18,13 @@ struct tombstone_walk;
 
 /* Keeps a tombstone for the key in the subvolume of `at` (whose `file` is only for the log), which
  * is made where it is missing. One of a larger or the same generation stays; one that is damaged is
- * replaced. Durable when it returns ST_OK, also where it was there already. ST_NOT_WRITER: see
+ * replaced. Durable when it returns ST_OK, also where it was there already. ST_NOT_LEADER: see
  * store_begin_change(). */
 enum status tombstone_put(const struct store_at *at, const struct key *key,
                           uint64_t generation) MUST_CHECK;
 
 /* Forgets it, durably, whatever its generation. ST_NOT_FOUND where there is none (that, too, is
- * durable); ST_NOT_WRITER. */
+ * durable); ST_NOT_LEADER. */
 enum status tombstone_drop(const struct store_at *at, const struct key *key) MUST_CHECK;
 
 /* Begins to go through the tombstones of a subvolume; none where nothing was ever written. `at`

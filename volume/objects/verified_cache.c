@@ -14,30 +14,30 @@
 
 /* A value with a longer Content-Type, or with header fields that are kept, is known without its
  * attributes. */
-enum { WAYS = 8, SETS = TRUSTED_ENTRIES / WAYS, LOCKS = 64, TYPE = 38 };
+enum { WAYS = 8, SETS = VERIFIED_CACHE_ENTRIES / WAYS, LOCKS = 64, TYPE = 38 };
 
 struct entry {
-    struct trusted_file file;
+    struct verified_file file;
     uint64_t until; /* loop_now_ms(); 0: empty */
     bool described; /* what follows is known */
     char md5[MD5_HEX + 1];
     char type[TYPE];
 };
 
-struct trusted {
+struct verified_cache {
     pthread_mutex_t locks[LOCKS]; /* of set i: i % LOCKS */
     struct entry sets[SETS][WAYS];
 };
 
-struct trusted *trusted_new(void)
+struct verified_cache *verified_cache_new(void)
 {
-    struct trusted *trusted = calloc(1, sizeof *trusted);
+    struct verified_cache *trusted = calloc(1, sizeof *trusted);
     for (unsigned i = 0; trusted && i < LOCKS; i++)
         (void)pthread_mutex_init(&trusted->locks[i], NULL);
     return trusted;
 }
 
-void trusted_free(struct trusted *trusted)
+void verified_cache_free(struct verified_cache *trusted)
 {
     for (unsigned i = 0; trusted && i < LOCKS; i++)
         (void)pthread_mutex_destroy(&trusted->locks[i]);
@@ -45,7 +45,7 @@ void trusted_free(struct trusted *trusted)
 }
 
 /* Inodes come in rows, and devices are few: a multiplication spreads them (Knuth's, 2^64 / phi). */
-static unsigned set_of(const struct trusted_file *file)
+static unsigned set_of(const struct verified_file *file)
 {
     uint64_t mixed = (file->inode ^ file->device << 40) * 0x9e3779b97f4a7c15U;
     return (unsigned)(mixed >> 32) % SETS;
@@ -53,7 +53,7 @@ static unsigned set_of(const struct trusted_file *file)
 
 /* Locks the file's set, until leave(). The entry of the file, in whatever state; where there is
  * none *first is the one whose place it may take. */
-static struct entry *enter(struct trusted *trusted, const struct trusted_file *file,
+static struct entry *enter(struct verified_cache *trusted, const struct verified_file *file,
                            struct entry **first)
 {
     unsigned number = set_of(file);
@@ -70,7 +70,7 @@ static struct entry *enter(struct trusted *trusted, const struct trusted_file *f
 }
 
 /* The same, but only where the entry is of the file in this very state, and holds still. */
-static struct entry *enter_good(struct trusted *trusted, const struct trusted_file *file,
+static struct entry *enter_good(struct verified_cache *trusted, const struct verified_file *file,
                                 uint64_t now_ms)
 {
     struct entry *first;
@@ -80,7 +80,7 @@ static struct entry *enter_good(struct trusted *trusted, const struct trusted_fi
     return good ? entry : NULL;
 }
 
-static void leave(struct trusted *trusted, const struct trusted_file *file)
+static void leave(struct verified_cache *trusted, const struct verified_file *file)
 {
     (void)pthread_mutex_unlock(&trusted->locks[set_of(file) % LOCKS]);
 }
@@ -96,28 +96,29 @@ static void describe(struct entry *entry, const struct store_attributes *attribu
     entry->described = true;
 }
 
-void trusted_add_at(struct trusted *trusted, const struct trusted_file *file,
-                    const struct store_attributes *attributes, uint64_t now_ms)
+void verified_cache_add_at(struct verified_cache *trusted, const struct verified_file *file,
+                           const struct store_attributes *attributes, uint64_t now_ms)
 {
     struct entry *first;
     if (file->inode == 0)
         return;
     struct entry *entry = enter(trusted, file, &first);
     entry = entry ? entry : first;
-    *entry = (struct entry){.file = *file, .until = now_ms + TRUSTED_MS};
+    *entry = (struct entry){.file = *file, .until = now_ms + VERIFIED_CACHE_MS};
     describe(entry, attributes);
     leave(trusted, file);
 }
 
-bool trusted_has_at(struct trusted *trusted, const struct trusted_file *file, uint64_t now_ms)
+bool verified_cache_has_at(struct verified_cache *trusted, const struct verified_file *file,
+                           uint64_t now_ms)
 {
     bool has = enter_good(trusted, file, now_ms) != NULL;
     leave(trusted, file);
     return has;
 }
 
-bool trusted_attributes(struct trusted *trusted, const struct trusted_file *file,
-                        struct store_attributes *attributes)
+bool verified_cache_attributes(struct verified_cache *trusted, const struct verified_file *file,
+                               struct store_attributes *attributes)
 {
     const struct entry *entry = enter_good(trusted, file, loop_now_ms());
     bool described = entry && entry->described;
@@ -133,8 +134,8 @@ bool trusted_attributes(struct trusted *trusted, const struct trusted_file *file
     return described;
 }
 
-void trusted_describe(struct trusted *trusted, const struct trusted_file *file,
-                      const struct store_attributes *attributes)
+void verified_cache_describe(struct verified_cache *trusted, const struct verified_file *file,
+                             const struct store_attributes *attributes)
 {
     struct entry *entry = enter_good(trusted, file, loop_now_ms());
     if (entry && !entry->described)
@@ -142,7 +143,7 @@ void trusted_describe(struct trusted *trusted, const struct trusted_file *file,
     leave(trusted, file);
 }
 
-void trusted_remove(struct trusted *trusted, const struct trusted_file *file)
+void verified_cache_remove(struct verified_cache *trusted, const struct verified_file *file)
 {
     struct entry *first;
     struct entry *entry = enter(trusted, file, &first);
@@ -151,13 +152,13 @@ void trusted_remove(struct trusted *trusted, const struct trusted_file *file)
     leave(trusted, file);
 }
 
-void trusted_add(struct trusted *trusted, const struct trusted_file *file,
-                 const struct store_attributes *attributes)
+void verified_cache_add(struct verified_cache *trusted, const struct verified_file *file,
+                        const struct store_attributes *attributes)
 {
-    trusted_add_at(trusted, file, attributes, loop_now_ms());
+    verified_cache_add_at(trusted, file, attributes, loop_now_ms());
 }
 
-bool trusted_has(struct trusted *trusted, const struct trusted_file *file)
+bool verified_cache_has(struct verified_cache *trusted, const struct verified_file *file)
 {
-    return trusted_has_at(trusted, file, loop_now_ms());
+    return verified_cache_has_at(trusted, file, loop_now_ms());
 }

@@ -18,33 +18,34 @@
 #include "volume/objects/store.h"
 
 /* Entries, and how long they hold (milliseconds). */
-enum { TRUSTED_ENTRIES = 64 * 1024, TRUSTED_MS = 60 * 1000 };
+enum { VERIFIED_CACHE_ENTRIES = 64 * 1024, VERIFIED_CACHE_MS = 60 * 1000 };
 
-struct trusted;
+struct verified_cache;
 
 /* About 7 MiB, from now on and for good. NULL: no memory. */
-struct trusted *trusted_new(void) MUST_CHECK;
-void trusted_free(struct trusted *trusted);
+struct verified_cache *verified_cache_new(void) MUST_CHECK;
+void verified_cache_free(struct verified_cache *trusted);
 
 /* The value was found to be what its MD5 says. No-op for no file. `attributes` are those that it
  * has in this state; NULL: they are not at hand. */
-void trusted_add(struct trusted *trusted, const struct trusted_file *file,
-                 const struct store_attributes *attributes);
-bool trusted_has(struct trusted *trusted, const struct trusted_file *file) MUST_CHECK;
+void verified_cache_add(struct verified_cache *trusted, const struct verified_file *file,
+                        const struct store_attributes *attributes);
+bool verified_cache_has(struct verified_cache *trusted,
+                        const struct verified_file *file) MUST_CHECK;
 /* True where it is there, and so are its attributes: sets what an answer needs of them, MD5, size
  * and Content-Type. The others are as if there were none. */
-bool trusted_attributes(struct trusted *trusted, const struct trusted_file *file,
-                        struct store_attributes *attributes) MUST_CHECK;
+bool verified_cache_attributes(struct verified_cache *trusted, const struct verified_file *file,
+                               struct store_attributes *attributes) MUST_CHECK;
 /* Adds the attributes to an entry that was made without; it does not hold for longer by that. */
-void trusted_describe(struct trusted *trusted, const struct trusted_file *file,
-                      const struct store_attributes *attributes);
+void verified_cache_describe(struct verified_cache *trusted, const struct verified_file *file,
+                             const struct store_attributes *attributes);
 /* It has to be verified again: its bytes have left the page cache. */
-void trusted_remove(struct trusted *trusted, const struct trusted_file *file);
+void verified_cache_remove(struct verified_cache *trusted, const struct verified_file *file);
 
 /* The same at a given time of loop_now_ms(): for tests. */
-void trusted_add_at(struct trusted *trusted, const struct trusted_file *file,
-                    const struct store_attributes *attributes, uint64_t now_ms);
-bool trusted_has_at(struct trusted *trusted, const struct trusted_file *file,
-                    uint64_t now_ms) MUST_CHECK;
+void verified_cache_add_at(struct verified_cache *trusted, const struct verified_file *file,
+                           const struct store_attributes *attributes, uint64_t now_ms);
+bool verified_cache_has_at(struct verified_cache *trusted, const struct verified_file *file,
+                           uint64_t now_ms) MUST_CHECK;
 
 #endif

@@ -234,7 +234,7 @@ static enum status set_fields(struct writing *w, const char *fields)
     case ENOSPC:
     case E2BIG:
     case ERANGE:
-        return ST_FIELDS_TOO_LARGE;
+        return ST_METADATA_TOO_LARGE;
     default:
         return failed(w, "set attribute", errno);
     }
@@ -258,8 +258,8 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
         st = set_attribute(w, "user.larder.md5", end->md5, &supported);
     w->has_md5 = supported;
     /* The usual type is what a value without one has: on ext4 the attribute is 5 of 90 us. */
-    if (!st && end->type && strcmp(end->type, STORE_TYPE_USUAL) != 0 &&
-        strlen(end->type) <= STORE_TYPE_MAX)
+    if (!st && end->type && strcmp(end->type, META_TYPE_DEFAULT) != 0 &&
+        strlen(end->type) <= META_TYPE_MAX)
         st = set_attribute(w, "user.larder.type", end->type, &supported);
     return st || !end->fields ? st : set_fields(w, end->fields);
 }
@@ -332,7 +332,7 @@ static enum status rename_into(struct writing *w, const struct parents *p, bool 
 
 /* The file under the value's name: ours, unless another has been renamed there meanwhile. The
  * rename has changed its ctime. Plain calls: nothing durable depends on them. */
-static void identify(const struct writing *w, const struct parents *p, struct trusted_file *stored)
+static void identify(const struct writing *w, const struct parents *p, struct verified_file *stored)
 {
     struct stat is;
     stored->inode = 0;

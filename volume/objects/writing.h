@@ -44,12 +44,12 @@ struct writing_end {
     char md5[MD5_HEX + 1]; /* of what was stored: set */
     bool replaced;         /* there was a value before: set */
     /* Which file it became: set, `inode` 0 where that is not certain. */
-    struct trusted_file stored;
+    struct verified_file stored;
 };
 
 /*
  * Makes it durable under its name. Frees `writing`, whatever the result. ST_OK: all of it is on the
- * disk. Else the temp file is gone (ST_NOT_IMPLEMENTED, ST_FIELDS_TOO_LARGE where the file system
+ * disk. Else the temp file is gone (ST_NOT_IMPLEMENTED, ST_METADATA_TOO_LARGE where the file system
  * keeps no fields, or not so many; ST_DIGEST, ST_CONFLICT where a directory is in the way, …) and
  * what was there before is there still; only where the fsync of the directory failed, after the
  * rename, either the old or the new value is there, whole.

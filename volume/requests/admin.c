@@ -79,7 +79,7 @@ void admin_scrub_start(struct service *service, struct http_request *req)
 /* --- /admin/health --- */
 
 /* One answer, while it is made. */
-struct health {
+struct health_check {
     struct buf text;
     struct subvolumes
         *owners;    /* to be told, too (`?owners`; it would be too long for older masters) */
@@ -92,7 +92,7 @@ struct health {
 };
 
 /* Plain directories that share a file system would else multiply its room. */
-static bool is_counted(struct health *health, dev_t device)
+static bool is_counted(struct health_check *health, dev_t device)
 {
     for (unsigned i = 0; i < health->device_count; i++)
         if (health->devices[i] == device)
@@ -129,7 +129,7 @@ static void add_owner(struct buf *text, const char *name, const struct owner *ow
 
 /* The turns that own some disk, each once, with its highest number. */
 struct turns {
-    struct seen_turn {
+    struct seen_epoch {
         unsigned shard;
         bool heard;
         struct owner owner;
@@ -143,7 +143,7 @@ static void note_turn(void *arg, const struct shard_owner *one, bool heard)
     struct turns *turns = arg;
     size_t i = 0;
     for (; i < turns->count && turns->list[i].shard <= one->shard; i++) {
-        struct seen_turn *seen = &turns->list[i];
+        struct seen_epoch *seen = &turns->list[i];
         if (seen->shard != one->shard || strcmp(seen->owner.turn.id, one->owner.turn.id) != 0)
             continue;
         seen->heard = seen->heard || heard;
@@ -151,13 +151,13 @@ static void note_turn(void *arg, const struct shard_owner *one, bool heard)
             seen->owner = one->owner;
         return;
     }
-    struct seen_turn *more = realloc(turns->list, (turns->count + 1) * sizeof *more);
+    struct seen_epoch *more = realloc(turns->list, (turns->count + 1) * sizeof *more);
     if (!more) {
         turns->failed = true;
         return;
     }
     memmove(more + i + 1, more + i, (turns->count++ - i) * sizeof *more);
-    more[i] = (struct seen_turn){.shard = one->shard, .heard = heard, .owner = one->owner};
+    more[i] = (struct seen_epoch){.shard = one->shard, .heard = heard, .owner = one->owner};
     turns->list = more;
 }
 
@@ -173,7 +173,7 @@ static void add_shards(struct service *service, const struct http_request *req, 
         if (i == 0 || turns.list[i].shard != turns.list[i - 1].shard)
             buf_addf(text, "%s%u", i ? "," : "", turns.list[i].shard);
     buf_addc(text, ']');
-    size_t others = 0, count = http_request_field(req, "Larder-Shard") ? 0 : turns.count;
+    size_t others = 0, count = http_request_header(req, "Larder-Shard") ? 0 : turns.count;
     for (size_t i = 0; i < count; i++)
         if (turns.list[i].shard != 1) {
             buf_adds(text, others++ ? "},{" : ",\"others\":[{");
@@ -195,7 +195,7 @@ static void add_shards(struct service *service, const struct http_request *req, 
 /* One subvolume, as a member of the object; those of which nothing was ever seen are left out. */
 static void add_health(void *arg, struct subvolume *sub)
 {
-    struct health *health = arg;
+    struct health_check *health = arg;
     struct subvolume_report report;
     subvolume_report(sub, &report);
     if (!report.present)
@@ -245,10 +245,10 @@ static void add_base_path(struct buf *text, const struct http_request *req)
 /* What is known is read under the subvolumes' locks, none of which is held over a disk. */
 void admin_health_start(struct service *service, struct http_request *req)
 {
-    struct health health = {.text = BUF_INIT,
-                            .shard = flow_shard(req),
-                            .owners = http_request_has(req, "owners") ? service->all : NULL};
-    const char *asker = http_request_field(req, "Larder-Master");
+    struct health_check health = {.text = BUF_INIT,
+                                  .shard = flow_shard(req),
+                                  .owners = http_request_has(req, "owners") ? service->all : NULL};
+    const char *asker = http_request_header(req, "Larder-Master");
     char master[ACCESS_LIST_ADDRESS];
     char name[VOLUME_NAME_MAX + 1];
     struct buf *text = &health.text;
@@ -358,17 +358,17 @@ struct claiming {
 static bool read_claim(const struct http_request *req, struct claiming *claiming)
 {
     struct owner_claim *claim = &claiming->claim;
-    const char *owner = http_request_field(req, "Larder-Owner");
-    const char *saw = http_request_field(req, "Larder-Saw");
-    const char *by = http_request_field(req, "Larder-Turn");
+    const char *owner = http_request_header(req, "Larder-Owner");
+    const char *saw = http_request_header(req, "Larder-Saw");
+    const char *by = http_request_header(req, "Larder-Turn");
     bool gone = owner && strcmp(owner, "gone") == 0;
-    claim->shard = owner_parse_shard(http_request_field(req, "Larder-Shard"));
-    claim->empty = http_request_field(req, "Larder-Empty") != NULL;
+    claim->shard = owner_parse_shard(http_request_header(req, "Larder-Shard"));
+    claim->empty = http_request_header(req, "Larder-Empty") != NULL;
     claiming->ends = gone || (owner && strcmp(owner, "none") == 0);
     if (gone)
         claim->owner.store[0] = '-'; /* some store's still */
     return owner && (claiming->ends || owner_parse(&claim->owner, owner)) &&
-           (!saw || owner_parse_turn(&claim->saw, saw)) && by && owner_parse_turn(&claim->by, by);
+           (!saw || owner_parse_epoch(&claim->saw, saw)) && by && owner_parse_epoch(&claim->by, by);
 }
 
 static void reply_owner(struct service *service, struct http_request *req, unsigned subvolume)

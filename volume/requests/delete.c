@@ -62,7 +62,7 @@ static void delete_tombstone(void *arg)
 
 void delete_start(struct service *service, struct http_request *req, struct path *path)
 {
-    const char *tombstone = http_request_field(req, "Larder-Tombstone");
+    const char *tombstone = http_request_header(req, "Larder-Tombstone");
     void (*run)(void *arg) = delete_value;
     enum status st = ST_OK;
     size_t prefix;

@@ -126,10 +126,10 @@ static bool is_large(const struct get *get)
  */
 static bool is_trusted(const struct get *get)
 {
-    struct trusted *trusted = get->flow.service->trusted;
-    struct trusted_file file = store_identify(&get->value);
+    struct verified_cache *trusted = get->flow.service->trusted;
+    struct verified_file file = store_identify(&get->value);
     return get_disk(get)->cached(get->value.fd, 0, get->value.size) == 1 &&
-           trusted_has(trusted, &file);
+           verified_cache_has(trusted, &file);
 }
 
 /* Without waiting for anything, and with half of the system calls. False: it takes the long way. */
@@ -152,7 +152,7 @@ static bool get_now(struct get *get)
     /* A small part leaves with its head in one piece. */
     if (answer->sends && answer->length <= COPY_MAX &&
         get_disk(get)->read_cached(value->fd, bytes, len, answer->offset) == (ssize_t)len) {
-        answer_fields(answer, get->flow.req, value);
+        response_headers(answer, get->flow.req, value);
         http_reply(get->flow.req, answer->status, bytes, len);
         get_free(get);
     } else {
@@ -164,7 +164,7 @@ static bool get_now(struct get *get)
 /* The client asks for the bytes as they are on the disk. */
 static bool declines_check(const struct get *get)
 {
-    const char *check = http_request_field(get->flow.req, "Larder-Check");
+    const char *check = http_request_header(get->flow.req, "Larder-Check");
     return check && !strcmp(check, "none");
 }
 
@@ -173,16 +173,16 @@ static bool declines_check(const struct get *get)
 static bool has_to_be_verified(const struct get *get)
 {
     const struct store_value *value = &get->value;
-    struct trusted *trusted = get->flow.service->trusted;
-    struct trusted_file file = store_identify(value);
+    struct verified_cache *trusted = get->flow.service->trusted;
+    struct verified_file file = store_identify(value);
     if (!get->answer.sends || !(value->attributes.md5[0] || value->attributes.broken))
         return false;
-    if (trusted_has(trusted, &file)) {
+    if (verified_cache_has(trusted, &file)) {
         if (is_trusted(get)) {
-            trusted_describe(trusted, &file, &value->attributes);
+            verified_cache_describe(trusted, &file, &value->attributes);
             return false;
         }
-        trusted_remove(trusted, &file);
+        verified_cache_remove(trusted, &file);
     }
     return !declines_check(get);
 }
@@ -279,10 +279,10 @@ static void get_plan(void *arg)
 
 static enum check_result read_small(struct get *get)
 {
-    struct trusted_file file = store_identify(&get->value);
+    struct verified_file file = store_identify(&get->value);
     enum check_result result = check_small(&get->flow.at, &get->value, get->chunk);
     if (result == CHECK_GOOD)
-        trusted_add(get->flow.service->trusted, &file, &get->value.attributes);
+        verified_cache_add(get->flow.service->trusted, &file, &get->value.attributes);
     get->from = (size_t)get->answer.offset;
     get->to = get->from + (size_t)get->answer.length;
     return result;
@@ -389,9 +389,9 @@ static void get_send_chunk(struct get *get)
 {
     struct http_request *req = get->flow.req;
     const struct answer *answer = &get->answer;
-    answer_fields(answer, req, &get->value);
+    response_headers(answer, req, &get->value);
     if (get->blocks) /* tells a master that it may continue with another replica after a failure */
-        http_reply_field(req, "Larder-Verified", "blocks");
+        http_reply_header(req, "Larder-Verified", "blocks");
     if (get->to - get->from == answer->length) {
         get_close(get);
         http_reply_block(req, answer->status, get->chunk + get->from, get->to - get->from, get_left,
@@ -429,10 +429,10 @@ static void get_send_file(struct get *get)
     const struct answer *answer = &get->answer;
     struct http_request *req = get->flow.req;
     int fd = get->value.fd;
-    answer_fields(answer, req, &get->value);
+    response_headers(answer, req, &get->value);
     /* This keeps a master from recording the size of a file that may be truncated. */
     if (get->lookup.failed || (get->lookup.found && !get->lookup.has_size))
-        http_reply_field(req, "Larder-Unverified", "size");
+        http_reply_header(req, "Larder-Unverified", "size");
     if (answer->status / 100 == 2) {
         get->value.fd = -1;
         http_reply_file(req, answer->status, fd, answer->offset, answer->length, get_left, get);
@@ -464,7 +464,7 @@ static void get_redirect_to_directory(struct get *get)
     buf_adds(&location, len ? "/?" : "/");
     buf_add(&location, query, len);
     if (buf_ok(&location)) {
-        http_reply_field(get->flow.req, "Location", buf_text(&location));
+        http_reply_header(get->flow.req, "Location", buf_text(&location));
         http_reply(get->flow.req, 301, NULL, 0);
     } else {
         flow_refuse(get->flow.req, ST_NO_MEMORY);

@@ -133,7 +133,7 @@ static void list_filled(void *arg)
         return;
     }
     if (!list->started) {
-        http_reply_field(req, "Content-Type", "application/json");
+        http_reply_header(req, "Content-Type", "application/json");
         http_reply_start(req, 200);
         list->started = true;
         list->more = list->more && http_request_method(req) != HTTP_HEAD;

@@ -71,7 +71,7 @@ static void body_ended(void *arg, enum status st)
     if (!st && !flow->at.by.id[0])
         st = ST_FORBIDDEN;
     if (!st && !owners_hear(flow->service->all, 0, &flow->at.by))
-        st = ST_NOT_WRITER;
+        st = ST_NOT_LEADER;
     flow_run(flow, st, write_file, respond);
 }
 

@@ -95,7 +95,7 @@ struct pull {
     char *chunk;
     size_t filled;
     uint64_t length; /* of the value */
-    char type[STORE_TYPE_MAX + 1];
+    char type[META_TYPE_MAX + 1];
     struct buf fields; /* that are kept with it */
     struct writing_end end;
 };
@@ -193,14 +193,14 @@ static size_t parts_came(void *arg, const char *data, size_t len)
 static void parts_ended(void *arg, enum status st)
 {
     struct pull *pull = arg;
-    const char *type = http_request_field(pull->flow.req, "Content-Type");
+    const char *type = http_request_header(pull->flow.req, "Content-Type");
     (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
     pull->known = true; /* who may PUT may join: no connection is opened for him */
     if (!st &&
         (pull->parts.len > PARTS_BYTES || pull->flow.path->directory || !pull->flow.path->file[0]))
         st = ST_BAD_REQUEST;
     if (!st)
-        st = buf_ok(&pull->parts) ? flow_fields(&pull->flow, &pull->fields) : ST_NO_MEMORY;
+        st = buf_ok(&pull->parts) ? flow_headers(&pull->flow, &pull->fields) : ST_NO_MEMORY;
     if (!st)
         st = flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
     flow_run_in(pull->flow.service->pulls->queues, &pull->flow, st, pull_work, pull_finish);
@@ -239,7 +239,7 @@ static const char *target_of(const char *url)
 /* "MD5 URL". A copy has the same name everywhere; only what is before it may differ. */
 static enum status read_field(struct pull *pull)
 {
-    const char *field = http_request_field(pull->flow.req, "Larder-Copy-From");
+    const char *field = http_request_header(pull->flow.req, "Larder-Copy-From");
     char md5[MD5_HEX + 1] = "";
     struct key key;
     size_t ours_at, theirs_at;
@@ -283,14 +283,14 @@ static enum status pull_check_head(struct pull *pull)
 static enum status begin_value(struct pull *pull, const struct http_call *source)
 {
     unsigned long long most = pull->flow.service->config->max_value;
-    const char *type = http_call_field(source, "Content-Type");
+    const char *type = http_call_header(source, "Content-Type");
     if (http_call_status(source) != 200 ||
-        !flow_number(http_call_field(source, "Content-Length"), &pull->length))
+        !flow_number(http_call_header(source, "Content-Length"), &pull->length))
         return ST_PEER;
     if (most && pull->length > most)
         return ST_TOO_LARGE;
     enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, pull->length);
-    http_call_each_field(source, kept_fields_collect, &pull->fields);
+    http_call_each_header(source, stored_headers_collect, &pull->fields);
     if (!st)
         st = buf_ok(&pull->fields) ? writing_begin(&pull->value, &pull->flow.at) : ST_NO_MEMORY;
     if (!st)
@@ -495,7 +495,7 @@ static void pull_finish(void *arg)
         flow_refuse(req, pull->flow.result);
     } else {
         atomic_fetch_add(&service->counters.bytes_written, pull->length);
-        http_reply_field(req, "Content-MD5", pull->end.md5);
+        http_reply_header(req, "Content-MD5", pull->end.md5);
         http_reply(req, pull->end.replaced ? 204 : 201, NULL, 0);
     }
     (void)pthread_mutex_lock(&service->pulls->lock);

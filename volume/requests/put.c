@@ -108,7 +108,7 @@ void put_start(struct service *service, struct http_request *req, struct path *p
         put_finish(put);
         return;
     }
-    if (http_request_field(req, "Larder-Internal")) /* a master's client may pause */
+    if (http_request_header(req, "Larder-Internal")) /* a master's client may pause */
         http_request_allow_pause(req, CONFIG_PAUSE_MAX_MS);
     http_request_read_body(req, &put_sink, put);
 }
@@ -116,7 +116,7 @@ void put_start(struct service *service, struct http_request *req, struct path *p
 /* S3's clients can cut a body into signed pieces; stored as it is, it would not be the value. */
 static bool is_framed(const struct http_request *req)
 {
-    const char *encoding = http_request_field(req, "Content-Encoding");
+    const char *encoding = http_request_header(req, "Content-Encoding");
     return encoding && strcasestr(encoding, "aws-chunked");
 }
 
@@ -124,10 +124,10 @@ static bool is_framed(const struct http_request *req)
 static enum status read_fields(struct put *put)
 {
     const struct http_request *req = put->flow.req;
-    enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_fields(&put->flow, &put->fields);
+    enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_headers(&put->flow, &put->fields);
     if (st)
         return st;
-    put->end.type = http_request_field(req, "Content-Type");
+    put->end.type = http_request_header(req, "Content-Type");
     put->end.fields = put->fields.len ? buf_text(&put->fields) : NULL;
     return ST_OK;
 }
@@ -141,10 +141,10 @@ static enum status put_check_head(struct put *put)
 {
     const struct http_request *req = put->flow.req;
     const struct path *path = put->flow.path;
-    const char *digest = http_request_field(req, "Content-MD5");
+    const char *digest = http_request_header(req, "Content-MD5");
     if (http_request_no_length(req))
         return ST_LENGTH_REQUIRED;
-    if (http_request_field(req, "Content-Range")) /* RFC 9110, 14.5: never as if it were whole */
+    if (http_request_header(req, "Content-Range")) /* RFC 9110, 14.5: never as if it were whole */
         return ST_BAD_REQUEST;
     if (path->directory || path->file[0] == '\0')
         return ST_CONFLICT;
@@ -292,7 +292,7 @@ static enum status put_write_chunk(struct put *put)
 static void trust(struct put *put)
 {
     if (!put->flow.result && !is_direct(put) && put->end.stored.size <= CHECKSUMS_ABOVE)
-        trusted_add(put->flow.service->trusted, &put->end.stored, NULL);
+        verified_cache_add(put->flow.service->trusted, &put->end.stored, NULL);
 }
 
 static void put_write(void *arg)
@@ -376,7 +376,7 @@ static void put_refuse(const struct put *put)
                                          : "the file system of this volume has no extended "
                                            "attributes, so it cannot keep Content-Encoding, "
                                            "Cache-Control and the like with a value");
-    else if (put->failure == ST_FIELDS_TOO_LARGE && put->end.fields)
+    else if (put->failure == ST_METADATA_TOO_LARGE && put->end.fields)
         http_reply_status(req, put->failure,
                           "the file system of this volume has no room for so many bytes of header "
                           "fields with a value");
@@ -392,7 +392,7 @@ static void put_finish(void *arg)
         put_refuse(put);
     } else {
         atomic_fetch_add(&put->flow.service->counters.bytes_written, put->received);
-        http_reply_field(req, "Content-MD5", put->end.md5);
+        http_reply_header(req, "Content-MD5", put->end.md5);
         http_reply(req, put->end.replaced ? 204 : 201, NULL, 0);
     }
     drop_chunk(put, &put->filling);

@@ -38,36 +38,36 @@ static void add_kept(struct http_request *req, const struct store_value *value, 
 {
     char lines[sizeof value->fields];
     char *at = memcpy(lines, value->fields, strlen(value->fields) + 1);
-    for (const char *name, *text; kept_fields_next(&at, &name, &text);) {
+    for (const char *name, *text; stored_headers_next(&at, &name, &text);) {
         bool wanted = !cached || !strcmp(name, "Cache-Control") || !strcmp(name, "Expires");
-        if (wanted && kept_fields_has(name) && store_is_field_value(name) &&
-            store_is_field_value(text))
-            http_reply_field(req, name, text);
+        if (wanted && stored_headers_has(name) && store_is_header_value(name) &&
+            store_is_header_value(text))
+            http_reply_header(req, name, text);
     }
 }
 
-void answer_fields(const struct answer *answer, struct http_request *req,
-                   const struct store_value *value)
+void response_headers(const struct answer *answer, struct http_request *req,
+                      const struct store_value *value)
 {
     const struct store_attributes *attributes = &value->attributes;
     char date[DATE_SIZE];
     date_format(value->modified, date);
-    http_reply_field(req, "ETag", answer->etag);
-    http_reply_field(req, "Last-Modified", date);
+    http_reply_header(req, "ETag", answer->etag);
+    http_reply_header(req, "Last-Modified", date);
     if (answer->status == 206)
-        http_reply_fieldf(req, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
-                          answer->offset, answer->offset + answer->length - 1, value->size);
+        http_reply_headerf(req, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
+                           answer->offset, answer->offset + answer->length - 1, value->size);
     if (answer->status == 416)
-        http_reply_fieldf(req, "Content-Range", "bytes */%" PRIu64, value->size);
+        http_reply_headerf(req, "Content-Range", "bytes */%" PRIu64, value->size);
     if (answer->status < 400 && value->fields[0])
         add_kept(req, value, answer->status == 304);
     if (answer->status >= 300)
         return;
-    http_reply_field(req, "Content-Type",
-                     attributes->type[0] ? attributes->type : STORE_TYPE_USUAL);
-    http_reply_field(req, "Accept-Ranges", "bytes");
+    http_reply_header(req, "Content-Type",
+                      attributes->type[0] ? attributes->type : META_TYPE_DEFAULT);
+    http_reply_header(req, "Accept-Ranges", "bytes");
     if (attributes->md5[0] && answer->status == 200) /* of what is sent: a part's is not known */
-        http_reply_field(req, "Content-MD5", attributes->md5);
+        http_reply_header(req, "Content-MD5", attributes->md5);
 }
 
 /* --- Another copy ---
@@ -104,8 +104,8 @@ bool answer_elsewhere(struct flow *flow)
 {
     char master[ACCESS_LIST_ADDRESS];
     char avoid[AVOID_MAX];
-    const char *internal = http_request_field(flow->req, "Larder-Internal");
-    const char *host = http_request_field(flow->req, "Host");
+    const char *internal = http_request_header(flow->req, "Larder-Internal");
+    const char *host = http_request_header(flow->req, "Host");
     struct key key;
     size_t prefix, query_len;
     const char *query = http_request_query(flow->req, &query_len);
@@ -129,7 +129,7 @@ bool answer_elsewhere(struct flow *flow)
     sent = sent && buf_ok(&here) && buf_ok(&location);
     if (sent) {
         atomic_fetch_add(&flow->service->counters.holes, 1);
-        http_reply_field(flow->req, "Location", buf_text(&location));
+        http_reply_header(flow->req, "Location", buf_text(&location));
         http_reply(flow->req, 302, NULL, 0);
     }
     buf_free(&here);

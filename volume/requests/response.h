@@ -30,8 +30,8 @@ void answer_plan(struct answer *answer, const struct http_request *req,
                  const struct store_value *value);
 
 /* Adds the fields that the status asks for. */
-void answer_fields(const struct answer *answer, struct http_request *req,
-                   const struct store_value *value);
+void response_headers(const struct answer *answer, struct http_request *req,
+                      const struct store_value *value);
 
 /* The file should be here and is not, or is damaged: sends the reader to the master for another
  * copy, and returns true (larder-protocol(7), 'Missing copies'). False, with nothing answered,

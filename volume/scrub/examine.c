@@ -55,7 +55,7 @@ static bool describe(struct description *description, const struct examine *exam
 
 static bool is_same_file(const struct store_value *a, const struct store_value *b)
 {
-    const struct trusted_file x = store_identify(a), y = store_identify(b);
+    const struct verified_file x = store_identify(a), y = store_identify(b);
     return !memcmp(&x, &y, sizeof x);
 }
 

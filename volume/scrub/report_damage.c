@@ -56,7 +56,7 @@ static int ask(struct report_damage *to, const char *master, const struct buf *b
     for (unsigned i = 0;; i++) {
         int answer = post(to, url, body);
         to->of_shard |= answer == 307 || answer == 503;
-        const char *location = answer == 307 ? http_fetch_field(to->fetcher, "Location") : NULL;
+        const char *location = answer == 307 ? http_fetch_header(to->fetcher, "Location") : NULL;
         if (!location || i == REDIRECTS)
             return answer;
         (void)snprintf(url, sizeof url, "%s", location); /* the next fetch forgets the field */

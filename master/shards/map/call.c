@@ -26,6 +26,6 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
 uint64_t shards_answered(const struct http_call *call, unsigned shard)
 {
     char *rest;
-    const char *field = http_call_field(call, "Larder-Shard");
+    const char *field = http_call_header(call, "Larder-Shard");
     return field && strtoul(field, &rest, 10) == shard ? strtoull(rest, NULL, 10) : 0;
 }

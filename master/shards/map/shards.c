@@ -229,7 +229,7 @@ static bool has_key(struct shards *shards, const struct key *key, bool changes)
     const struct shard_map *map = shards_hold(shards);
     bool has = shards_serves(shards) && shard_map_owner(map, key->bytes, key->len) == map->self;
     if (has && changes && shard_is_before(key->bytes, key->len, shards->closed))
-        has = !shard_map_taker(map, key->bytes, key->len);
+        has = !shard_map_destination(map, key->bytes, key->len);
     shards_release(shards);
     return has;
 }

@@ -40,8 +40,8 @@ struct shards {
     char contact[SHARD_ADDRESS];   /* --join; "": none */
     char settings[SHARD_SETTINGS]; /* that it runs with */
     bool applies;                  /* its index was new, and is to become a shard's */
-    struct greeter *greeter;
-    struct giver *giver;
+    struct heartbeat *greeter;
+    struct key_sender *giver;
 
     pthread_rwlock_t lock;       /* over what follows */
     struct shard_map *map;       /* as the index has it */

@@ -54,7 +54,7 @@ bool batch_add(struct batch *batch, const struct listed *value, const char *path
         memcpy(item->path, path, size);
         workers_give(batch->workers, item);
     } else {
-        say_error("%s", status_text(ST_NO_MEMORY));
+        output_error("%s", status_text(ST_NO_MEMORY));
         batch->given_up = true;
     }
     return goes_on(batch);
@@ -64,7 +64,7 @@ bool batch_leave_out(struct batch *batch, enum batch_result result, const char *
                      const char *why)
 {
     if (batch->workers) {
-        say_of_file(result == BATCH_SKIPPED ? "skipped" : "could not store", path, why);
+        output_file_error(result == BATCH_SKIPPED ? "skipped" : "could not store", path, why);
         batch->results[result]++;
     }
     return goes_on(batch);
@@ -88,7 +88,7 @@ static bool list_items(struct batch *batch)
     if (none) {
         struct buf name = BUF_INIT;
         key_encode(&name, plan->prefix->data, plan->prefix->len);
-        say_error("no key begins with %s", buf_text(&name));
+        output_error("no key begins with %s", buf_text(&name));
         buf_free(&name);
     }
     return !none && (!st || st == ST_NOT_FOUND);
@@ -123,7 +123,7 @@ static bool job_connect(struct batch_job *job)
     if (job->client && job->fetcher)
         return true;
     if (!atomic_exchange(&job->batch->given_up, true))
-        say_error("could not open another connection; try fewer --jobs");
+        output_error("could not open another connection; try fewer --jobs");
     return false;
 }
 
@@ -155,7 +155,7 @@ static enum batch_result fail(const char *doing, const struct key *key, const ch
 {
     struct buf name = BUF_INIT;
     key_encode(&name, key->bytes, key->len);
-    say_error("could not %s %s: %s", doing, buf_text(&name), why);
+    output_error("could not %s %s: %s", doing, buf_text(&name), why);
     buf_free(&name);
     return BATCH_FAILED;
 }
@@ -245,19 +245,19 @@ static bool work_off(struct batch *batch)
         client_explain(batch->client, st, "begin", NULL);
         return false;
     }
-    if (say_on_terminal() && (batch->progress = progress_new("counting", plan->unit, 0))) {
+    if (output_is_terminal() && (batch->progress = progress_new("counting", plan->unit, 0))) {
         if (!list_items(batch))
             return false;
         progress_free(batch->progress);
         batch->progress = plan->moves_bytes && batch->total_bytes
                               ? progress_of_bytes(plan->doing, batch->total_bytes)
                               : progress_new(plan->doing, plan->unit, batch->total_items);
-        say_transient(plan->doing);
+        output_transient(plan->doing);
     }
     const struct workers_work work = {job_new, job_run, job_free, batch};
     batch->workers = workers_new(plan->options->jobs ? plan->options->jobs : BATCH_JOBS, &work);
     if (!batch->workers) {
-        say_error("could not start threads; try fewer --jobs");
+        output_error("could not start threads; try fewer --jobs");
         return false;
     }
     bool listed = goes_on(batch) && list_items(batch);
@@ -287,7 +287,7 @@ static void sum_up(const struct batch *batch, uint64_t failed, uint64_t ms)
     add_count(&line, ", # failed", failed);
     buf_adds(&line, ", in ");
     progress_duration(&line, ms);
-    say_note(buf_text(&line));
+    output_note(buf_text(&line));
     buf_free(&line);
 }
 
@@ -303,14 +303,14 @@ int batch_run(const struct batch_plan *plan)
     progress_free(batch.progress);
     client_free(batch.client);
     uint64_t failed = batch.results[BATCH_FAILED] + batch.results[BATCH_TROUBLE];
-    bool well = say_flush() && listed && !failed && goes_on(&batch);
-    if (well ? say_on_terminal() : failed || batch.results[BATCH_DONE])
+    bool well = output_flush() && listed && !failed && goes_on(&batch);
+    if (well ? output_is_terminal() : failed || batch.results[BATCH_DONE])
         sum_up(&batch, failed, loop_now_ms() - began);
     if (batch.met_other_value)
-        say_error("this master replaces no values: start it with --overwrite, or delete those "
-                  "keys with 'larder rm'; then give the command again");
+        output_error("this master replaces no values: start it with --overwrite, or delete those "
+                     "keys with 'larder rm'; then give the command again");
     if (!goes_on(&batch))
-        say_error("%s; give the command again to go on",
-                  interrupt_seen() ? "interrupted" : "gave up, since one after the other fails");
-    return well ? EXIT_WELL : EXIT_FAILED;
+        output_error("%s; give the command again to go on",
+                     interrupt_seen() ? "interrupted" : "gave up, since one after the other fails");
+    return well ? EXIT_OK : EXIT_FAILED;
 }

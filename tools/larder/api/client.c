@@ -86,8 +86,8 @@ static bool add_master(struct client *client, const char *text, size_t len)
     if (why) {
         /* A password may contain a comma, so the rest of the list is redacted as a whole. */
         const char *shown = options_redact(text);
-        say_error("'%.*s' is not a valid master address: %s. Use %sHOST:PORT",
-                  (int)(shown == text ? len : strlen(shown)), shown, why, url_scheme());
+        output_error("'%.*s' is not a valid master address: %s. Use %sHOST:PORT",
+                     (int)(shown == text ? len : strlen(shown)), shown, why, url_scheme());
         return false;
     }
     if (asprintf(&client->masters[client->count], "%s%.*s", url_scheme(), address.len,
@@ -108,7 +108,7 @@ static bool add_masters(struct client *client, const char *list)
         list += len + (list[len] == ',');
     }
     if (good && !client->count)
-        say_error("the list of masters is empty. Use -m %sHOST:PORT", url_scheme());
+        output_error("the list of masters is empty. Use -m %sHOST:PORT", url_scheme());
     return good && client->count;
 }
 
@@ -205,7 +205,7 @@ static enum found look(struct client *client, size_t i)
     enum found found = judge(client, why);
     if (found == FOUND_MASTER) {
         client->current = i;
-        client->sharded = client_field(client, "Larder-Shard") != NULL;
+        client->sharded = client_header(client, "Larder-Shard") != NULL;
         client->silent_since = 0;
         client->lives_until = loop_now_ms() + LIVES_MS;
     }
@@ -252,8 +252,8 @@ struct client *client_new(const char *masters)
     }
     if (find_master(client) == FOUND_ANOTHER) {
         for (size_t i = 0; i < client->count; i++)
-            say_error("%s: %s; give the master with -m URL, or in LARDER_MASTER",
-                      client->masters[i], client->why[i]);
+            output_error("%s: %s; give the master with -m URL, or in LARDER_MASTER",
+                         client->masters[i], client->why[i]);
         client_free(client);
         return NULL;
     }
@@ -299,7 +299,7 @@ static enum status send_to_current(struct client *client, const struct http_call
     client->other[0] = 0;
     enum status st = send_once(client, *spec, path);
     if (!st)
-        client->sharded = client_field(client, "Larder-Shard") != NULL;
+        client->sharded = client_header(client, "Larder-Shard") != NULL;
     client->lives_until = st ? 0 : loop_now_ms() + LIVES_MS;
     if (st)
         (void)snprintf(client->why[client->current], WHY, "%s", http_fetch_why(client->fetcher));
@@ -311,14 +311,14 @@ static enum status send_to_current(struct client *client, const struct http_call
  * by the one that was named has come between two who do not know yet. `before`: that is so. */
 static enum status follow_redirect(struct client *client, bool before, uint64_t until)
 {
-    const char *location = client_field(client, "Location");
+    const char *location = client_header(client, "Location");
     char *url = location ? strdup(location) : NULL; /* the next fetch forgets the field */
     if (!url)
         return ST_PEER;
     bool settled = go_to(client, url) && !before;
     free(url);
     if (!settled && loop_now_ms() > until)
-        return ST_NOT_WRITER;
+        return ST_NOT_LEADER;
     if (!settled)
         interrupt_sleep(ELECTION_PAUSE_MS);
     return interrupt_seen() ? ST_CLOSED : ST_OK;
@@ -326,7 +326,7 @@ static enum status follow_redirect(struct client *client, bool before, uint64_t 
 
 static unsigned long shard_of_answer(const struct client *client)
 {
-    const char *field = client_field(client, "Larder-Shard");
+    const char *field = client_header(client, "Larder-Shard");
     return field ? strtoul(field, NULL, 10) : 0;
 }
 
@@ -335,7 +335,7 @@ static unsigned long shard_of_answer(const struct client *client)
 static bool turn_to_other(struct client *client, unsigned long home)
 {
     const struct http_call_spec health = {.method = "GET", .timeout_ms = LOOK_MS};
-    const char *url = client_field(client, "Location");
+    const char *url = client_header(client, "Location");
     size_t scheme = url ? url_scheme_in(url) : 0;
     char entry[WHY + 1];
     client->other_why[0] = 0;
@@ -449,7 +449,7 @@ enum status client_insist(struct client *client, const struct http_call_spec *sp
     return st;
 }
 
-bool client_is_writer(const struct json *status)
+bool client_is_leader(const struct json *status)
 {
     const char *role = json_text(json_member(json_member(status, "cluster"), "role"));
     return !role || strcmp(role, "writer") == 0;
@@ -473,7 +473,7 @@ static enum status ask_for_writer(struct client *client, struct buf *url)
 }
 
 /* Where one is named that does not answer, the others are about to choose another. */
-void client_find_writer(struct client *client)
+void client_find_leader(struct client *client)
 {
     struct buf url = BUF_INIT;
     uint64_t until = loop_now_ms() + ELECTION_MS;
@@ -525,7 +525,7 @@ enum status client_key_request(struct client *client, const char *method, const 
 
 uint64_t client_list(const struct client *client)
 {
-    const char *field = client_field(client, "Larder-Shard");
+    const char *field = client_header(client, "Larder-Shard");
     return field ? strtoull(field + strcspn(field, " "), NULL, 10) : 0;
 }
 
@@ -534,15 +534,15 @@ int client_status(const struct client *client)
     return http_fetch_status(client->fetcher);
 }
 
-const char *client_field(const struct client *client, const char *name)
+const char *client_header(const struct client *client, const char *name)
 {
-    return http_fetch_field(client->fetcher, name);
+    return http_fetch_header(client->fetcher, name);
 }
 
-void client_each_field(const struct client *client,
-                       void (*fn)(void *arg, const char *name, const char *value), void *arg)
+void client_each_header(const struct client *client,
+                        void (*fn)(void *arg, const char *name, const char *value), void *arg)
 {
-    http_fetch_each_field(client->fetcher, fn, arg);
+    http_fetch_each_header(client->fetcher, fn, arg);
 }
 
 const char *client_body(const struct client *client, size_t *len)
@@ -660,6 +660,6 @@ void client_explain(const struct client *client, enum status st, const char *doi
         key_encode(&text, key->bytes, key->len);
     }
     client_why(client, st, &text);
-    say_error("could not %s", buf_text(&text));
+    output_error("could not %s", buf_text(&text));
     buf_free(&text);
 }

@@ -41,7 +41,7 @@ enum status client_post(struct client *client, const char *path, const char *tex
 void client_post_with(struct client *client, const char *field);
 /* As client_request; all but the URL is in the spec. A 307, by which one of several masters points
  * to the one that writes or to another shard, is followed. A body that is read in pieces is sent
- * once, to the key's shard: client_find_writer() first. ST_SHARD: that cannot be reached. */
+ * once, to the key's shard: client_find_leader() first. ST_SHARD: that cannot be reached. */
 enum status client_send(struct client *client, const struct http_call_spec *spec,
                         const char *path) MUST_CHECK;
 
@@ -55,18 +55,18 @@ enum status client_insist(struct client *client, const struct http_call_spec *sp
 
 /* Whether the master whose /admin/status this is writes: it is alone, and says nothing of a
  * cluster, or of several the one that does. */
-bool client_is_writer(const struct json *status);
+bool client_is_leader(const struct json *status);
 /* Asks who of several masters writes: the next request goes there. (Where there is one master only
  * it changes nothing.) */
-void client_find_writer(struct client *client);
+void client_find_leader(struct client *client);
 
 /* Of the last answer; they stay until the next request. */
 const char *client_answerer(const struct client *client); /* "http://host:port" */
 uint64_t client_list(const struct client *client); /* of shards, its number; 0: there is none */
 int client_status(const struct client *client);
-const char *client_field(const struct client *client, const char *name);
-void client_each_field(const struct client *client,
-                       void (*fn)(void *arg, const char *name, const char *value), void *arg);
+const char *client_header(const struct client *client, const char *name);
+void client_each_header(const struct client *client,
+                        void (*fn)(void *arg, const char *name, const char *value), void *arg);
 const char *client_body(const struct client *client, size_t *len);
 
 /* The answer's body as JSON, NULL where it is none. json_free() it. */

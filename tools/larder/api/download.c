@@ -60,7 +60,7 @@ struct output {
 static bool complain(struct output *output, const char *what)
 {
     output->full = errno == ENOSPC || errno == EDQUOT;
-    say_of_file(what, output->shown, strerror(errno));
+    output_file_error(what, output->shown, strerror(errno));
     return false;
 }
 
@@ -283,7 +283,7 @@ static enum get_outcome get_locate(struct get *get)
            client_again(get->client, st, &tries));
     buf_free(&query);
     int http = st ? 0 : client_status(get->client);
-    const char *location = http == 302 ? client_field(get->client, "Location") : NULL;
+    const char *location = http == 302 ? client_header(get->client, "Location") : NULL;
     if (!location) {
         /* No copy is left to ask for; the reason why the last one did not do tells more. */
         if (http == 503 && get->why[0]) {
@@ -299,7 +299,7 @@ static enum get_outcome get_locate(struct get *get)
     }
     char before[MD5_HEX + 1];
     memcpy(before, get->wanted, sizeof before);
-    const char *md5 = client_field(get->client, "Content-Md5");
+    const char *md5 = client_header(get->client, "Content-Md5");
     if (!md5 || md5_parse(md5, get->wanted))
         get->wanted[0] = 0;
     if (get->have && strcmp(before, get->wanted) != 0 && !forget(get))
@@ -350,8 +350,8 @@ static bool take_piece(void *arg, const char *data, size_t len)
     if (http != 200 && http != 206)
         return true; /* the text of an error; not the value */
     if (get->order->text_only && !is_text(data, len)) {
-        say_error("the value is no text, and would garble the terminal: give a FILE behind the "
-                  "key, or '-' to see it all the same");
+        output_error("the value is no text, and would garble the terminal: give a FILE behind the "
+                     "key, or '-' to see it all the same");
         get->output_failed = true;
         return false;
     }
@@ -379,7 +379,7 @@ static bool take_piece(void *arg, const char *data, size_t len)
 /* The answer that broke off has told the tag. */
 static void keep_tag(struct get *get)
 {
-    const char *tag = http_fetch_field(get->fetcher, "ETag");
+    const char *tag = http_fetch_header(get->fetcher, "ETag");
     if (get->begun && tag && strlen(tag) < sizeof get->tag)
         memcpy(get->tag, tag, strlen(tag) + 1);
 }
@@ -458,7 +458,7 @@ static enum get_outcome get_check(struct get *get)
     unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
     if (md5_finish(get->md5, digest)) {
-        say_error("could not compute the MD5 of what was read");
+        output_error("could not compute the MD5 of what was read");
         return GET_FAILED;
     }
     md5_hex(digest, hex);
@@ -512,16 +512,16 @@ static bool get_all(struct get *get)
     struct buf key = BUF_INIT;
     key_encode(&key, get->key.bytes, get->key.len);
     if (interrupt_seen())
-        say_error("interrupted; %s was not got", buf_text(&key));
+        output_error("interrupted; %s was not got", buf_text(&key));
     else if (outcome == GET_DONE)
         outcome = output_finish(&get->output) ? GET_DONE : GET_FAILED;
     else if (outcome == GET_AGAIN && !output_can_rewind(&get->output))
-        say_error(
+        output_error(
             "could not get %s: %s. What went to standard output is not the value; begin again",
             buf_text(&key), get->why);
     else if (outcome == GET_AGAIN)
-        say_error("could not get %s: %s; 'larder stat %s' shows its copies", buf_text(&key),
-                  get->why, buf_text(&key));
+        output_error("could not get %s: %s; 'larder stat %s' shows its copies", buf_text(&key),
+                     get->why, buf_text(&key));
     buf_free(&key);
     return outcome == GET_DONE && !interrupt_seen();
 }

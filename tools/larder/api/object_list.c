@@ -24,7 +24,8 @@ static enum status fetch_page(struct values *list, const char *start)
     if (json_is_list(json_member(list->page, "values")))
         return ST_OK;
     if (!list->quiet && answered)
-        say_error("could not list the keys: this master tells no sizes; it needs a newer larder");
+        output_error(
+            "could not list the keys: this master tells no sizes; it needs a newer larder");
     else if (!list->quiet)
         client_explain(list->client, st, "list the keys", NULL);
     return st ? st : ST_PEER;

@@ -20,7 +20,7 @@ enum { STALL_MS = 300 * 1000, PIECE = 64 * 1024 };
 /* Always false, so that a caller can return it. */
 static bool complain(struct upload *upload, const char *what, const char *why)
 {
-    say_of_file(what, upload->file, why);
+    output_file_error(what, upload->file, why);
     upload->failed = true;
     return false;
 }

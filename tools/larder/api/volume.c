@@ -380,9 +380,9 @@ static enum status copy_url(struct buf *url, const char *place, const struct key
 static void take_answer(struct http_fetcher *fetcher, struct volume_copy *copy)
 {
     copy->there = true;
-    const char *length = http_fetch_field(fetcher, "Content-Length");
+    const char *length = http_fetch_header(fetcher, "Content-Length");
     copy->size = length ? strtoull(length, NULL, 10) : 0;
-    const char *md5 = http_fetch_field(fetcher, "Content-MD5");
+    const char *md5 = http_fetch_header(fetcher, "Content-MD5");
     if (!md5 || md5_parse(md5, copy->md5))
         copy->md5[0] = 0;
 }

@@ -126,7 +126,7 @@ static void look_at_shards(const struct json *status, const struct watch_state *
             state->shard_rounds[i] = before->shard_rounds[i];
     state->rounds = before->rounds + (over || !before->rounds);
     if (state->moving && !before->moving)
-        say_error("keys are moving between shards, which may hold this up; see 'larder status'");
+        output_error("keys are moving between shards, which may hold this up; see 'larder status'");
 }
 
 /* What is counted without a shard says nothing of an end. Replaces *status. */
@@ -139,8 +139,8 @@ static enum status wait_for_shards(struct client *client, struct json **status)
         const char *why = watch_problem(*status);
         bool late = loop_now_ms() - began > AWAY_MS || has_restored_shard(*status);
         if (first || late)
-            say_error("%s: %s", late ? "cannot go on" : "waiting",
-                      why ? why : status_text(ST_SHARD));
+            output_error("%s: %s", late ? "cannot go on" : "waiting",
+                         why ? why : status_text(ST_SHARD));
         if (late)
             return ST_SHARD;
         json_free(*status);
@@ -161,11 +161,11 @@ static enum status look(struct client *client, struct watch_state *state)
     }
     uint64_t began = loop_now_ms();
     enum status st = watch_fetch(client, "/admin/status", &json);
-    while (!st && !client_is_writer(json) && loop_now_ms() - began < AWAY_MS) {
+    while (!st && !client_is_leader(json) && loop_now_ms() - began < AWAY_MS) {
         json_free(json);
-        client_find_writer(client);
+        client_find_leader(client);
         st = watch_fetch(client, "/admin/status", &json);
-        if (!st && !client_is_writer(json)) /* nobody does now: another one is about to */
+        if (!st && !client_is_leader(json)) /* nobody does now: another one is about to */
             interrupt_sleep(AWAY_PAUSE_MS);
     }
     if (!st)
@@ -249,14 +249,14 @@ static bool is_stuck(struct client *client, const struct watch_state *state, uin
         return false;
     bool few = !count_writable(client, &writable) && writable < state->replicas;
     if (few) {
-        say_error("%s: only %" PRIu64 " volumes take new values now, and %" PRIu64
-                  " copies are wanted. Add a volume; the master then goes on by itself",
-                  what, writable, state->replicas);
+        output_error("%s: only %" PRIu64 " volumes take new values now, and %" PRIu64
+                     " copies are wanted. Add a volume; the master then goes on by itself",
+                     what, writable, state->replicas);
     } else if (stuck) {
         progress_duration(&time, stall_ms);
-        say_error("%s: nothing has changed for %s. 'larder status' shows the volumes, the "
-                  "master's log the reason; the master goes on trying",
-                  what, buf_text(&time));
+        output_error("%s: nothing has changed for %s. 'larder status' shows the volumes, the "
+                     "master's log the reason; the master goes on trying",
+                     what, buf_text(&time));
     }
     buf_free(&time);
     return few || stuck;
@@ -266,8 +266,8 @@ static bool is_stuck(struct client *client, const struct watch_state *state, uin
 static bool is_halted(const struct watch_state *state)
 {
     if (state->restored)
-        say_error("the master compares, repairs and moves nothing while its index counts as "
-                  "restored: 'larder status' says what to do");
+        output_error("the master compares, repairs and moves nothing while its index counts as "
+                     "restored: 'larder status' says what to do");
     return state->restored;
 }
 
@@ -299,7 +299,7 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
     }
     progress_free(progress);
     if (st == ST_NO_MEMORY)
-        say_error("%s", status_text(st));
+        output_error("%s", status_text(st));
     if (st == ST_CLOSED || (left < 0 && interrupt_seen()))
         return WATCH_INTERRUPTED;
     return st || left < 0 ? WATCH_FAILED : end;
@@ -355,10 +355,10 @@ enum watch_end watch_repairs(struct client *client, uint64_t patience_ms)
     if (end != WATCH_DONE || !state.queue)
         return end;
     if (state.queue == 1)
-        say_error("1 key still needs repair, but no intact replica of it is known");
+        output_error("1 key still needs repair, but no intact replica of it is known");
     else
-        say_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
-                  state.queue);
+        output_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
+                     state.queue);
     (void)!watch_count(client, FEW_MS); /* so that the master's explanation includes them */
     return WATCH_STUCK;
 }

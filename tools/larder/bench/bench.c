@@ -245,14 +245,14 @@ static void show_progress(const struct run *run, uint64_t elapsed_ms, uint64_t *
 {
     uint64_t count = run->plan->count;
     uint64_t begun = atomic_load(&run->begun);
-    if (!say_on_terminal() || elapsed_ms / 1000 == *shown)
+    if (!output_is_terminal() || elapsed_ms / 1000 == *shown)
         return;
     struct buf line = BUF_INIT;
     struct progress_figures figures = {
         "running", "operations", count && begun > count ? count : begun, count, -1, elapsed_ms};
     *shown = elapsed_ms / 1000;
     progress_text(&line, &figures);
-    say_transient(buf_text(&line));
+    output_transient(buf_text(&line));
     buf_free(&line);
 }
 
@@ -277,11 +277,11 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
     }
     if (atomic_load(&run->working))
         atomic_store(&run->stop, true);
-    say_transient("");
+    output_transient("");
     for (unsigned i = 0; i < started; i++)
         (void)pthread_join(workers[i]->id, NULL);
     if (started < count)
-        say_error("bench: could not start %u threads", count);
+        output_error("bench: could not start %u threads", count);
     return started == count;
 }
 
@@ -298,10 +298,10 @@ static int report(const struct run *run, struct worker **workers, bool json)
     uint64_t last = interrupted ? bench_now() : all.last_ns;
     uint64_t elapsed = last > run->start_ns ? last - run->start_ns : 0;
     benchreport(run->plan, &all, elapsed, interrupted, json, &out);
-    say_bytes(buf_text(&out), out.len);
+    output_bytes(buf_text(&out), out.len);
     bool good = buf_ok(&out) && !all.errors && all.operations;
     buf_free(&out);
-    return say_flush() && good ? EXIT_WELL : EXIT_FAILED;
+    return output_flush() && good ? EXIT_OK : EXIT_FAILED;
 }
 
 /* One connection beforehand: a server that is not there is one message, and no table of errors. */
@@ -313,12 +313,12 @@ static bool server_is_there(struct run *run)
     if (!why)
         why = benchserver_try(&run->server, ms > 60000 ? 60000 : ms);
     if (why && !strncmp(why, HTTP_TLS_FAULT, strlen(HTTP_TLS_FAULT)))
-        say_error("bench: no secure connection to %s: %s. Check --tls-ca, the host name, and "
-                  "whether the server uses TLS",
-                  host, why);
+        output_error("bench: no secure connection to %s: %s. Check --tls-ca, the host name, and "
+                     "whether the server uses TLS",
+                     host, why);
     else if (why)
-        say_error("bench: no connection to %s%s: %s. Is it running, and is the address right?",
-                  url_scheme(), host, why);
+        output_error("bench: no connection to %s%s: %s. Is it running, and is the address right?",
+                     url_scheme(), host, why);
     return !why;
 }
 
@@ -344,8 +344,8 @@ static int run_bench(const struct benchplan *plan, bool json)
         workers[i] = worker_new(&run, i, share);
         good = workers[i];
         if (!good)
-            say_error("bench: could not prepare %u clients: no memory or descriptors",
-                      plan->clients);
+            output_error("bench: could not prepare %u clients: no memory or descriptors",
+                         plan->clients);
     }
     if (good) {
         interrupt_watch();
@@ -383,7 +383,7 @@ static bool take_number(const char *name, const char *text, uint64_t *number)
     bool good =
         *text >= '0' && *text <= '9' && *end == 0 && errno == 0 && value < UINT64_MAX / unit;
     if (!good)
-        say_error("bench: --%s: '%s' is no number; write 1000, 10k or 1M", name, text);
+        output_error("bench: --%s: '%s' is no number; write 1000, 10k or 1M", name, text);
     *number = value * unit;
     return good;
 }
@@ -395,8 +395,9 @@ static bool make_plan(struct benchplan *plan, const struct asked *asked, const c
 {
     const char *why;
     if (proxy_is_used()) {
-        say_error("bench: the load generator cannot use a proxy, but --proxy or LARDER_PROXY sets "
-                  "one. To connect directly, use --proxy ''");
+        output_error(
+            "bench: the load generator cannot use a proxy, but --proxy or LARDER_PROXY sets "
+            "one. To connect directly, use --proxy ''");
         return false;
     }
     if (!url)
@@ -405,17 +406,18 @@ static bool make_plan(struct benchplan *plan, const struct asked *asked, const c
         url = "127.0.0.1:3000";
     arguments_scheme(url);
     if (!benchplan_url(plan, url, &why)) {
-        say_error("bench: '%s' is not a valid URL: %s. Use http[s]://HOST:PORT[/PATH]", url, why);
+        output_error("bench: '%s' is not a valid URL: %s. Use http[s]://HOST:PORT[/PATH]", url,
+                     why);
         return false;
     }
     if (!benchsize_parse(&plan->size, asked->size ? asked->size : "1K", &why)) {
-        say_error("bench: --size %s: %s", asked->size, why);
+        output_error("bench: --size %s: %s", asked->size, why);
         return false;
     }
     /* The server would refuse such keys one by one; here it is one message. */
     if (plan->prefix[0] != '/' || strlen(plan->prefix) > BENCHPLAN_PREFIX_MAX) {
-        say_error("bench: --prefix must begin with '/' and have %d bytes at most",
-                  BENCHPLAN_PREFIX_MAX);
+        output_error("bench: --prefix must begin with '/' and have %d bytes at most",
+                     BENCHPLAN_PREFIX_MAX);
         return false;
     }
     if (!take_number("keys", asked->keys, &plan->keys) ||
@@ -426,7 +428,7 @@ static bool make_plan(struct benchplan *plan, const struct asked *asked, const c
     plan->any_size = !asked->size && plan->op != BENCH_CYCLE;
     bool writes = plan->op == BENCH_PUT || plan->op == BENCH_CYCLE;
     if (plan->random && !plan->keys && writes) {
-        say_error("bench: --order=random needs --keys N: out of how many");
+        output_error("bench: --order=random needs --keys N: out of how many");
         return false;
     }
     if (!plan->keys && !writes)
@@ -449,7 +451,7 @@ static bool fetch_shards(struct benchplan *plan)
     size_t len;
     struct http_fetcher *fetcher = http_fetcher_new();
     if (!fetcher) {
-        say_error("bench: out of memory");
+        output_error("bench: out of memory");
         return false;
     }
     (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(), plan->host);
@@ -460,11 +462,12 @@ static bool fetch_shards(struct benchplan *plan)
     struct json *json = json_parse(body, len, NULL);
     plan->shards = shard_map_read(json_member(json, "map"));
     if (st)
-        say_error("bench: --direct: asking %s: %s", url, http_fetch_why(fetcher));
+        output_error("bench: --direct: asking %s: %s", url, http_fetch_why(fetcher));
     else if (!plan->shards)
-        say_error("bench: --direct: %s answered %d, without a list of shards; it takes a master, "
-                  "and the right to see its status",
-                  url, http_fetch_status(fetcher));
+        output_error(
+            "bench: --direct: %s answered %d, without a list of shards; it takes a master, "
+            "and the right to see its status",
+            url, http_fetch_status(fetcher));
     json_free(json);
     http_fetcher_free(fetcher);
     return plan->shards != NULL;
@@ -532,7 +535,7 @@ int bench_run(int argc, char **argv)
     enum options_result parsed =
         plan.prefix ? arguments_parse(&program, argc, argv, &rest) : OPTIONS_BAD;
     if (parsed == OPTIONS_EXIT)
-        result = EXIT_WELL;
+        result = EXIT_OK;
     else if (parsed == OPTIONS_OK && arguments_fit("larder bench", argc - rest, 0, 1) &&
              make_plan(&plan, &asked, rest < argc ? argv[rest] : NULL)) {
         if (asked.direct && !fetch_shards(&plan))
@@ -540,7 +543,7 @@ int bench_run(int argc, char **argv)
         else if (benchplan_fill(&plan))
             result = run_bench(&plan, asked.json);
         else
-            say_error("bench: out of memory");
+            output_error("bench: out of memory");
     }
     free(plan.shards);
     free(plan.sequence);

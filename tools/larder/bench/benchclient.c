@@ -84,8 +84,8 @@ struct benchclient {
     struct buf head;
     uint64_t sent, whole; /* bytes of both together */
     /* The answer, and what was found out about its body. */
-    struct http_answer answer;
-    struct http_answer_sink sink;
+    struct response_parser answer;
+    struct response_parser_sink sink;
     bool deep;         /* MD5s and lists are compared, too */
     uint64_t wrong_at; /* the piece of the body that was first seen to be wrong, or: */
     struct buf list;   /* a list, as far as it has come */
@@ -254,7 +254,7 @@ bool benchthread_begin(struct benchthread *thread, unsigned clients)
     for (unsigned i = 0; i < thread->client_count; i++) {
         struct benchclient *client = &thread->clients[i];
         client->thread = thread;
-        client->sink = (struct http_answer_sink){take_body, client};
+        client->sink = (struct response_parser_sink){take_body, client};
         client->answer.sink = &client->sink;
         for (int k = 0; k < BENCHCLIENT_SERVERS; k++)
             client->wires[k] = (struct wire){.client = client, .fd = -1};
@@ -272,7 +272,7 @@ void benchthread_clear(struct benchthread *thread)
         buf_free(&client->key);
         buf_free(&client->head);
         buf_free(&client->list);
-        http_answer_free(&client->answer);
+        response_parser_free(&client->answer);
     }
     free(thread->clients);
     if (thread->epoll >= 0)
@@ -373,7 +373,7 @@ static void request_begin(struct benchclient *client, int server, const char *pa
         http_signing_apply(head);
     client->sent = 0;
     client->whole = head->len + (client->op == BENCH_PUT ? client->value.size : 0);
-    http_answer_begin(&client->answer, client->op == BENCH_HEAD);
+    response_parser_begin(&client->answer, client->op == BENCH_HEAD);
     client->deep = thread->plan->check == BENCH_CHECK_ALL ||
                    (thread->plan->check == BENCH_CHECK_SAMPLE && client->number % SAMPLE == 0);
     client->wrong_at = NOT_WRONG;
@@ -500,9 +500,9 @@ static void take_body(void *arg, uint64_t offset, const char *data, size_t len)
  * (tcp(7)). An error of the socket ends the connection. */
 static bool receive(struct benchclient *client)
 {
-    struct http_answer *answer = &client->answer;
+    struct response_parser *answer = &client->answer;
     char *scratch = client->thread->scratch;
-    uint64_t left = http_answer_left(answer);
+    uint64_t left = response_parser_left(answer);
     struct http_tls *tls = client->wire->tls;
     bool drop = !tls && left > 0 && !is_value(client) && !is_list(client);
     size_t room = drop && left < BENCHCLIENT_SCRATCH ? (size_t)left : BENCHCLIENT_SCRATCH;
@@ -513,22 +513,22 @@ static bool receive(struct benchclient *client)
     if (got < 0 && errno == EAGAIN)
         return false;
     if (got <= 0)
-        http_answer_end(answer);
+        response_parser_end(answer);
     else if (drop)
-        http_answer_skip(answer, (size_t)got);
-    else if (http_answer_feed(answer, scratch, (size_t)got) < (size_t)got)
-        http_answer_spoil(answer); /* more than was asked for: there is no second request */
+        response_parser_skip(answer, (size_t)got);
+    else if (response_parser_feed(answer, scratch, (size_t)got) < (size_t)got)
+        response_parser_spoil(answer); /* more than was asked for: there is no second request */
     return true;
 }
 
 /* Reads until the answer is whole or the socket empty: its next readiness is told only once. */
 static void answer_arrives(struct benchclient *client)
 {
-    const struct http_answer *answer = &client->answer;
-    while (answer->state == HTTP_ANSWER_HEAD || answer->state == HTTP_ANSWER_BODY)
+    const struct response_parser *answer = &client->answer;
+    while (answer->state == RESPONSE_HEAD || answer->state == RESPONSE_BODY)
         if (!receive(client))
             return;
-    if (answer->state == HTTP_ANSWER_DONE)
+    if (answer->state == RESPONSE_DONE)
         answered(client);
     else
         connection_lost(client);
@@ -539,7 +539,7 @@ static void answer_arrives(struct benchclient *client)
  * before, so there is no third try. */
 static void connection_lost(struct benchclient *client)
 {
-    struct http_answer *answer = &client->answer;
+    struct response_parser *answer = &client->answer;
     wire_close(client->wire);
     if (!answer->cut) {
         fail(client, BENCH_MALFORMED, "what came is no HTTP, or has a head of more than 16 KiB");
@@ -548,7 +548,7 @@ static void connection_lost(struct benchclient *client)
     } else {
         client->thread->tally->reconnects++;
         client->sent = 0;
-        http_answer_begin(answer, answer->to_head);
+        response_parser_begin(answer, answer->to_head);
         request_send(client);
     }
 }
@@ -559,7 +559,7 @@ static void connection_lost(struct benchclient *client)
 static enum status check_md5(const struct benchclient *client, const char *md5)
 {
     const struct benchplan *plan = client->thread->plan;
-    const struct http_answer *answer = &client->answer;
+    const struct response_parser *answer = &client->answer;
     char sent[MD5_HEX + 1];
     char own[MD5_HEX + 1];
     uint64_t size = client->value.size;
@@ -599,8 +599,8 @@ static bool list_fits(const struct benchclient *client)
  * the reader the wrong way. */
 static void answered(struct benchclient *client)
 {
-    const struct http_answer *answer = &client->answer;
-    const char *md5 = client->deep ? http_answer_field(answer, "Content-MD5") : NULL;
+    const struct response_parser *answer = &client->answer;
+    const char *md5 = client->deep ? response_parser_header(answer, "Content-MD5") : NULL;
     uint64_t length = answer->to_head ? answer->length : answer->got;
     bool any_length = client->thread->plan->any_size || (answer->to_head && !length);
     enum status st;
@@ -612,7 +612,7 @@ static void answered(struct benchclient *client)
         redirected(client);
     else if (!good_status(client->op, answer->status))
         fail(client, BENCH_STATUS, "answered %d%s", answer->status,
-             http_answer_field(answer, HTTP_TLS_FIELD) ? ": it speaks TLS only; use https://"
+             response_parser_header(answer, HTTP_TLS_HEADER) ? ": it speaks TLS only; use https://"
              : answer->status == 401 ? ": set LARDER_ACCESS_KEY and LARDER_SECRET_KEY"
              : answer->status == 403
                  ? ": the key exists, or the access key is wrong or lacks the right"
@@ -645,7 +645,7 @@ static void answered(struct benchclient *client)
 /* "http://host:port/path": the only form that servers of this API send. */
 static void redirected(struct benchclient *client)
 {
-    const char *location = http_answer_field(&client->answer, "Location");
+    const char *location = response_parser_header(&client->answer, "Location");
     const char *why = "not to HOST:PORT/PATH of the same scheme, or more than 50 times";
     const char *path = NULL;
     int server = -1;

@@ -8,32 +8,32 @@
 #include <string.h>
 #include <strings.h>
 
-void http_answer_begin(struct http_answer *answer, bool to_head)
+void response_parser_begin(struct response_parser *answer, bool to_head)
 {
-    *answer = (struct http_answer){
+    *answer = (struct response_parser){
         .sink = answer->sink, .to_head = to_head, .head = answer->head, .body = answer->body};
     buf_clear(&answer->head);
     buf_clear(&answer->body);
 }
 
-void http_answer_free(struct http_answer *answer)
+void response_parser_free(struct response_parser *answer)
 {
     buf_free(&answer->head);
     buf_free(&answer->body);
 }
 
-void http_answer_spoil(struct http_answer *answer)
+void response_parser_spoil(struct response_parser *answer)
 {
-    if (answer->state == HTTP_ANSWER_HEAD)
+    if (answer->state == RESPONSE_HEAD)
         answer->status = 0;
-    answer->state = HTTP_ANSWER_BAD;
+    answer->state = RESPONSE_BAD;
     answer->reusable = false;
 }
 
 /* --- The head --- */
 
 /* "HTTP/1.1 204 No Content"; the reason is optional. Servers of HTTP/1.0 close after the answer. */
-static bool take_status_line(struct http_answer *answer, const char *line)
+static bool take_status_line(struct response_parser *answer, const char *line)
 {
     if (strncmp(line, "HTTP/1.", 7) != 0 || (line[7] != '0' && line[7] != '1') || line[8] != ' ')
         return false;
@@ -49,7 +49,7 @@ static bool take_status_line(struct http_answer *answer, const char *line)
 }
 
 /* Two lengths must be the same, or nobody knows where the next answer begins. */
-static bool take_length(struct http_answer *answer, const char *value)
+static bool take_length(struct response_parser *answer, const char *value)
 {
     uint64_t length = 0;
     if (*value == '\0')
@@ -73,7 +73,8 @@ static bool is_named(const char *name, size_t len, const char *wanted)
 }
 
 /* What the fields mean for the framing. */
-static bool take_field(struct http_answer *answer, const char *name, size_t len, const char *value)
+static bool take_field(struct response_parser *answer, const char *name, size_t len,
+                       const char *value)
 {
     if (is_named(name, len, "Content-Length"))
         return take_length(answer, value);
@@ -88,7 +89,7 @@ static bool take_field(struct http_answer *answer, const char *name, size_t len,
 
 /* Cuts the line of `len` bytes (a NUL behind it) into name and value, and appends both to the front
  * of the head, `*used` bytes of which are taken: what is cut is never longer than what it was. */
-static bool cut_field(struct http_answer *answer, char *line, size_t len, size_t *used)
+static bool cut_field(struct response_parser *answer, char *line, size_t len, size_t *used)
 {
     char *colon = memchr(line, ':', len);
     if (!colon || colon == line || colon[-1] == ' ' || colon[-1] == '\t')
@@ -112,7 +113,7 @@ static bool cut_field(struct http_answer *answer, char *line, size_t len, size_t
 }
 
 /* The head is whole, with its empty line: so there is an LF behind every line. */
-static bool take_head(struct http_answer *answer)
+static bool take_head(struct response_parser *answer)
 {
     char *at = answer->head.data;
     char *end = at + answer->head.len - 2;
@@ -135,17 +136,17 @@ static bool take_head(struct http_answer *answer)
 }
 
 /* What follows the head (RFC 9112, 6.3). */
-static void begin_body(struct http_answer *answer)
+static void begin_body(struct response_parser *answer)
 {
     int status = answer->status;
     if (status < 200) { /* an interim one */
-        http_answer_begin(answer, answer->to_head);
+        response_parser_begin(answer, answer->to_head);
         answer->begun = true;
         return;
     }
-    answer->state = HTTP_ANSWER_BODY;
+    answer->state = RESPONSE_BODY;
     if (answer->to_head || status == 204 || status == 304) {
-        answer->state = HTTP_ANSWER_DONE;
+        answer->state = RESPONSE_DONE;
     } else if (answer->chunked) {
         http_chunk_init(&answer->chunk);
         if (answer->has_length)
@@ -153,23 +154,23 @@ static void begin_body(struct http_answer *answer)
     } else if (!answer->has_length) {
         answer->reusable = false;
     } else if (answer->length == 0) {
-        answer->state = HTTP_ANSWER_DONE;
+        answer->state = RESPONSE_DONE;
     }
 }
 
 /* Adds to the head up to its end; how many bytes it took. Almost all heads come in one piece: then
  * the end is found before anything is copied, or the body behind it would be, too. */
-static size_t feed_head(struct http_answer *answer, const char *data, size_t len)
+static size_t feed_head(struct response_parser *answer, const char *data, size_t len)
 {
     size_t before = answer->head.len;
-    size_t room = HTTP_ANSWER_HEAD_MAX - before;
+    size_t room = RESPONSE_HEAD_MAX - before;
     size_t more = len < room ? len : room;
     const char *end = before ? NULL : memmem(data, more, "\r\n\r\n", 4);
     if (end)
         more = (size_t)(end + 4 - data);
     buf_add(&answer->head, data, more);
     if (!buf_ok(&answer->head)) {
-        http_answer_spoil(answer);
+        response_parser_spoil(answer);
         return more;
     }
     if (before) {
@@ -179,19 +180,19 @@ static size_t feed_head(struct http_answer *answer, const char *data, size_t len
             buf_truncate(&answer->head, (size_t)(end + 4 - answer->head.data));
     }
     size_t took = answer->head.len - before;
-    if (!end && answer->head.len < HTTP_ANSWER_HEAD_MAX)
+    if (!end && answer->head.len < RESPONSE_HEAD_MAX)
         return took;
     if (end && take_head(answer))
         begin_body(answer);
     else
-        http_answer_spoil(answer);
+        response_parser_spoil(answer);
     return took;
 }
 
 /* --- The body --- */
 
 /* The next bytes of the body: to the sink, or kept as far as there is room. */
-static void take(struct http_answer *answer, const char *data, size_t len)
+static void take(struct response_parser *answer, const char *data, size_t len)
 {
     uint64_t offset = answer->got;
     answer->got += len;
@@ -199,23 +200,23 @@ static void take(struct http_answer *answer, const char *data, size_t len)
         answer->sink->take(answer->sink->arg, offset, data, len);
         return;
     }
-    size_t room = HTTP_ANSWER_BODY_MAX - answer->body.len;
+    size_t room = RESPONSE_BODY_MAX - answer->body.len;
     buf_add(&answer->body, data, len < room ? len : room);
     if (!buf_ok(&answer->body))
-        http_answer_spoil(answer);
+        response_parser_spoil(answer);
 }
 
-static size_t feed_length(struct http_answer *answer, const char *data, size_t len)
+static size_t feed_length(struct response_parser *answer, const char *data, size_t len)
 {
     uint64_t left = answer->length - answer->got;
     size_t more = left < len ? (size_t)left : len;
     take(answer, data, more);
-    if (answer->got == answer->length && answer->state == HTTP_ANSWER_BODY)
-        answer->state = HTTP_ANSWER_DONE;
+    if (answer->got == answer->length && answer->state == RESPONSE_BODY)
+        answer->state = RESPONSE_DONE;
     return more;
 }
 
-static size_t feed_chunks(struct http_answer *answer, const char *data, size_t len)
+static size_t feed_chunks(struct response_parser *answer, const char *data, size_t len)
 {
     size_t used, piece_len = 0;
     const char *piece = NULL;
@@ -226,10 +227,10 @@ static size_t feed_chunks(struct http_answer *answer, const char *data, size_t l
         used += piece_len;
         break;
     case HTTP_CHUNK_END:
-        answer->state = HTTP_ANSWER_DONE;
+        answer->state = RESPONSE_DONE;
         break;
     case HTTP_CHUNK_BAD:
-        http_answer_spoil(answer);
+        response_parser_spoil(answer);
         break;
     case HTTP_CHUNK_MORE:
         break;
@@ -237,16 +238,16 @@ static size_t feed_chunks(struct http_answer *answer, const char *data, size_t l
     return used;
 }
 
-size_t http_answer_feed(struct http_answer *answer, const char *data, size_t len)
+size_t response_parser_feed(struct response_parser *answer, const char *data, size_t len)
 {
     size_t used = 0;
     answer->begun = answer->begun || len > 0;
     while (used < len) {
         const char *at = data + used;
         size_t rest = len - used;
-        if (answer->state == HTTP_ANSWER_HEAD) {
+        if (answer->state == RESPONSE_HEAD) {
             used += feed_head(answer, at, rest);
-        } else if (answer->state != HTTP_ANSWER_BODY) {
+        } else if (answer->state != RESPONSE_BODY) {
             break;
         } else if (answer->chunked) {
             used += feed_chunks(answer, at, rest);
@@ -261,34 +262,34 @@ size_t http_answer_feed(struct http_answer *answer, const char *data, size_t len
 }
 
 /* Not for chunks: between them stand bytes that have to be looked at. */
-uint64_t http_answer_left(const struct http_answer *answer)
+uint64_t response_parser_left(const struct response_parser *answer)
 {
-    bool known = answer->state == HTTP_ANSWER_BODY && answer->has_length && !answer->chunked;
+    bool known = answer->state == RESPONSE_BODY && answer->has_length && !answer->chunked;
     return known ? answer->length - answer->got : 0;
 }
 
-void http_answer_skip(struct http_answer *answer, size_t len)
+void response_parser_skip(struct response_parser *answer, size_t len)
 {
     answer->got += len;
     if (answer->got == answer->length)
-        answer->state = HTTP_ANSWER_DONE;
+        answer->state = RESPONSE_DONE;
 }
 
-void http_answer_end(struct http_answer *answer)
+void response_parser_end(struct response_parser *answer)
 {
-    bool ends_it = answer->state == HTTP_ANSWER_BODY && !answer->chunked && !answer->has_length;
+    bool ends_it = answer->state == RESPONSE_BODY && !answer->chunked && !answer->has_length;
     if (ends_it)
-        answer->state = HTTP_ANSWER_DONE;
-    answer->cut = answer->state == HTTP_ANSWER_HEAD || answer->state == HTTP_ANSWER_BODY;
+        answer->state = RESPONSE_DONE;
+    answer->cut = answer->state == RESPONSE_HEAD || answer->state == RESPONSE_BODY;
     if (answer->cut)
-        http_answer_spoil(answer);
+        response_parser_spoil(answer);
     answer->reusable = false;
 }
 
 /* --- Fields --- */
 
 /* The field at `*at` bytes of the head, and moves on; false at the end. */
-static bool next_field(const struct http_answer *answer, size_t *at, const char **name,
+static bool next_field(const struct response_parser *answer, size_t *at, const char **name,
                        const char **value)
 {
     if (!answer->status || *at >= answer->head.len)
@@ -299,7 +300,7 @@ static bool next_field(const struct http_answer *answer, size_t *at, const char 
     return true;
 }
 
-const char *http_answer_field(const struct http_answer *answer, const char *name)
+const char *response_parser_header(const struct response_parser *answer, const char *name)
 {
     const char *each, *value;
     for (size_t at = 0; next_field(answer, &at, &each, &value);)
@@ -308,8 +309,9 @@ const char *http_answer_field(const struct http_answer *answer, const char *name
     return NULL;
 }
 
-void http_answer_each_field(const struct http_answer *answer,
-                            void (*fn)(void *arg, const char *name, const char *value), void *arg)
+void response_parser_each_header(const struct response_parser *answer,
+                                 void (*fn)(void *arg, const char *name, const char *value),
+                                 void *arg)
 {
     const char *name, *value;
     for (size_t at = 0; next_field(answer, &at, &name, &value);)

@@ -72,7 +72,7 @@ struct backup {
 static enum status complain(struct backup *backup, const char *doing, const char *file)
 {
     enum status st = status_of_errno(errno);
-    say_error("could not %s %s: %s", doing, file, strerror(errno));
+    output_error("could not %s %s: %s", doing, file, strerror(errno));
     backup->said = true;
     return st;
 }
@@ -198,9 +198,9 @@ static enum status start_over(void *arg)
     checkpoint_reader_reset(backup->reader);
     if (backup->part)
         return truncate_to(backup, backup->bytes_before);
-    say_error("the master does not hold this checkpoint any more, and what went to %s cannot be "
-              "taken back; begin again",
-              backup->file);
+    output_error("the master does not hold this checkpoint any more, and what went to %s cannot be "
+                 "taken back; begin again",
+                 backup->file);
     backup->said = true;
     return ST_GONE;
 }
@@ -214,8 +214,8 @@ static enum status resume_part(struct backup *backup)
     backup->replaying = false;
     bool damaged = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED;
     if (damaged)
-        say_error("%s is left of something else, or damaged (%s); beginning anew", backup->part,
-                  checkpoint_reader_fault(backup->reader));
+        output_error("%s is left of something else, or damaged (%s); beginning anew", backup->part,
+                     checkpoint_reader_fault(backup->reader));
     if (damaged || (!st && (checkpoint_reader_whole(backup->reader) ||
                             !checkpoint_reader_begun(backup->reader))))
         return start_over(backup);
@@ -247,7 +247,7 @@ static enum status backup_open(struct backup *backup)
         return backup->topology.map ? start_over(backup) : resume_part(backup);
     if (errno != EWOULDBLOCK)
         return complain(backup, "lock", backup->part);
-    say_error("%s is in use: another backup is writing it", backup->part);
+    output_error("%s is in use: another backup is writing it", backup->part);
     backup->said = true;
     return ST_LOCKED;
 }
@@ -272,7 +272,7 @@ static enum status backup_fetch(struct backup *backup, const char *const *master
                                            .arg = backup};
     enum status st = checkpoint_fetch(&fetch, &why);
     if (st && !backup->said && !interrupt_seen())
-        say_error("could not back up: %s", why.len ? buf_text(&why) : status_text(st));
+        output_error("could not back up: %s", why.len ? buf_text(&why) : status_text(st));
     backup->said = backup->said || st;
     buf_free(&why);
     return st;
@@ -289,9 +289,9 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
     if (st || (topology_is_whole(report) &&
                !strcmp(checkpoint_reader_head(backup->reader)->store, report->id)))
         return st;
-    say_error("could not back up: the index of shard %u is out of date; run 'larder verify "
-              "--repair' first",
-              report->map->self);
+    output_error("could not back up: the index of shard %u is out of date; run 'larder verify "
+                 "--repair' first",
+                 report->map->self);
     return ST_SHARD;
 }
 
@@ -316,7 +316,7 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
         st = topology_ask(&backup->topology, client);
     if (st || backup->topology.map->number <= settled)
         return st;
-    say_error("could not back up: a shard has begun to join or leave meanwhile; run it again");
+    output_error("could not back up: a shard has begun to join or leave meanwhile; run it again");
     return ST_SHARD;
 }
 
@@ -341,7 +341,7 @@ static enum status backup_finish(struct backup *backup)
         return complain(backup, "put in place", backup->file);
     enum status st = swap_sync_parent(backup->file);
     if (st)
-        say_error("could not sync the directory of %s: %s", backup->file, status_text(st));
+        output_error("could not sync the directory of %s: %s", backup->file, status_text(st));
     backup->said = true;
     return st;
 }
@@ -382,15 +382,16 @@ static int back_up(struct client *client, const char *file)
     if (!st && backup.part)
         report_backup(&backup);
     else if (st && interrupt_seen() && backup.part && !backup.topology.map)
-        say_error("interrupted; what has come is in %s. Run it again within two minutes to go on",
-                  backup.part);
+        output_error(
+            "interrupted; what has come is in %s. Run it again within two minutes to go on",
+            backup.part);
     else if (st && interrupt_seen())
-        say_error("interrupted; what went to %s is no backup",
-                  backup.part ? backup.part : backup.file);
+        output_error("interrupted; what went to %s is no backup",
+                     backup.part ? backup.part : backup.file);
     else if (st == ST_NO_MEMORY && !backup.said)
-        say_error("%s", status_text(st));
+        output_error("%s", status_text(st));
     end(&backup);
-    return st ? EXIT_FAILED : EXIT_WELL;
+    return st ? EXIT_FAILED : EXIT_OK;
 }
 
 /* --- restore --- */
@@ -426,16 +427,16 @@ static void explain(const struct backup *backup, enum status st)
 {
     struct buf why = BUF_INIT;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
-        say_error("%s is no backup, or a damaged one: %s. Nothing was restored", backup->file,
-                  checkpoint_reader_fault(backup->reader));
+        output_error("%s is no backup, or a damaged one: %s. Nothing was restored", backup->file,
+                     checkpoint_reader_fault(backup->reader));
     else if (!st)
-        say_error("%s ends in the middle, after %" PRIu64
-                  " keys: the backup broke off, or was cut. "
-                  "Nothing was restored",
-                  backup->file, backup->keys);
+        output_error("%s ends in the middle, after %" PRIu64
+                     " keys: the backup broke off, or was cut. "
+                     "Nothing was restored",
+                     backup->file, backup->keys);
     else if (st != ST_CLOSED && !backup->said &&
              checkpoint_load_explain(newindex_load(backup->index), st, &why))
-        say_error("%s", buf_text(&why));
+        output_error("%s", buf_text(&why));
     buf_free(&why);
 }
 
@@ -446,9 +447,9 @@ static enum status choose_shard(struct backup *backup, const char *names)
     for (const char *at = names; at && backup->shard; at = strchr(at + 1, ' '), backup->skip++)
         if (strtoul(at, NULL, 10) == backup->shard)
             return ST_OK;
-    say_error("%s has the shards%.*s: say with --shard which of them is to be restored. 'larder "
-              "rebuild --join URL' makes the index of any other",
-              backup->file, (int)strspn(names, " 0123456789"), names);
+    output_error("%s has the shards%.*s: say with --shard which of them is to be restored. 'larder "
+                 "rebuild --join URL' makes the index of any other",
+                 backup->file, (int)strspn(names, " 0123456789"), names);
     backup->said = true;
     return ST_BAD_REQUEST;
 }
@@ -524,12 +525,12 @@ static int restore_all(const char *file, const char *db, unsigned shard)
     if (!st)
         report_restore(&backup, db);
     else if (interrupt_seen())
-        say_error("interrupted; nothing was restored");
+        output_error("interrupted; nothing was restored");
     else if (st == ST_NO_MEMORY)
-        say_error("%s", status_text(st));
+        output_error("%s", status_text(st));
     newindex_free(backup.index);
     end(&backup);
-    return st ? EXIT_FAILED : EXIT_WELL;
+    return st ? EXIT_FAILED : EXIT_OK;
 }
 
 /* --- the command lines --- */
@@ -554,7 +555,7 @@ int backup_run(int argc, char **argv)
         options, sizeof options / sizeof options[0]};
     int rest = 0;
     enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
+    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_fit("larder backup", argc - rest, 1, 1)) {
         struct client *client = client_new(master);
         if (client)
@@ -562,7 +563,7 @@ int backup_run(int argc, char **argv)
         client_free(client);
     }
     options_free(&program);
-    return say_flush() ? result : EXIT_FAILED;
+    return output_flush() ? result : EXIT_FAILED;
 }
 
 int restore_run(int argc, char **argv)
@@ -588,13 +589,13 @@ int restore_run(int argc, char **argv)
         options, sizeof options / sizeof options[0]};
     int rest = 0;
     enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
+    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_fit("larder restore", argc - rest, 1, 1)) {
         if (db)
             result = restore_all(argv[rest], db, shard);
         else
-            say_error("restore: --db DIR is missing: where the index is to be");
+            output_error("restore: --db DIR is missing: where the index is to be");
     }
     options_free(&program);
-    return say_flush() ? result : EXIT_FAILED;
+    return output_flush() ? result : EXIT_FAILED;
 }

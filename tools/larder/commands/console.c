@@ -55,26 +55,26 @@ static int serve(struct console *console, struct console_options *options)
     char url[32];
     struct web *web = web_new(&options->port, routes_answer, console);
     if (!web) {
-        say_error("could not listen at 127.0.0.1:%u: %s; %s", options->port, strerror(errno),
-                  errno == EADDRINUSE
-                      ? "give another port with --port, because another program listens on this one"
-                  : errno == EADDRNOTAVAIL
-                      ? "the loopback interface is down; run 'ip link set lo up'"
-                      : http_listen_advice(errno));
+        output_error(
+            "could not listen at 127.0.0.1:%u: %s; %s", options->port, strerror(errno),
+            errno == EADDRINUSE
+                ? "give another port with --port, because another program listens on this one"
+            : errno == EADDRNOTAVAIL ? "the loopback interface is down; run 'ip link set lo up'"
+                                     : http_listen_advice(errno));
         return EXIT_FAILED;
     }
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/", options->port);
     say("%s\n", url);
-    bool told = say_flush();
+    bool told = output_flush();
     if (isatty(STDOUT_FILENO)) {
-        say_note("The console is at this address until you press Ctrl-C.");
+        output_note("The console is at this address until you press Ctrl-C.");
         if (options->opens && (is_set("DISPLAY") || is_set("WAYLAND_DISPLAY")))
             open_browser(url);
     }
     if (told)
         web_run(web);
     web_free(web);
-    return told ? EXIT_WELL : EXIT_FAILED;
+    return told ? EXIT_OK : EXIT_FAILED;
 }
 
 static int run(void *arg, char *const *none UNUSED, int count UNUSED)
@@ -83,7 +83,7 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
     struct console console = {0};
     unsigned char token[SHA256_SIZE];
     if (getentropy(token, sizeof token)) {
-        say_error("could not get random bytes: %s", strerror(errno));
+        output_error("could not get random bytes: %s", strerror(errno));
         return EXIT_FAILED;
     }
     crypto_hex(token, console.token);

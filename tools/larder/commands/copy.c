@@ -66,7 +66,7 @@ static enum batch_result note_tag(struct batch_job *job, char condition[CONDITIO
     const struct http_call_spec spec = {.method = "HEAD", .timeout_ms = ANSWER_MS};
     enum status st = client_insist(job->client, &spec, &job->value->key, "?relay");
     const char *tag =
-        !st && client_status(job->client) == 200 ? client_field(job->client, "ETag") : NULL;
+        !st && client_status(job->client) == 200 ? client_header(job->client, "ETag") : NULL;
     if (!st && client_status(job->client) == 404)
         return batch_fail(job, "move", no_key);
     if (!tag)
@@ -103,7 +103,7 @@ static enum batch_result duplicate(struct batch_job *job, const struct key *to,
     st = buf_ok(&query) ? client_insist(job->client, &spec, to, query.data) : ST_NO_MEMORY;
     buf_free(&query);
     bool made = !st && client_status(job->client) == 201;
-    const char *told = made ? client_field(job->client, "Content-Md5") : NULL;
+    const char *told = made ? client_header(job->client, "Content-Md5") : NULL;
     (void)snprintf(md5, MD5_HEX + 1, "%s", told ? told : original.md5);
     return made ? BATCH_DONE : batch_not_stored(job, st, to, md5);
 }
@@ -116,9 +116,9 @@ static enum batch_result read_headers(struct batch_job *job, const struct key *k
     enum status st = client_insist(job->client, &spec, key, "?relay");
     if (st || client_status(job->client) != 200)
         return batch_explain(job, st, "read the headers of", key);
-    const char *type = client_field(job->client, "Content-Type");
+    const char *type = client_header(job->client, "Content-Type");
     struct buf kept = BUF_INIT;
-    client_each_field(job->client, kept_fields_collect, &kept);
+    client_each_header(job->client, stored_headers_collect, &kept);
     buf_addf(lines, "\nContent-Type: %s\n%s", type ? type : "", buf_text(&kept));
     bool complete = buf_ok(&kept) && buf_ok(lines);
     buf_free(&kept);
@@ -217,9 +217,9 @@ static bool read_arguments(struct copy *copy, const char *last)
         return false;
     copy->to_folder = arguments_is_folder(last);
     if (copy->count > 1 && (copy->recursive || !copy->to_folder)) {
-        say_error("there are too many arguments; %s",
-                  copy->recursive ? "-r takes two prefixes"
-                                  : "behind several keys stands a PREFIX/, with its '/'");
+        output_error("there are too many arguments; %s",
+                     copy->recursive ? "-r takes two prefixes"
+                                     : "behind several keys stands a PREFIX/, with its '/'");
         return false;
     }
     if (copy->recursive) {
@@ -228,7 +228,7 @@ static bool read_arguments(struct copy *copy, const char *last)
             return false;
         if (!is_below(buf_text(&copy->to), &copy->from))
             return true;
-        say_error("'%s' cannot go into itself, '%s'", copy->keys[0], last);
+        output_error("'%s' cannot go into itself, '%s'", copy->keys[0], last);
         return false;
     }
     for (size_t i = 0; i < copy->count + !copy->to_folder; i++)

@@ -37,7 +37,7 @@ static bool add_up(const struct du *du, struct client *client, struct sum *all)
 {
     struct values list = {.client = client, .prefix = &all->prefix};
     struct progress_share share = {
-        .progress = say_on_terminal() ? progress_new("counting", "keys", 0) : NULL};
+        .progress = output_is_terminal() ? progress_new("counting", "keys", 0) : NULL};
     struct sum folder = {0};
     struct listed value;
     enum status st;
@@ -64,7 +64,7 @@ static bool add_up(const struct du *du, struct client *client, struct sum *all)
         print_sum(du, all);
     buf_free(&folder.prefix);
     values_free(&list);
-    return say_flush() && st == ST_NOT_FOUND;
+    return output_flush() && st == ST_NOT_FOUND;
 }
 
 static int du_prefix(void *arg, char *const *texts, int count)
@@ -75,7 +75,7 @@ static int du_prefix(void *arg, char *const *texts, int count)
     int result = EXIT_TROUBLE;
     if (arguments_folder(count ? texts[0] : "/", du->raw, &all.prefix) &&
         (client = client_new(du->master)))
-        result = add_up(du, client, &all) ? EXIT_WELL : EXIT_FAILED;
+        result = add_up(du, client, &all) ? EXIT_OK : EXIT_FAILED;
     client_free(client);
     buf_free(&all.prefix);
     return result;

@@ -32,7 +32,7 @@ static struct progress *progress_for(const struct download *order)
 {
     struct listed value;
     enum status st;
-    if (!say_on_terminal() ||
+    if (!output_is_terminal() ||
         (strcmp(order->file, "-") == 0 && lseek(STDOUT_FILENO, 0, SEEK_CUR) < 0))
         return NULL;
     bool sized = values_find(order->client, order->key, &value, &st) == VALUES_FOUND;
@@ -56,9 +56,9 @@ static int get_one(const struct get *get, const char *text, const char *file)
                                    .share = &share};
     if (order.client && order.fetcher) {
         share.progress = progress_for(&order);
-        result = download_run(&order) == DOWNLOAD_DONE ? EXIT_WELL : EXIT_FAILED;
+        result = download_run(&order) == DOWNLOAD_DONE ? EXIT_OK : EXIT_FAILED;
         if (client_status(order.client) == 404 && arguments_is_folder(key.bytes))
-            say_error("a folder needs -r");
+            output_error("a folder needs -r");
     }
     progress_free(share.progress);
     http_fetcher_free(order.fetcher);
@@ -141,13 +141,13 @@ static int get_values(void *arg, char *const *texts, int count)
         !arguments_folder(texts[0], get->options.raw, &get->prefix))
         return EXIT_TROUBLE;
     if (strcmp(texts[1], "-") == 0) {
-        say_error("get: a folder cannot go to standard output; give a directory");
+        output_error("get: a folder cannot go to standard output; give a directory");
         return EXIT_TROUBLE;
     }
     get->directory = texts[1];
     get->top = tree_make(get->directory);
     if (get->top < 0) {
-        say_of_file("could not make the directory", get->directory, strerror(errno));
+        output_file_error("could not make the directory", get->directory, strerror(errno));
         return EXIT_FAILED;
     }
     const struct batch_plan plan = {.options = &get->options,

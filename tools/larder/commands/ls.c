@@ -95,7 +95,7 @@ static enum status print_key(struct ls *ls, const struct info *info)
     }
     ls->count++;
     enum status st = buf_ok(&line) ? ST_OK : ST_NO_MEMORY;
-    say_bytes(buf_text(&line), line.len);
+    output_bytes(buf_text(&line), line.len);
     buf_free(&line);
     return st;
 }
@@ -119,7 +119,7 @@ static enum status print_records(struct ls *ls, struct client *client, const str
     while (!st && !(st = keylist_next(list, &info))) {
         if (info.key.len < prefix->len || memcmp(info.key.bytes, prefix->data, prefix->len) != 0)
             break; /* the list begins at the prefix, so this is behind all that have it */
-        if (info.record.state != wanted || key_is_own(info.key.bytes, info.key.len))
+        if (info.record.state != wanted || key_is_internal(info.key.bytes, info.key.len))
             continue;
         if ((ls->sizes || ls->json) && !ls->unlinked)
             find_size(ls, &info.key);
@@ -187,7 +187,7 @@ static int list_keys(void *arg, char *const *texts, int count)
             st = print_records(ls, client, &prefix);
         if (ls->json)
             say("\n]}\n");
-        result = say_flush() && (!st || st == ST_NOT_FOUND) ? EXIT_WELL : EXIT_FAILED;
+        result = output_flush() && (!st || st == ST_NOT_FOUND) ? EXIT_OK : EXIT_FAILED;
     }
     values_free(&ls->values);
     client_free(client);

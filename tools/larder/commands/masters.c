@@ -49,7 +49,7 @@ static bool add_member(struct members *members, const char *address)
         if (strcmp(members->list[i].address, address) == 0)
             return true;
     if (members->count == MEMBERS_MAX) {
-        say_error("more than %d masters", MEMBERS_MAX);
+        output_error("more than %d masters", MEMBERS_MAX);
         return false;
     }
     struct member *member = &members->list[members->count];
@@ -74,7 +74,7 @@ static bool find_members(struct members *members, const char *masters)
     const struct json *list = json_member(cluster, "members");
     bool good = cluster != NULL;
     if (!good)
-        say_error("this master is the only one: there is nothing to compare it with");
+        output_error("this master is the only one: there is nothing to compare it with");
     for (size_t i = 0; i < json_count(list) && good; i++) {
         const char *address = json_text(json_member(json_item(list, i), "address"));
         good = address && add_member(members, address);
@@ -133,7 +133,8 @@ static bool read_digests(struct members *members)
             return true;
         (void)usleep(PAUSE_US);
     } while (loop_now_ms() < until && !interrupt_seen());
-    say_error("the masters did not come to the same sequence; compare them while less is written");
+    output_error(
+        "the masters did not come to the same sequence; compare them while less is written");
     return false;
 }
 
@@ -188,7 +189,7 @@ static void compare_keys(struct members *members, struct member *from, struct me
 static int judge(struct members *members)
 {
     struct member *first = &members->list[0];
-    int result = EXIT_WELL;
+    int result = EXIT_OK;
     for (size_t i = 0; i < members->count; i++) {
         struct member *member = &members->list[i];
         bool same = strcmp(member->digest, first->digest) == 0;
@@ -200,8 +201,8 @@ static int judge(struct members *members)
         compare_keys(members, first, member);
         compare_keys(members, member, first);
     }
-    say(result == EXIT_WELL ? "all %zu masters have the same index\n"
-                            : "the indexes of %zu masters are NOT the same\n",
+    say(result == EXIT_OK ? "all %zu masters have the same index\n"
+                          : "the indexes of %zu masters are NOT the same\n",
         members->count);
     return result;
 }
@@ -215,5 +216,5 @@ int masters_compare(const char *masters)
     for (size_t i = 0; members && i < members->count; i++)
         client_free(members->list[i].client);
     free(members);
-    return say_flush() ? result : EXIT_TROUBLE;
+    return output_flush() ? result : EXIT_TROUBLE;
 }

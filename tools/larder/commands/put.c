@@ -36,8 +36,8 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
                      const struct key *key)
 {
     if (upload->length == 0) { /* mostly what a failed program has left */
-        say_of_file("could not store", upload->file,
-                    "it is empty; 'larder put FILE PREFIX/' takes empty files, too");
+        output_file_error("could not store", upload->file,
+                          "it is empty; 'larder put FILE PREFIX/' takes empty files, too");
         return false;
     }
     uint64_t total = upload->length > 0 ? (uint64_t)upload->length : 0;
@@ -46,11 +46,11 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     progress_free(share.progress);
     if (!good)
         return false;
-    client_find_writer(client); /* standard input cannot be sent twice */
+    client_find_leader(client); /* standard input cannot be sent twice */
     bool typed = isatty(upload->fd);
     if (typed)
-        say_error("reading the value from the keyboard; Ctrl-D ends it, Ctrl-C stores nothing.\n"
-                  "A file is stored by 'larder put KEY FILE' or 'larder put FILE PREFIX/'.");
+        output_error("reading the value from the keyboard; Ctrl-D ends it, Ctrl-C stores nothing.\n"
+                     "A file is stored by 'larder put KEY FILE' or 'larder put FILE PREFIX/'.");
     share = (struct progress_share){.progress = typed ? NULL : progress_of_bytes("storing", total)};
     enum status st;
     unsigned tries = 0;
@@ -79,7 +79,7 @@ static int put_one(const struct put *put, const char *text, const char *file)
                 send_one(put, &upload, client, &key);
     upload_close(&upload);
     client_free(client);
-    return good ? EXIT_WELL : EXIT_FAILED;
+    return good ? EXIT_OK : EXIT_FAILED;
 }
 
 /* --- many --- */
@@ -145,7 +145,7 @@ static enum batch_result compare_type(struct batch_job *job, const char *wanted)
     enum status st = client_key_request(job->client, "HEAD", &job->value->key, "?relay");
     if (st || client_status(job->client) != 200)
         return batch_explain(job, st, "read the headers of", &job->value->key);
-    const char *type = client_field(job->client, "Content-Type");
+    const char *type = client_header(job->client, "Content-Type");
     if (type && strcmp(type, wanted) == 0)
         return BATCH_SAME;
     return batch_fail(job, "store",
@@ -162,7 +162,7 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
         return BATCH_FAILED;
     do {
         if (tries)
-            client_find_writer(job->client);
+            client_find_leader(job->client);
         st = upload_send(upload, job->client, key, type_of(put, key, ""), &job->share);
     } while (client_again(job->client, st, &tries));
     if (!st && client_status(job->client) == 201)
@@ -223,7 +223,7 @@ static bool good_type(const char *type)
 {
     for (; type && *type; type++)
         if ((unsigned char)*type < ' ' || *type == 0x7f) {
-            say_error("put: --type has a control character in it");
+            output_error("put: --type has a control character in it");
             return false;
         }
     return true;
@@ -239,7 +239,7 @@ static int put_values(void *arg, char *const *texts, int count)
         return put_many(put, texts, count);
     if (count <= 2)
         return put_one(put, texts[0], count == 2 ? texts[1] : "-");
-    say_error(
+    output_error(
         "put: there are too many arguments; behind several files stands a PREFIX/, with its '/'");
     return EXIT_TROUBLE;
 }

@@ -142,9 +142,9 @@ static enum outcome ask(struct mover *mover, const struct key *key, bool is_last
         return OUTCOME_AGAIN;
     if (http != 204)
         return fail(mover, key, st);
-    const char *moved = client_field(mover->client, "Larder-Moved");
+    const char *moved = client_header(mover->client, "Larder-Moved");
     *bytes = moved ? strtoull(moved, NULL, 10) : 0;
-    if (client_field(mover->client, "Larder-Under-Replicated"))
+    if (client_header(mover->client, "Larder-Under-Replicated"))
         return OUTCOME_LEFT;
     return *bytes ? OUTCOME_MOVED : why_not_moved(mover, key);
 }
@@ -198,7 +198,7 @@ static void print_move(const struct info *info)
     add_places(&line, info->record.places, info->record.place_count);
     add_places(&line, info->wanted, info->wanted_count);
     buf_addc(&line, '\n');
-    say_bytes(buf_text(&line), line.len);
+    output_bytes(buf_text(&line), line.len);
     buf_free(&line);
 }
 
@@ -277,10 +277,11 @@ static bool volumes_agree(const struct rebalance *rebalance, struct client *clie
         const struct inventory_volume *volume = inventory_volume(volumes, i);
         if (strcmp(volume->state, "draining") == 0 || is_listed(&rebalance->volumes, volume))
             continue;
-        say_error("%s is not in --volumes, but the store uses it, so nothing was moved. To take it "
-                  "away, start the master and run 'larder drain %s', which moves its values, then "
-                  "'larder remove-volume %s'; to keep it, add it to --volumes",
-                  volume->name, volume->name, volume->name);
+        output_error(
+            "%s is not in --volumes, but the store uses it, so nothing was moved. To take it "
+            "away, start the master and run 'larder drain %s', which moves its values, then "
+            "'larder remove-volume %s'; to keep it, add it to --volumes",
+            volume->name, volume->name, volume->name);
         agree = false;
     }
     inventory_free(volumes);
@@ -306,7 +307,7 @@ static void print_summary(const struct rebalance *rebalance)
                          rebalance->counts[OUTCOME_GONE], rebalance->counts[OUTCOME_FAILED]});
     /* The dry run's standard output is a list. */
     if (rebalance->dry_run)
-        say_note(buf_text(&text));
+        output_note(buf_text(&text));
     else
         say("%s\n", buf_text(&text));
     buf_free(&text);
@@ -326,15 +327,15 @@ static void wait_for_removals(const struct rebalance *rebalance, struct client *
 static int rebalance_result(const struct rebalance *rebalance, enum status st)
 {
     if (st == ST_NO_MEMORY)
-        say_error("%s", status_text(st));
+        output_error("%s", status_text(st));
     if (interrupt_seen())
-        say_error("interrupted; what was moved stands right. Run it again to go on");
+        output_error("interrupted; what was moved stands right. Run it again to go on");
     if (rebalance->unreachable)
         return EXIT_TROUBLE;
     return st || rebalance->counts[OUTCOME_FAILED] || rebalance->counts[OUTCOME_LEFT] ||
                    interrupt_seen()
                ? EXIT_FAILED
-               : EXIT_WELL;
+               : EXIT_OK;
 }
 
 /* Threads run within move_keys() only; all else is done by this one, without the lock. */
@@ -356,7 +357,7 @@ static int rebalance_all(struct rebalance *rebalance)
         print_summary(rebalance);
     wait_for_removals(rebalance, client);
     int result = counted ? rebalance_result(rebalance, st) : EXIT_TROUBLE;
-    if (!say_flush())
+    if (!output_flush())
         result = EXIT_FAILED;
     throttle_free(rebalance->throttle);
     (void)pthread_mutex_destroy(&rebalance->lock);
@@ -400,7 +401,7 @@ int rebalance_run(int argc, char **argv)
                                            sizeof options / sizeof options[0]};
     int rest = 0;
     enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
+    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_fit("larder rebalance", argc - rest, 0, 0))
         result = rebalance_all(&rebalance);
     options_free(&program);

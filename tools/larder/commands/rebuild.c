@@ -75,9 +75,10 @@ static enum status rebuild_begin(struct rebuild *rebuild)
     if (st == ST_NO_MEMORY)
         return st;
     if (st)
-        say_error("the old index cannot be read (%s), so make sure yourself that --volumes has all "
-                  "volumes, those too that were added later. Going on",
-                  status_text(st));
+        output_error(
+            "the old index cannot be read (%s), so make sure yourself that --volumes has all "
+            "volumes, those too that were added later. Going on",
+            status_text(st));
     st = members_require(rebuild->inventory);
     return st ? st : inventory_call(rebuild->inventory);
 }
@@ -93,9 +94,10 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
     struct buf all = BUF_INIT;
     size_t found = 0;
     if (!topology->map || !topology->map->number) {
-        say_error("no shard of a store answers at %s. --join takes a master that runs; where there "
-                  "is none, or the store has no shards, give --volumes instead",
-                  rebuild->join);
+        output_error(
+            "no shard of a store answers at %s. --join takes a master that runs; where there "
+            "is none, or the store has no shards, give --volumes instead",
+            rebuild->join);
         return ST_SHARD;
     }
     bool is_address = said && !placement_volume_name(said, strlen(said), address);
@@ -113,9 +115,9 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
     }
     const struct shard_report *alive = found == 1 ? topology_report(topology, *chosen) : NULL;
     if (found != 1)
-        say_error("say with --shard which of these is to be rebuilt:%s", buf_text(&all));
+        output_error("say with --shard which of these is to be rebuilt:%s", buf_text(&all));
     else if (alive)
-        say_error("the master of shard %u runs at %s: stop it first", *chosen, alive->address);
+        output_error("the master of shard %u runs at %s: stop it first", *chosen, alive->address);
     buf_free(&all);
     return found != 1 ? ST_BAD_REQUEST : alive ? ST_BUSY : ST_OK;
 }
@@ -125,7 +127,7 @@ static enum status learn_store(struct rebuild *rebuild)
     const struct shard_report *keeper = topology_keeper(&rebuild->topology);
     if (sscanf(rebuild->topology.map->settings, "--replicas=%9u --subvolumes=%9u",
                &rebuild->replicas, &rebuild->subvolumes) != 2) {
-        say_error("the store's settings are not understood: is the tool as new as the masters?");
+        output_error("the store's settings are not understood: is the tool as new as the masters?");
         return ST_PEER;
     }
     struct client *client = client_new(keeper ? keeper->address : rebuild->join);
@@ -154,7 +156,7 @@ static enum status rebuild_join(struct rebuild *rebuild)
     topology_become(topology, shard, newindex_id(rebuild->index));
     for (size_t i = 0; i < topology->map->count; i++)
         if (topology->map->shards[i].name != shard && !topology_is_whole(&topology->reports[i])) {
-            say_error("shard %u is down or out of date, too", topology->map->shards[i].name);
+            output_error("shard %u is down or out of date, too", topology->map->shards[i].name);
             return ST_OK;
         }
     return topology_place(topology);
@@ -251,16 +253,16 @@ static enum status write_keys(struct rebuild *rebuild, struct resolver *resolver
  * would be wanted elsewhere. */
 static enum status write_volumes(struct rebuild *rebuild)
 {
-    size_t volumes, turn_count;
-    const struct turn *turns;
-    const char *store = inventory_store(rebuild->inventory, &turns, &turn_count);
+    size_t volumes, epoch_count;
+    const struct epoch *turns;
+    const char *store = inventory_store(rebuild->inventory, &turns, &epoch_count);
     const struct topology *topology = &rebuild->topology;
     enum status st = newindex_add_owners(rebuild->index, topology->map ? topology->store : store,
-                                         turns, turn_count);
+                                         turns, epoch_count);
     if (!st && topology->map)
         st = newindex_add_map(rebuild->index, topology->map);
     if (!st && topology->roll)
-        return newindex_add_roll(rebuild->index, json_member(topology->roll, "volumes"));
+        return newindex_add_volume_list(rebuild->index, json_member(topology->roll, "volumes"));
     (void)inventory_volumes(rebuild->inventory, &volumes);
     for (size_t i = 0; i < volumes && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(rebuild->inventory, i);
@@ -367,14 +369,14 @@ static int rebuild_all(struct rebuild *rebuild)
     int result = st == ST_BAD_REQUEST ? EXIT_TROUBLE : EXIT_FAILED;
     if (!st) {
         rebuild_report(rebuild);
-        result = say_flush() && !rebuild->found.unreadable ? EXIT_WELL : EXIT_FAILED;
+        result = output_flush() && !rebuild->found.unreadable ? EXIT_OK : EXIT_FAILED;
     } else if (st == ST_NO_MEMORY || st == ST_INTERNAL) {
-        say_error("%s", status_text(st));
+        output_error("%s", status_text(st));
     }
     if (st && interrupt_seen())
-        say_error("interrupted; no index was made, and the old one %s",
-                  rebuild->topology.map ? "may count as out of date by now: run it again"
-                                        : "is as it was");
+        output_error("interrupted; no index was made, and the old one %s",
+                     rebuild->topology.map ? "may count as out of date by now: run it again"
+                                           : "is as it was");
     topology_free(&rebuild->topology);
     scan_discard(rebuild->scan);
     newindex_free(rebuild->index);
@@ -400,7 +402,7 @@ static bool check_usage(const struct rebuild *rebuild, int extra)
     else if (!rebuild->join && !rebuild->volumes.count)
         why = "--volumes HOST:PORT,... is missing: where the values are";
     if (why)
-        say_error("rebuild: %s", why);
+        output_error("rebuild: %s", why);
     return !why;
 }
 
@@ -449,7 +451,7 @@ int rebuild_run(int argc, char **argv)
                                            options, sizeof options / sizeof options[0]};
     int rest = 0;
     enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
+    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && check_usage(&rebuild, argc - rest))
         result = rebuild_all(&rebuild);
     inventory_free(rebuild.inventory);

@@ -30,19 +30,19 @@ static int run(void *arg UNUSED, char *const *words, int count UNUSED)
     char *end;
     long pid = strtol(words[0], &end, 10);
     if (*end || pid <= 0 || pid > INT_MAX) {
-        say_error("reload: '%s' is not a process ID", options_redact(words[0]));
+        output_error("reload: '%s' is not a process ID", options_redact(words[0]));
         return EXIT_TROUBLE;
     }
     if (!is_server(pid)) {
-        say_error("reload: no larder-master or larder-volume has the process ID %ld", pid);
+        output_error("reload: no larder-master or larder-volume has the process ID %ld", pid);
         return EXIT_FAILED;
     }
     struct buf why = BUF_INIT;
     bool reloaded = reload_request((pid_t)pid, &why);
     if (!reloaded)
-        say_error("could not reload process %ld: %s", pid, buf_text(&why));
+        output_error("could not reload process %ld: %s", pid, buf_text(&why));
     buf_free(&why);
-    return reloaded ? EXIT_WELL : EXIT_FAILED;
+    return reloaded ? EXIT_OK : EXIT_FAILED;
 }
 
 int reload_run(int argc, char **argv)

@@ -96,8 +96,9 @@ static int64_t left_to_count(void *arg, const struct watch_state *state, struct 
     recount->counted = state->counted;
     progress_set(progress, state->counted, 0);
     if (recount->restarts > RECOUNTS_MAX) {
-        say_error("the master cannot finish counting the replicas, because volumes or disks keep "
-                  "going down and coming back; its log names them");
+        output_error(
+            "the master cannot finish counting the replicas, because volumes or disks keep "
+            "going down and coming back; its log names them");
         return -1;
     }
     bool current = (state->count_age + 1) * 1000 <= loop_now_ms() - recount->began_ms;
@@ -116,7 +117,7 @@ static void explain_problems(struct client *client)
         const char *what = json_text(json_member(json_item(problems, i), "problem"));
         const char *advice = json_text(json_member(json_item(problems, i), "advice"));
         if (what && advice)
-            say_error("%s%s%s", what, *advice ? ". " : "", advice);
+            output_error("%s%s%s", what, *advice ? ". " : "", advice);
     }
     json_free(status);
 }
@@ -134,7 +135,7 @@ static enum watch_end confirm(struct healing *healing, const struct watch_state 
     *again = end == WATCH_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
     if (end != WATCH_DONE || *again || !state.below)
         return end;
-    say_error("%" PRIu64 " keys are under-replicated, and cannot be repaired now", state.below);
+    output_error("%" PRIu64 " keys are under-replicated, and cannot be repaired now", state.below);
     explain_problems(healing->client);
     return WATCH_STUCK;
 }
@@ -178,7 +179,7 @@ static enum watch_end repair(struct healing *healing)
     if (end == WATCH_DONE)
         say("no key needs repair any more\n");
     if (end == WATCH_INTERRUPTED)
-        say_error("interrupted; the master goes on with the repair");
+        output_error("interrupted; the master goes on with the repair");
     return end;
 }
 
@@ -228,7 +229,8 @@ static void note_if_unavailable(void *arg, const char *disk, const struct json *
     /* The master no longer counts on a lost volume, and recreates its replicas elsewhere. */
     bool lost = !strcmp(state, "lost");
     if (!lost || !check->scrub->began)
-        say_error("%s%s%s is %s: it is not scrubbed", check->volume, *disk ? "/" : "", disk, state);
+        output_error("%s%s%s is %s: it is not scrubbed", check->volume, *disk ? "/" : "", disk,
+                     state);
     check->scrub->incomplete = check->scrub->incomplete || !lost;
 }
 
@@ -273,15 +275,15 @@ static bool begin_reading(struct healing *scrub, struct http_fetcher *fetcher,
         return false; /* note_unavailable() has named it. */
     } else if (is_unavailable(state)) {
         if (!scrub->incomplete) /* Otherwise note_unavailable() has named it. */
-            say_error("%s is %s: it is not scrubbed", name, state);
+            output_error("%s is %s: it is not scrubbed", name, state);
         scrub->incomplete = true;
     } else if (strcmp(volume->kind, "larder") != 0) {
-        say_error("%s is not larder's: it cannot scrub; 'larder verify --deep' reads its values",
-                  name);
+        output_error("%s is not larder's: it cannot scrub; 'larder verify --deep' reads its values",
+                     name);
     } else if ((st = volume_scrub(fetcher, volume->address, true, &json, why)) == ST_NOT_FOUND) {
-        say_error("%s is an older larder-volume, which cannot scrub: passed over", name);
+        output_error("%s is an older larder-volume, which cannot scrub: passed over", name);
     } else if (st) {
-        say_error("%s is not scrubbed: %s", name, why);
+        output_error("%s is not scrubbed: %s", name, why);
         scrub->incomplete = true;
     }
     json_free(json);
@@ -316,14 +318,14 @@ static void look(struct healing *scrub, struct http_fetcher *fetcher, struct rea
         take_figures(reading, json);
         uint64_t skipped = watch_number(json, "skipped");
         if (reading->over && skipped) {
-            say_error("%s could not verify %" PRIu64 " of its files; its log names them. Check "
-                      "that it can reach the master, and run the scrub again",
-                      reading->volume->name, skipped);
+            output_error("%s could not verify %" PRIu64 " of its files; its log names them. Check "
+                         "that it can reach the master, and run the scrub again",
+                         reading->volume->name, skipped);
             scrub->incomplete = true;
         }
     } else if (loop_now_ms() - reading->silent_since >= SILENCE_MS || st == ST_NOT_FOUND) {
-        say_error("%s: its scrub cannot be watched any more: %s", reading->volume->name,
-                  st && st != ST_NOT_FOUND ? why : "its answer is not understood");
+        output_error("%s: its scrub cannot be watched any more: %s", reading->volume->name,
+                     st && st != ST_NOT_FOUND ? why : "its answer is not understood");
         reading->over = scrub->incomplete = true;
     }
     json_free(json);
@@ -396,7 +398,7 @@ static enum watch_end scrub_volumes(struct healing *scrub)
                                 .list = calloc(count + 1, sizeof *readings.list)};
     enum watch_end end = readings.fetcher && readings.list ? WATCH_DONE : WATCH_FAILED;
     if (end == WATCH_FAILED)
-        say_error("%s", status_text(ST_NO_MEMORY));
+        output_error("%s", status_text(ST_NO_MEMORY));
     for (size_t i = 0; i < count && end == WATCH_DONE; i++)
         if (begin_reading(scrub, readings.fetcher, inventory_volume(volumes, i)))
             readings.list[readings.count++].volume = inventory_volume(volumes, i);
@@ -451,9 +453,9 @@ static enum watch_end wait_for_repairs(const struct healing *scrub)
         return WATCH_DONE;
     enum watch_end end = wait_for_queue(scrub);
     if (end == WATCH_DONE && scrub->only_volumes && scrub->untold) {
-        say_error("%" PRIu64 " damaged values could not be told to the master, and are not "
-                  "repaired: 'larder scrub --master-only' finds them",
-                  scrub->untold);
+        output_error("%" PRIu64 " damaged values could not be told to the master, and are not "
+                     "repaired: 'larder scrub --master-only' finds them",
+                     scrub->untold);
         return WATCH_STUCK;
     }
     if (end == WATCH_DONE)
@@ -473,7 +475,7 @@ static enum watch_end scrub(struct healing *scrub)
     if (end == WATCH_DONE)
         end = wait_for_repairs(scrub);
     if (end == WATCH_INTERRUPTED)
-        say_error("interrupted; what was begun goes on in the volumes and the master");
+        output_error("interrupted; what was begun goes on in the volumes and the master");
     if (end == WATCH_DONE && !scrub->waits)
         say("the scrub has begun\n");
     /* A disk may have failed in the meantime. */
@@ -481,7 +483,8 @@ static enum watch_end scrub(struct healing *scrub)
         return WATCH_FAILED;
     if (end != WATCH_DONE || !scrub->incomplete)
         return end;
-    say_error("the scrub is incomplete, because it skips the volumes, disks or files named above");
+    output_error(
+        "the scrub is incomplete, because it skips the volumes, disks or files named above");
     return WATCH_FAILED;
 }
 
@@ -500,7 +503,7 @@ static int run(struct healing *healing, enum watch_end (*work)(struct healing *h
     client_free(healing->client);
     if (end == WATCH_FAILED)
         return trouble;
-    return say_flush() && end == WATCH_DONE ? EXIT_WELL : EXIT_FAILED;
+    return output_flush() && end == WATCH_DONE ? EXIT_OK : EXIT_FAILED;
 }
 
 static int run_repair(void *arg, char *const *none UNUSED, int count UNUSED)
@@ -510,7 +513,7 @@ static int run_repair(void *arg, char *const *none UNUSED, int count UNUSED)
 
 int repair_run(int argc, char **argv)
 {
-    struct healing of = {.waits = say_on_terminal(), .patience_ms = 60 * 1000};
+    struct healing of = {.waits = output_is_terminal(), .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &of.master, 0, 0, NULL, "URL", "the master"},
         {"wait", 'w', OPTION_FLAG, &of.waits, 0, 0, NULL, NULL,
@@ -540,7 +543,7 @@ static int run_scrub(void *arg, char *const *none UNUSED, int count UNUSED)
     const struct healing *of = arg;
     if (!of->only_volumes || !of->only_master)
         return run(arg, scrub, EXIT_TROUBLE);
-    say_error("--volumes-only and --master-only exclude each other");
+    output_error("--volumes-only and --master-only exclude each other");
     return EXIT_TROUBLE;
 }
 
@@ -560,7 +563,7 @@ static const char scrub_summary[] =
 
 int scrub_run(int argc, char **argv)
 {
-    struct healing of = {.waits = say_on_terminal(), .patience_ms = 60 * 1000};
+    struct healing of = {.waits = output_is_terminal(), .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &of.master, 0, 0, NULL, "URL", "the master"},
         {"wait", 'w', OPTION_FLAG, &of.waits, 0, 0, NULL, NULL,

@@ -32,7 +32,7 @@ struct deleting {
 static int delete_keys(const struct deleting *deleting, char *const *texts, int count)
 {
     struct client *client = client_new(deleting->options.master);
-    int result = client ? EXIT_WELL : EXIT_TROUBLE;
+    int result = client ? EXIT_OK : EXIT_TROUBLE;
     for (int i = 0; client && i < count; i++) {
         struct key key;
         if (!arguments_key(texts[i], deleting->options.raw, &key)) {
@@ -44,8 +44,8 @@ static int delete_keys(const struct deleting *deleting, char *const *texts, int 
             continue;
         client_explain(client, st, deleting->verb->plain, &key);
         if (client_status(client) == 404 && arguments_is_folder(key.bytes))
-            say_error("a folder needs -r");
-        if (result == EXIT_WELL)
+            output_error("a folder needs -r");
+        if (result == EXIT_OK)
             result = EXIT_FAILED;
     }
     client_free(client);
@@ -75,7 +75,7 @@ static bool read_folder(const struct deleting *deleting, const char *text, struc
         return false;
     if (prefix->len > 1 || deleting->all || deleting->dry_run)
         return true;
-    say_error("'%s' is every key of the store; add --all if you mean that", text);
+    output_error("'%s' is every key of the store; add --all if you mean that", text);
     return false;
 }
 
@@ -91,7 +91,7 @@ static int delete_folders(struct deleting *deleting, char *const *texts, int cou
                                     .prefix = &prefix,
                                     .work = delete_item,
                                     .arg = deleting};
-    int result = EXIT_WELL;
+    int result = EXIT_OK;
     if (deleting->dry_run)
         deleting->options.jobs = 1; /* keeps the order */
     for (int i = 0; i < count; i++)
@@ -112,7 +112,7 @@ static int delete_all(void *arg, char *const *texts, int count)
         return delete_folders(deleting, texts, count);
     if (!deleting->dry_run && !deleting->all)
         return delete_keys(deleting, texts, count);
-    say_error("--dry-run and --all go with -r");
+    output_error("--dry-run and --all go with -r");
     return EXIT_TROUBLE;
 }
 

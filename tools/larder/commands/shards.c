@@ -47,15 +47,15 @@ static unsigned ask_name(const struct shard_report *store, const char *address)
     struct client *client = client_new(address);
     unsigned name = 0;
     if (!client || client_request(client, "GET", "/admin/health"))
-        say_error("the store has no shard at %s, and no master answers there; 'larder status' "
-                  "lists the shards",
-                  address);
+        output_error("the store has no shard at %s, and no master answers there; 'larder status' "
+                     "lists the shards",
+                     address);
     else if (fetch_report(client, &report) && !strcmp(report.store, store->store) &&
              report.map->self)
         name = report.map->self;
     else if (report.map)
-        say_error("the master at %s is no shard of the store at %s; is -m right?", address,
-                  store->address);
+        output_error("the master at %s is no shard of the store at %s; is -m right?", address,
+                     store->address);
     free(report.map);
     client_free(client);
     return name;
@@ -71,9 +71,9 @@ static unsigned find_name(const struct shard_report *store, const char *text)
     for (size_t i = 0; text[i] && i < sizeof url - 1; i++)
         url[i] = (char)tolower((unsigned char)text[i]);
     if (!*rest || strchr(text, ',') || placement_volume_name(url, strlen(url), address)) {
-        say_error("the store has no shard '%s': give its number or its master's URL, as 'larder "
-                  "status' lists them",
-                  text);
+        output_error("the store has no shard '%s': give its number or its master's URL, as 'larder "
+                     "status' lists them",
+                     text);
         return 0;
     }
     for (size_t i = 0; i < map->count; i++)
@@ -88,7 +88,7 @@ static unsigned find_name(const struct shard_report *store, const char *text)
 static void pause_for(struct removal *removal, const char *why)
 {
     if (why && strncmp(removal->said, why, WHY - 1) != 0) {
-        say_error("waiting: %s", why);
+        output_error("waiting: %s", why);
         (void)snprintf(removal->said, WHY, "%s", why);
     }
     interrupt_sleep(PAUSE_MS);
@@ -110,7 +110,7 @@ static bool begin(struct removal *removal)
         else if (http == 503)
             pause_for(removal, status_reason(http));
         else if (http == 409 && client_reason(client, &reason))
-            say_error("could not remove shard %s: %s", name, buf_text(&reason));
+            output_error("could not remove shard %s: %s", name, buf_text(&reason));
         else if (http != 200 && http != 404)
             client_explain(client, st, "remove the shard", NULL);
         buf_free(&reason);
@@ -173,14 +173,14 @@ static int run(void *arg, char *const *texts, int count UNUSED)
             "clients and volumes are given another\n",
             removal->name);
     else if (begun)
-        say_error("the shard goes on leaving: keep its master running. 'larder remove-shard %u' "
-                  "watches it again",
-                  removal->name);
+        output_error("the shard goes on leaving: keep its master running. 'larder remove-shard %u' "
+                     "watches it again",
+                     removal->name);
     else if (interrupt_seen())
-        say_error("interrupted; give the command again to go on");
+        output_error("interrupted; give the command again to go on");
     free(store.map);
     client_free(removal->client);
-    return say_flush() && ended ? EXIT_WELL : EXIT_FAILED;
+    return output_flush() && ended ? EXIT_OK : EXIT_FAILED;
 }
 
 int removeshard_run(int argc, char **argv)

@@ -112,7 +112,7 @@ static bool print_copies(struct http_fetcher *fetcher, const struct inventory *v
     const struct record *record = &info->record;
     struct looked *all = calloc(record->place_count + 1, sizeof *all);
     if (!all) {
-        say_error("%s", status_text(ST_NO_MEMORY));
+        output_error("%s", status_text(ST_NO_MEMORY));
         return false;
     }
     say("copies:     %zu%s\n", info->record.place_count,
@@ -200,11 +200,11 @@ static int stat_key(const char *master, const struct key *key)
             print_record(&info);
             if (print_copies(fetcher, volumes, &info, find_size(client, &info)) &&
                 info_is_visible(&info.record))
-                result = EXIT_WELL;
+                result = EXIT_OK;
             print_rest(&info);
         }
     }
-    if (!say_flush())
+    if (!output_flush())
         result = EXIT_FAILED;
     inventory_free(volumes);
     http_fetcher_free(fetcher);

@@ -403,21 +403,21 @@ static int print_status(const struct buf *master, const struct buf *volumes, boo
     char indent[] = "";
     const char *brace = strchr(buf_text(volumes), '{');
     if (!of_master || !list || !brace) {
-        say_error("the master's answer is not understood; is it another version?");
+        output_error("the master's answer is not understood; is it another version?");
     } else if (as_json) {
         /* Both are whole documents; the second one's members follow the first. */
         say("{\"status\":%s,%s", buf_text(master), brace + 1);
-        result = EXIT_WELL;
+        result = EXIT_OK;
     } else {
         bool good = print_verdict(of_master);
         json_each(of_master, print_member, indent);
         say("\n");
         print_shards(of_master);
-        result = print_volumes(list) && good ? EXIT_WELL : EXIT_FAILED;
+        result = print_volumes(list) && good ? EXIT_OK : EXIT_FAILED;
     }
     json_free(of_master);
     json_free(of_volumes);
-    return say_flush() ? result : EXIT_FAILED;
+    return output_flush() ? result : EXIT_FAILED;
 }
 
 struct status_options {

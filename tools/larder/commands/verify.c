@@ -106,7 +106,7 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
 
 /* All findings of a key in one piece, as threads find them: so a run that is interrupted has told
  * what it found. What cannot be printed (a full disk, a closed pipe) is noticed at the end, by
- * say_flush().
+ * output_flush().
  */
 static void report_key(struct verify *verify, const struct key *key,
                        const struct findings *findings)
@@ -124,9 +124,9 @@ static void report_key(struct verify *verify, const struct key *key,
         verify->problems++;
         verify->of_problem[finding->problem]++;
     }
-    say_bytes(buf_text(&text), text.len);
+    output_bytes(buf_text(&text), text.len);
     if (!buf_ok(&text))
-        say_error("out of memory; a finding is not in the list");
+        output_error("out of memory; a finding is not in the list");
     (void)pthread_mutex_unlock(&verify->lock);
     buf_free(&text);
 }
@@ -180,13 +180,14 @@ static void finish_reports(struct verify *verify)
 {
     enum { COUNT_MS = 30 * 1000 };
     if (verify->reports_failed)
-        say_error("the master did not accept all findings, so 'larder status' and 'larder repair' "
-                  "may not know which replicas are intact. To repair bad replicas, run 'larder "
-                  "verify%s --repair'",
-                  verify->deep ? " --deep" : "");
+        output_error(
+            "the master did not accept all findings, so 'larder status' and 'larder repair' "
+            "may not know which replicas are intact. To repair bad replicas, run 'larder "
+            "verify%s --repair'",
+            verify->deep ? " --deep" : "");
     if (verify->reports_accepted && !watch_count(verify->client, COUNT_MS) && !interrupt_seen())
-        say_error("'larder status' will show the findings when the master has finished counting "
-                  "the replicas");
+        output_error("'larder status' will show the findings when the master has finished counting "
+                     "the replicas");
 }
 
 /* --- threads that look at keys --- */
@@ -411,7 +412,7 @@ static enum status verify_begin(struct verify *verify)
     size_t count;
     bool restored = false;
     enum status st =
-        verify->repair ? reunite_is_needed(verify->client, &verify->topology, &restored) : ST_OK;
+        verify->repair ? reconcile_is_needed(verify->client, &verify->topology, &restored) : ST_OK;
     restored = restored || verify->adopt;
     if (!st && restored && verify->topology.map) {
         client_free(verify->client);
@@ -430,10 +431,10 @@ static enum status verify_begin(struct verify *verify)
         return st;
     const struct place *places = inventory_places(verify->inventory, &count);
     st = scan_open_below(&verify->scan, verify->scratch, places, count);
-    const struct reunite_options options = {verify->client, verify->master, &verify->topology,
-                                            verify->inventory, verify->adopt};
+    const struct reconcile_options options = {verify->client, verify->master, &verify->topology,
+                                              verify->inventory, verify->adopt};
     if (!st && restored)
-        st = reunite_begin(&verify->reunion, &options);
+        st = reconcile_begin(&verify->reunion, &options);
     return st;
 }
 
@@ -444,7 +445,7 @@ static enum status verify_run_all(struct verify *verify, bool *well)
         st = walk_run(verify->inventory, verify->threads, verify->scan, &verify->found);
     if (st)
         return st;
-    return verify->reunion ? reunite_run(verify->reunion, verify->scan, verify->found.files, well)
+    return verify->reunion ? reconcile_run(verify->reunion, verify->scan, verify->found.files, well)
                            : verify_keys(verify);
 }
 
@@ -459,12 +460,13 @@ static int verify_all(struct verify *verify)
     verify->throttle = throttle_new(verify->rate);
     enum status st = verify_run_all(verify, &well);
     if (st == ST_NO_MEMORY)
-        say_error("%s", status_text(st));
+        output_error("%s", status_text(st));
     if (interrupt_seen())
-        say_error("interrupted; the check is not complete");
+        output_error("interrupted; the check is not complete");
     if (st && verify->reunion)
-        say_error("writes stay refused until 'larder verify --repair' has come to its end; run it "
-                  "again");
+        output_error(
+            "writes stay refused until 'larder verify --repair' has come to its end; run it "
+            "again");
     bool complete = !st && !verify->unchecked;
     bool readable = verify->reunion || !verify->found.unreadable;
     if (verify->reports)
@@ -475,10 +477,10 @@ static int verify_all(struct verify *verify)
     walk_result_free(&verify->found);
     inventory_free(verify->inventory);
     throttle_free(verify->throttle);
-    reunite_end(verify->reunion);
+    reconcile_end(verify->reunion);
     topology_free(&verify->topology);
     client_free(verify->client);
-    return !say_flush() || !complete ? EXIT_TROUBLE : well ? EXIT_WELL : EXIT_FAILED;
+    return !output_flush() || !complete ? EXIT_TROUBLE : well ? EXIT_OK : EXIT_FAILED;
 }
 
 static const char summary[] =
@@ -541,9 +543,9 @@ int verify_run(int argc, char **argv)
                                            sizeof options / sizeof options[0]};
     int rest = 0;
     enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
+    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && verify.adopt && !verify.repair)
-        say_error("verify: --adopt goes with --repair");
+        output_error("verify: --adopt goes with --repair");
     else if (parsed == OPTIONS_OK && arguments_fit("larder verify", argc - rest, 0, 0))
         result = verify.masters ? masters_compare(verify.master) : verify_all(&verify);
     options_free(&program);

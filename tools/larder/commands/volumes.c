@@ -53,9 +53,10 @@ static void explain(const struct change *change, enum status st, const char *doi
     int http = st ? 0 : client_status(change->client);
     (void)snprintf(what, sizeof what, "%s %s", doing, change->name);
     if (http == 404)
-        say_error("could not %s: the store has no such volume; 'larder status' lists them", what);
+        output_error("could not %s: the store has no such volume; 'larder status' lists them",
+                     what);
     else if (http == 409 && client_reason(change->client, &reason))
-        say_error("could not %s: %s", what, buf_text(&reason));
+        output_error("could not %s: %s", what, buf_text(&reason));
     else
         client_explain(change->client, st, what, NULL);
     buf_free(&reason);
@@ -72,7 +73,7 @@ static bool post(struct change *change, const char *path, const char *doing)
     }
     size_t len;
     const char *text = client_body(change->client, &len);
-    say_bytes(text, len);
+    output_bytes(text, len);
     if (len && text[len - 1] != '\n')
         say("\n");
     return true;
@@ -92,7 +93,8 @@ static bool remove_volume(struct change *change)
     bool good = post(change, change->lost ? "/admin/remove-volume?lost" : "/admin/remove-volume",
                      "remove the volume");
     if (!good && !change->lost && client_status(change->client) == 409)
-        say_error("'larder drain %s' moves them away; with --lost they are given up", change->name);
+        output_error("'larder drain %s' moves them away; with --lost they are given up",
+                     change->name);
     return good;
 }
 
@@ -165,9 +167,9 @@ static bool wait_until_empty(struct change *drain)
     if (end == WATCH_DONE)
         end = watch_settle(drain->client, SETTLE_MS);
     if (end == WATCH_INTERRUPTED)
-        say_error("interrupted; the master goes on. 'larder drain %s' watches it again, with "
-                  "--stop it is taken back",
-                  drain->name);
+        output_error("interrupted; the master goes on. 'larder drain %s' watches it again, with "
+                     "--stop it is taken back",
+                     drain->name);
     if ((end != WATCH_DONE && end != WATCH_STUCK) || count_keys(drain) != 0)
         return false; /* said, if only by watch_wait() */
     say("no key has a copy on %s any more; 'larder remove-volume %s' takes it out\n", drain->name,
@@ -201,7 +203,7 @@ static int run(void *arg, char *const *texts, int count UNUSED)
         return EXIT_TROUBLE;
     bool good = change->run(change);
     client_free(change->client);
-    return say_flush() && good ? EXIT_WELL : EXIT_FAILED;
+    return output_flush() && good ? EXIT_OK : EXIT_FAILED;
 }
 
 int addvolume_run(int argc, char **argv)
@@ -257,7 +259,7 @@ static const char drain_summary[] =
 int drain_run(int argc, char **argv)
 {
     struct change change = {
-        .run = drain_volume, .waits = say_on_terminal(), .patience_ms = 60 * 1000};
+        .run = drain_volume, .waits = output_is_terminal(), .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "the master"},
         {"stop", 0, OPTION_FLAG, &change.stops, 0, 0, NULL, NULL, "take it back: the volume stays"},

@@ -133,7 +133,7 @@ static bool take_piece(void *arg, const char *data, size_t len)
         buf_clear(&watching->line);
     }
     /* Whoever reads the lines wants them now. */
-    return say_flush() && !watching->over && !watching->broken && !interrupt_seen();
+    return output_flush() && !watching->over && !watching->broken && !interrupt_seen();
 }
 
 /* --- connections --- */
@@ -170,13 +170,13 @@ static void explain_gone(const struct watching *watching)
     char number[24];
     (void)snprintf(number, sizeof number, "%" PRId64, json_int(now, 0));
     if (now)
-        say_error(
+        output_error(
             "the changes after %s are not kept any more; list the keys, then watch with --since %s",
             watching->seen, json_text(now) ? json_text(now) : number);
     else
-        say_error("fell behind after %s: what follows is not kept any more; list the keys, and "
-                  "watch anew",
-                  watching->seen);
+        output_error("fell behind after %s: what follows is not kept any more; list the keys, and "
+                     "watch anew",
+                     watching->seen);
     json_free(json);
 }
 
@@ -196,7 +196,7 @@ static bool may_go_on(struct watching *watching, enum status st)
     if (watching->over || interrupt_seen())
         return false;
     if (watching->broken) {
-        say_error("what came is no stream of events; is this a larder master?");
+        output_error("what came is no stream of events; is this a larder master?");
         return false;
     }
     if (watching->behind || http == 410) {
@@ -204,8 +204,8 @@ static bool may_go_on(struct watching *watching, enum status st)
         return false;
     }
     if (http == 401 || http == 403) {
-        say_error("could not watch: the master answered %d: %.*s", http, reason_len(watching),
-                  buf_text(&watching->refusal));
+        output_error("could not watch: the master answered %d: %.*s", http, reason_len(watching),
+                     buf_text(&watching->refusal));
         return false;
     }
     if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || (st && !*watching->seen)) {
@@ -222,12 +222,12 @@ static int watch_all(struct watching *watching)
     for (;;) {
         enum status st = watch_once(watching);
         if (!may_go_on(watching, st))
-            return watching->over ? EXIT_WELL : EXIT_FAILED;
+            return watching->over ? EXIT_OK : EXIT_FAILED;
         int len = reason_len(watching);
         if (!watching->told && st)
-            say_error("the connection is lost; trying again");
+            output_error("the connection is lost; trying again");
         else if (!watching->told && len)
-            say_error("waiting to watch: %.*s", len, buf_text(&watching->refusal));
+            output_error("waiting to watch: %.*s", len, buf_text(&watching->refusal));
         watching->told = watching->told || st || len;
         interrupt_sleep(PAUSE_MS);
     }
@@ -243,7 +243,7 @@ static int watch_prefix(void *arg, char *const *texts, int count)
     (void)snprintf(watching->seen, sizeof watching->seen, "%s",
                    watching->since ? watching->since : "");
     if (watching->since && !watch_id_parse(&id, watching->since)) {
-        say_error("watch: --since takes the number of a change");
+        output_error("watch: --since takes the number of a change");
         return EXIT_TROUBLE;
     }
     if (!arguments_prefix(count ? texts[0] : "", false, &bytes))
@@ -263,7 +263,7 @@ static int watch_prefix(void *arg, char *const *texts, int count)
     return result;
 }
 
-int watchkeys_run(int argc, char **argv)
+int watch_run(int argc, char **argv)
 {
     struct watching watching = {.line = BUF_INIT};
     const struct option_spec options[] = {
@@ -285,5 +285,5 @@ int watchkeys_run(int argc, char **argv)
         "more (list the keys, and watch again), or cannot be reached, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 0, 1, watch_prefix, &watching);
-    return say_flush() ? result : EXIT_FAILED;
+    return output_flush() ? result : EXIT_FAILED;
 }

@@ -321,7 +321,7 @@ void page_overview(struct page *page, const struct survey *survey)
 static bool read_key(const struct json *json, const char *prefix, struct key *key)
 {
     const char *text = json_text(json);
-    long len = text ? key_decode(key->bytes, KEY_ROOM, text, strlen(text)) : 0;
+    long len = text ? key_decode(key->bytes, KEY_CAPACITY, text, strlen(text)) : 0;
     key->bytes[len > 0 ? len : 0] = 0;
     return strncmp(key->bytes, prefix, strlen(prefix)) == 0;
 }
@@ -329,7 +329,7 @@ static bool read_key(const struct json *json, const char *prefix, struct key *ke
 /* A link for each folder of the prefix. Returns how many bytes those are. */
 static size_t add_folders(struct buf *out, const char *prefix)
 {
-    char folder[KEY_ROOM + 1];
+    char folder[KEY_CAPACITY + 1];
     size_t len = 0;
     for (const char *slash; (slash = strchr(prefix + len, '/'));
          len = (size_t)(slash + 1 - prefix)) {

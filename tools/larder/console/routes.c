@@ -43,10 +43,10 @@ struct visit {
     struct console *console;
     struct web_request *request;
     struct session session;
-    struct page page;       /* is the answer, where anything is written into it */
-    char key[KEY_ROOM + 1]; /* or prefix */
-    struct buf path;        /* at the master */
-    bool streaming;         /* the answer has begun */
+    struct page page;           /* is the answer, where anything is written into it */
+    char key[KEY_CAPACITY + 1]; /* or prefix */
+    struct buf path;            /* at the master */
+    bool streaming;             /* the answer has begun */
 };
 
 static void refuse(struct visit *visit, int status, const char *title, const char *text)
@@ -86,7 +86,7 @@ static bool parameter(const struct visit *visit, const char *name, char *to, siz
 static bool take_key(struct visit *visit, const char *name, const char *query)
 {
     char *key = visit->key;
-    bool good = parameter(visit, name, key, KEY_ROOM);
+    bool good = parameter(visit, name, key, KEY_CAPACITY);
     if (*key != '/') {
         memmove(key + 1, key, strlen(key) + 1);
         *key = '/';
@@ -120,7 +120,7 @@ static void show_overview(struct visit *visit)
 
 static void show_keys(struct visit *visit)
 {
-    char start[KEY_ROOM + 1];
+    char start[KEY_CAPACITY + 1];
     if (!take_key(visit, "prefix", "?list&sizes&delimiter=/"))
         return;
     visit->page.kind = PAGE_KEYS;
@@ -178,17 +178,17 @@ static void download(struct visit *visit)
     if (!take_key(visit, "key", "?relay"))
         return;
     if (!store_ask(&visit->session, "HEAD", visit->path.data, NULL) ||
-        !client_field(client, "Content-Length")) {
+        !client_header(client, "Content-Length")) {
         fail(visit, "read the value");
         return;
     }
     const char *name = strrchr(visit->key, '/') + 1;
-    request->length = strtoll(client_field(client, "Content-Length"), NULL, 10);
+    request->length = strtoll(client_header(client, "Content-Length"), NULL, 10);
     request->type = "application/octet-stream";
     buf_adds(&request->disposition, *name ? "attachment; filename*=UTF-8''" : "attachment");
     key_encode(&request->disposition, name, strlen(name));
-    if (client_field(client, "ETag"))
-        buf_addf(&condition, "If-Match: %s", client_field(client, "ETag"));
+    if (client_header(client, "ETag"))
+        buf_addf(&condition, "If-Match: %s", client_header(client, "ETag"));
     stream(visit, &visit->console->downloads, condition.data, "read the value");
     buf_free(&condition);
 }

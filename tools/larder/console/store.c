@@ -245,7 +245,7 @@ static struct drain_count look_at_drain(struct store *store, const struct json *
 static struct json *status_of_writer(struct session *session)
 {
     struct json *status = store_json(session, "/admin/status");
-    if (client_is_writer(status) || !json_bool(json_member(status, "ready"), false))
+    if (client_is_leader(status) || !json_bool(json_member(status, "ready"), false))
         return status;
     json_free(status);
     (void)store_ask(session, "POST", "/admin/health", NULL);

@@ -299,7 +299,7 @@ static enum status look(struct examiner *examiner, struct scan_file *file, bool 
                           : volume_head(examiner->fetcher, reached, key, file->generation,
                                         file->naming, &copy, why);
     if (st && !interrupt_seen())
-        say_error("could not look at a copy: %s", why);
+        output_error("could not look at a copy: %s", why);
     if (st)
         return st;
     *there = copy.there || (file->has_expected && file->expected != file->size);
@@ -390,7 +390,7 @@ static enum status look_at_tombstones(struct examiner *examiner, const struct re
                              inventory_disk(inventory, volume, sought.tombstone.place),
                              compare_tombstone, &sought, why);
         if (st)
-            say_error("could not look at the tombstones: %s", why);
+            output_error("could not look at the tombstones: %s", why);
         else if (sought.found)
             st = scan_list_add(&examiner->fresh.tombstones, &sought.tombstone);
     }

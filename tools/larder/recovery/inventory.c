@@ -50,8 +50,8 @@ struct inventory {
     struct place *places;
     size_t place_count, place_room;
     char store[IDENTITY_SIZE + 1]; /* "": no volume has told one */
-    struct turn *turns;            /* of its index */
-    size_t turn_count, turn_room;
+    struct epoch *turns;           /* of its index */
+    size_t epoch_count, turn_room;
     unsigned shard; /* whose owners count; 0: those of all */
     struct owner_list shards;
     struct json *told; /* by the master; owns what volumes have of it. NULL: it was not asked */
@@ -128,7 +128,7 @@ static enum status take_volume(struct inventory *inventory, const char *text)
         return ST_BAD_REQUEST;
     for (size_t i = 0; i < inventory->count; i++)
         if (strcmp(inventory->names[i], volume->name) == 0) {
-            say_error("the volume %s is given twice", volume->name);
+            output_error("the volume %s is given twice", volume->name);
             return ST_BAD_REQUEST;
         }
     volume->kind = volume->state = volume->told_identity = volume->why = "";
@@ -146,7 +146,7 @@ static enum status take_left_out(struct inventory *inventory, const char *text)
         inventory->left_out_count++;
         return ST_OK;
     }
-    say_error("--without %s: %s. Use host:port, host:port/path or host:port/svXX", text, why);
+    output_error("--without %s: %s. Use host:port, host:port/path or host:port/svXX", text, why);
     return ST_BAD_REQUEST;
 }
 
@@ -272,7 +272,7 @@ enum status inventory_fetch(struct inventory **made, struct client *client,
     if (understood)
         st = inventory_new(made, &names, without ? without : &nothing);
     else
-        say_error("the master's list of volumes is not understood");
+        output_error("the master's list of volumes is not understood");
     for (size_t i = 0; *made && i < names.count; i++)
         take_told(&(*made)->volumes[i], json_item(list, i));
     if (*made)
@@ -296,7 +296,7 @@ static enum status check_left_out(const struct inventory *inventory)
             known = is_on(name, inventory->others[j].text);
         if (known)
             continue;
-        say_error("--without %s: there is no such volume, nor disk of one", name);
+        output_error("--without %s: there is no such volume, nor disk of one", name);
         st = ST_BAD_REQUEST;
     }
     return st;
@@ -310,8 +310,8 @@ static enum status check_owners(const struct inventory *inventory)
         if (strcmp(volume->state, "foreign") != 0 || !*volume->why ||
             inventory_left_out(inventory, volume->name))
             continue;
-        say_error("%s cannot be compared with this index: %s. '--without %s' leaves it out",
-                  volume->name, volume->why, volume->name);
+        output_error("%s cannot be compared with this index: %s. '--without %s' leaves it out",
+                     volume->name, volume->why, volume->name);
         return ST_CONFLICT;
     }
     return ST_OK;
@@ -335,9 +335,10 @@ static void check_disk(void *arg, const char *name, const struct json *disk)
     if (strcmp(text_of(disk, "state"), "missing") != 0 ||
         inventory_left_out(missing->inventory, place))
         return;
-    say_error("the disk of %s is missing (not mounted?). Mount it and start the volume again, or "
-              "leave it out with '--without %s': what is on it is not looked at then",
-              place, place);
+    output_error(
+        "the disk of %s is missing (not mounted?). Mount it and start the volume again, or "
+        "leave it out with '--without %s': what is on it is not looked at then",
+        place, place);
     missing->any = true;
 }
 
@@ -349,7 +350,7 @@ static enum status take_health(const struct inventory *inventory, struct invento
     const char *told = text_of(health, "name");
     if (!volume->named && !placement_volume_name(told, strlen(told), name) &&
         strcmp(name, volume->name) != 0) {
-        say_error("%s says that the store knows it as %s", volume->address, name);
+        output_error("%s says that the store knows it as %s", volume->address, name);
         memcpy(volume->name, name, sizeof name);
     }
     volume->is_larder = true;
@@ -396,20 +397,20 @@ struct owned {
 };
 
 /* Each disk tells its own number of a turn; the highest holds. */
-static enum status add_turn(struct inventory *inventory, const struct turn *turn)
+static enum status add_turn(struct inventory *inventory, const struct epoch *turn)
 {
-    for (size_t i = 0; i < inventory->turn_count; i++)
+    for (size_t i = 0; i < inventory->epoch_count; i++)
         if (strcmp(inventory->turns[i].id, turn->id) == 0) {
             if (turn->number > inventory->turns[i].number)
                 inventory->turns[i].number = turn->number;
             return ST_OK;
         }
-    struct turn *turns =
-        grow_list(inventory->turns, inventory->turn_count, &inventory->turn_room, sizeof *turns);
+    struct epoch *turns =
+        grow_list(inventory->turns, inventory->epoch_count, &inventory->turn_room, sizeof *turns);
     if (!turns)
         return ST_NO_MEMORY;
     inventory->turns = turns;
-    turns[inventory->turn_count++] = *turn;
+    turns[inventory->epoch_count++] = *turn;
     return ST_OK;
 }
 
@@ -428,9 +429,9 @@ static void take_owner(struct owned *owned, const char *text, bool heard)
         owned->st = add_turn(owned->inventory, &owner.turn);
         return;
     }
-    say_error("%s belongs to store %s, others of the list to store %s: name the volumes of one "
-              "store only",
-              owned->volume->name, owner.store, store);
+    output_error("%s belongs to store %s, others of the list to store %s: name the volumes of one "
+                 "store only",
+                 owned->volume->name, owner.store, store);
     owned->st = ST_CONFLICT;
 }
 
@@ -449,7 +450,7 @@ static enum status read_plain(const struct inventory_volume *volume, struct http
         .method = "GET", .url = buf_text(&url), .timeout_ms = PLAIN_MS};
     enum status st = buf_ok(&url) ? http_fetch(fetcher, &spec) : ST_NO_MEMORY;
     if (st) {
-        say_error("%s: read /.larder/%s: %s", volume->name, file, http_fetch_why(fetcher));
+        output_error("%s: read /.larder/%s: %s", volume->name, file, http_fetch_why(fetcher));
     } else if (http_fetch_status(fetcher) == 200) {
         size_t len;
         const char *body = http_fetch_body(fetcher, &len);
@@ -488,7 +489,7 @@ static bool read_owners(struct owned *owned, struct http_fetcher *fetcher,
         owned->st = read_plain(owned->volume, fetcher, file, lines);
         buf_addc(lines, '\n');
         const char *line = buf_text(lines) + start;
-        held |= owner_parse(&owner, line) && !owner_has_let_go(&owner);
+        held |= owner_parse(&owner, line) && !owner_has_released(&owner);
         take_owner(owned, line, before && !strstr(before, line));
     }
     return held;
@@ -539,11 +540,12 @@ static enum status ask_health(struct inventory *inventory, const struct inventor
             break; /* that took long enough */
     }
     if (!interrupt_seen())
-        say_error("%s is in use by the master %s: stop it first%s", volume->name, owned.busy.master,
-                  inventory->shard || inventory->shards.count < 2
-                      ? ""
-                      : ", and all other shards, to make one index of the whole store. For that of "
-                        "one shard leave them running: 'larder rebuild --db DIR --join URL'");
+        output_error(
+            "%s is in use by the master %s: stop it first%s", volume->name, owned.busy.master,
+            inventory->shard || inventory->shards.count < 2
+                ? ""
+                : ", and all other shards, to make one index of the whole store. For that of "
+                  "one shard leave them running: 'larder rebuild --db DIR --join URL'");
     return ST_BUSY;
 }
 
@@ -561,11 +563,11 @@ static enum status call(struct inventory *inventory, size_t i, struct http_fetch
     if (!st)
         st = volume_list(fetcher, volume->address, "", false, &root, why);
     if (st && (proxy_is_at_fault(why) || failure_is_rejection(why)))
-        say_error("the volume %s cannot be read: %s", volume->name, why);
+        output_error("the volume %s cannot be read: %s", volume->name, why);
     else if (st && *why)
-        say_error("the volume %s cannot be read: %s. Start it, or leave it out with '--without "
-                  "%s': what is on it is not looked at then",
-                  volume->name, why, volume->name);
+        output_error("the volume %s cannot be read: %s. Start it, or leave it out with '--without "
+                     "%s': what is on it is not looked at then",
+                     volume->name, why, volume->name);
     if (!st && health)
         st = take_health(inventory, volume, health);
     if (!st)
@@ -590,13 +592,14 @@ static enum status check_doubles(const struct inventory *inventory)
             const struct inventory_volume *b = &inventory->volumes[j];
             bool same = a->identity[0] && strcmp(a->identity, b->identity) == 0;
             if (same)
-                say_error("%s and %s are one and the same volume: give it under the name by which "
-                          "the master knows it",
-                          b->name, a->name);
+                output_error(
+                    "%s and %s are one and the same volume: give it under the name by which "
+                    "the master knows it",
+                    b->name, a->name);
             else if (strcmp(a->name, b->name) == 0)
-                say_error("%s and %s both are the volume %s of the store: one of them is not; "
-                          "leave it out of the list",
-                          b->address, a->address, a->name);
+                output_error("%s and %s both are the volume %s of the store: one of them is not; "
+                             "leave it out of the list",
+                             b->address, a->address, a->name);
             if (same || strcmp(a->name, b->name) == 0)
                 return ST_BAD_REQUEST;
         }
@@ -612,9 +615,9 @@ static enum status check_others(const struct inventory *inventory)
         const char *name = inventory->others[i].text;
         if (is_listed(inventory, name) || inventory_left_out(inventory, name))
             continue;
-        say_error("the store has the volume %s too, which --volumes does not name. Name it, "
-                  "or, where it is gone for good, say '--without %s'",
-                  name, name);
+        output_error("the store has the volume %s too, which --volumes does not name. Name it, "
+                     "or, where it is gone for good, say '--without %s'",
+                     name, name);
         st = ST_BAD_REQUEST;
     }
     return st;
@@ -659,16 +662,17 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
                     (!called || !*told->told_identity ||
                      strcmp(called->identity, told->told_identity) == 0);
         if (!called) {
-            say_error("%s knows the volume %s, which was not in the store's list: 'larder "
-                      "add-volume' it, and begin again",
-                      client_masters(client)[0], told->name);
+            output_error("%s knows the volume %s, which was not in the store's list: 'larder "
+                         "add-volume' it, and begin again",
+                         client_masters(client)[0], told->name);
             st = ST_CONFLICT;
         }
         if (same || inventory_left_out(inventory, told->name))
             continue;
-        say_error("who answers for %s is not the volume that the master knows by that name; see to "
-                  "its address (larder add-volume), or leave it out with --without %s",
-                  told->name, told->name);
+        output_error(
+            "who answers for %s is not the volume that the master knows by that name; see to "
+            "its address (larder add-volume), or leave it out with --without %s",
+            told->name, told->name);
         st = ST_CONFLICT;
     }
     inventory_free(now);
@@ -701,11 +705,11 @@ const char *inventory_disk(const struct inventory *inventory, size_t volume, con
     return *rest ? rest + 1 : "";
 }
 
-const char *inventory_store(const struct inventory *inventory, const struct turn **turns,
+const char *inventory_store(const struct inventory *inventory, const struct epoch **turns,
                             size_t *count)
 {
     *turns = inventory->turns;
-    *count = inventory->turn_count;
+    *count = inventory->epoch_count;
     return inventory->store;
 }
 

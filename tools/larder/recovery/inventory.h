@@ -20,7 +20,7 @@ struct client;
 struct inventory;
 struct option_list;
 struct owner_list;
-struct turn;
+struct epoch;
 
 /* Bytes of a place as it is reached: an address, "/svXX", and the NUL. */
 enum { INVENTORY_PLACE = VOLUME_NAME_MAX + 64 };
@@ -84,7 +84,7 @@ const char *inventory_disk(const struct inventory *inventory, size_t volume, con
 /* The store whose volumes they are ("": none tells one), and the turns in which its index wrote to
  * them (larder-protocol(7), 'Owners'): one that is made of their files takes its place, so it must
  * know them. After inventory_call(), where no master told of the volumes. */
-const char *inventory_store(const struct inventory *inventory, const struct turn **turns,
+const char *inventory_store(const struct inventory *inventory, const struct epoch **turns,
                             size_t *count);
 
 /* The latest list of shards that a volume has, without addresses; empty where none has one. */

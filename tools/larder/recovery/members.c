@@ -156,8 +156,8 @@ enum status members_require(struct inventory *inventory)
 
 static enum status add_volume(struct client *client, const char *address)
 {
-    say_error("the store also has the volume %s, which this index does not know; adding it",
-              address);
+    output_error("the store also has the volume %s, which this index does not know; adding it",
+                 address);
     enum status st = client_post(client, "/admin/add-volume", address);
     if (!st && client_status(client) == 200)
         return ST_OK;
@@ -180,9 +180,9 @@ static bool is_listed(const struct json *members, const struct inventory_volume 
  */
 static enum status remove_volume(struct client *client, const char *name)
 {
-    say_error("the volume %s was removed from the store after this index was saved; removing it "
-              "again",
-              name);
+    output_error("the volume %s was removed from the store after this index was saved; removing it "
+                 "again",
+                 name);
     enum status st = client_post(client, "/admin/remove-volume?lost", name);
     if (!st && client_status(client) == 200)
         return ST_OK;
@@ -204,10 +204,11 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
             !inventory_left_out(lists->inventory, volume->name))
             st = remove_volume(client, volume->name);
         else
-            say_error("this index has the volume %s, but the newest member list on the volumes "
-                      "does not. It stays a member. If it was removed after the backup, remove it "
-                      "again after the repair",
-                      volume->name);
+            output_error(
+                "this index has the volume %s, but the newest member list on the volumes "
+                "does not. It stays a member. If it was removed after the backup, remove it "
+                "again after the repair",
+                volume->name);
     }
     return st;
 }
@@ -254,6 +255,6 @@ enum status members_add_missing(struct client *client, const struct option_list 
     json_free(report);
     if (st || !added)
         return st;
-    say_error("the master does not list the volumes that were added; see 'larder status'");
+    output_error("the master does not list the volumes that were added; see 'larder status'");
     return ST_CONFLICT;
 }

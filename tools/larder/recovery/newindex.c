@@ -45,7 +45,7 @@
 /* Of keys of an index (master/index/index_state.h): a volume, work to do, a turn. */
 #define VOLUME_PREFIX "!v"
 #define WORK_PREFIX   "!w"
-#define TURN_PREFIX   "!t"
+#define EPOCH_PREFIX  "!t"
 
 struct newindex {
     char *dir;       /* without '/' at its end */
@@ -64,7 +64,7 @@ struct newindex {
 static enum status complain(enum status st, struct buf *why)
 {
     if (st && why->len)
-        say_error("%s", buf_text(why));
+        output_error("%s", buf_text(why));
     buf_free(why);
     return st;
 }
@@ -123,12 +123,12 @@ static enum status look(struct newindex *index)
                      : S_ISDIR(there.st_mode)       ? look_into(index->dir, &index->fresh)
                                                     : ST_EXISTS;
     if (st == ST_EXISTS)
-        say_error(
+        output_error(
             "%s is there, and cannot be read as an index, so it will not be replaced; move it "
             "away, or give --db another name",
             index->dir);
     else if (st)
-        say_error("could not read the directory %s: %s", index->dir, status_text(st));
+        output_error("could not read the directory %s: %s", index->dir, status_text(st));
     return st;
 }
 
@@ -155,14 +155,14 @@ static enum status lock(struct newindex *index)
     else if (fd >= 0)
         (void)close(fd);
     if (st == ST_LOCKED || (!st && !is_named(index))) {
-        say_error("the index %s is in use: stop its master first (minikeyvalue's, too), or wait "
-                  "for the end of the other rebuild or restore",
-                  index->dir);
+        output_error("the index %s is in use: stop its master first (minikeyvalue's, too), or wait "
+                     "for the end of the other rebuild or restore",
+                     index->dir);
         return ST_LOCKED;
     }
     if (st)
-        say_error("could not lock the index %s: %s: %s", index->dir, index->lock_path,
-                  status_text(st));
+        output_error("could not lock the index %s: %s: %s", index->dir, index->lock_path,
+                     status_text(st));
     return st;
 }
 
@@ -173,7 +173,7 @@ static enum status hold(struct newindex *index)
     index->made = mkdir(index->dir, 0755) == 0;
     if (!index->made && errno != EEXIST) {
         enum status st = status_of_errno(errno);
-        say_error("could not make %s: %s", index->dir, strerror(errno));
+        output_error("could not make %s: %s", index->dir, strerror(errno));
         return st;
     }
     enum status st = look(index);
@@ -335,12 +335,12 @@ static enum status check_no_keys(const struct newindex *index)
     bool any = false;
     enum status st = index->fresh ? ST_OK : read_old(index, read_any_key, &any);
     if (st)
-        say_error("%s is there, and cannot be read as an index (%s); move it away, or give --db "
-                  "another name",
-                  index->dir, status_text(st));
+        output_error("%s is there, and cannot be read as an index (%s); move it away, or give --db "
+                     "another name",
+                     index->dir, status_text(st));
     else if (any)
-        say_error("%s is an index that has keys; move it away, or give --db another name",
-                  index->dir);
+        output_error("%s is an index that has keys; move it away, or give --db another name",
+                     index->dir);
     return any ? ST_EXISTS : st;
 }
 
@@ -413,7 +413,7 @@ struct checkpoint_load *newindex_load(struct newindex *index)
 static enum status put(struct newindex *index, const char *prefix, const void *name, size_t len,
                        const struct buf *value)
 {
-    char key[KEY_ROOM + 16];
+    char key[KEY_CAPACITY + 16];
     size_t head = (size_t)(stpcpy(key, prefix) - key);
     struct buf why = BUF_INIT;
     if (!buf_ok(value))
@@ -472,16 +472,16 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
     return st;
 }
 
-enum status newindex_add_owners(struct newindex *index, const char *store, const struct turn *turns,
-                                size_t count)
+enum status newindex_add_owners(struct newindex *index, const char *store,
+                                const struct epoch *turns, size_t count)
 {
     enum status st = store[0] ? put_text(index, "!mstore", "", store) : ST_OK;
     for (size_t i = 0; i < count && !st; i++)
-        st = put_number(index, TURN_PREFIX, turns[i].id, turns[i].number);
+        st = put_number(index, EPOCH_PREFIX, turns[i].id, turns[i].number);
     return st;
 }
 
-enum status newindex_add_roll(struct newindex *index, const struct json *volumes)
+enum status newindex_add_volume_list(struct newindex *index, const struct json *volumes)
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < json_count(volumes) && !st; i++) {
@@ -539,9 +539,10 @@ static enum status swap(struct newindex *index, char **old)
     index->in_place = swap_exchange(index->dir, new, *old);
     enum status st = index->in_place ? swap_sync_parent(index->dir) : ST_IO;
     if (!index->in_place)
-        say_error("the new index is whole, but could not be put in the place of %s: %s. It is in "
-                  "%s: move it by hand, before a master starts, which would remove it",
-                  index->dir, strerror(errno), new);
+        output_error(
+            "the new index is whole, but could not be put in the place of %s: %s. It is in "
+            "%s: move it by hand, before a master starts, which would remove it",
+            index->dir, strerror(errno), new);
     else if (index->fresh || index->restores)
         (void)!ldb_destroy(*old);
     if (!index->in_place || index->fresh || index->restores) {

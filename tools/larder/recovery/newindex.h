@@ -19,7 +19,7 @@ struct key;
 struct newindex;
 struct record;
 struct shard_map;
-struct turn;
+struct epoch;
 
 /* Takes hold of DIR: an index that nobody uses, damaged or not, an empty directory, or nothing at
  * all. What an interrupted run left is removed. Says why where it fails: ST_LOCKED where the index
@@ -45,10 +45,10 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
                                 const char *identity) MUST_CHECK;
 /* Adds that it belongs to `store` ("": not known), and knows all that was written there in these
  * turns of the index before (common/format/owner.h). */
-enum status newindex_add_owners(struct newindex *index, const char *store, const struct turn *turns,
-                                size_t count) MUST_CHECK;
+enum status newindex_add_owners(struct newindex *index, const char *store,
+                                const struct epoch *turns, size_t count) MUST_CHECK;
 /* Adds the volumes as shards tell them to each other: [[NAME,FACTS],…]. */
-enum status newindex_add_roll(struct newindex *index, const struct json *volumes) MUST_CHECK;
+enum status newindex_add_volume_list(struct newindex *index, const struct json *volumes) MUST_CHECK;
 /* Makes it that of a shard; unless the map is whole, one that counts as restored. */
 enum status newindex_add_map(struct newindex *index, const struct shard_map *map) MUST_CHECK;
 /* The identity that it will have, unless it is of a backup. */

@@ -1,6 +1,7 @@
 /*
- * The path: reunite_begin → reunite_run → visit_all (the list of keys and the scan side by side,
- * then keys that only have work) → visit (one key) → send (a few hundred records) → … → the end.
+ * The path: reconcile_begin → reconcile_run → visit_all (the list of keys and the scan side by
+ * side, then keys that only have work) → visit (one key) → send (a few hundred records) → … → the
+ * end.
  *
  * It can be begun again at any moment: records are sent whole, so one that was sent already comes
  * out as RESOLVE_SAME, and until the last of them has arrived the master takes no writes.
@@ -50,11 +51,11 @@ enum {
 struct target {
     unsigned shard; /* 0: the store has none */
     struct client *client;
-    struct client *own; /* the thread's, and after its end reunite_end()'s */
+    struct client *own; /* the thread's, and after its end reconcile_end()'s */
 };
 
 struct reunion {
-    struct reunite_options options;
+    struct reconcile_options options;
     struct target targets[SHARDS_MAX];
     size_t count;
     char name[64]; /* as a header */
@@ -81,7 +82,7 @@ static enum status fetch_status(struct client *client, struct json **status)
     return st ? st : ST_PEER;
 }
 
-enum status reunite_is_needed(struct client *client, struct topology *topology, bool *needed)
+enum status reconcile_is_needed(struct client *client, struct topology *topology, bool *needed)
 {
     struct json *status;
     enum status st = topology_ask_all(topology, client, "repair the store");
@@ -135,10 +136,10 @@ static enum status wait_for_rest(struct client *client)
 {
     for (int i = 0; i < REST_TRIES && !interrupt_seen(); i++) {
         struct json *status;
-        client_find_writer(client);
+        client_find_leader(client);
         enum status st = fetch_status(client, &status);
         const struct json *queues = json_member(status, "queues");
-        bool rests = client_is_writer(status) &&
+        bool rests = client_is_leader(status) &&
                      json_int(json_member(queues, "locked_keys"), 0) == 0 &&
                      json_int(json_member(queues, "commits"), 0) == 0;
         json_free(status);
@@ -147,7 +148,7 @@ static enum status wait_for_rest(struct client *client)
         interrupt_sleep(REST_MS);
     }
     if (!interrupt_seen())
-        say_error("writes that were under way have not ended within a minute; try again");
+        output_error("writes that were under way have not ended within a minute; try again");
     return ST_BUSY;
 }
 
@@ -209,16 +210,17 @@ static unsigned find_unplaced(const struct reunion *reunion)
 /* The second ?begin notes the owners of volumes that a shard has learnt meanwhile. */
 static enum status wait_for_places(struct reunion *reunion)
 {
-    const struct reunite_options *options = &reunion->options;
+    const struct reconcile_options *options = &reunion->options;
     uint64_t until_ms = loop_now_ms() + PLACE_MS;
     unsigned unplaced;
     enum status st;
     while (!(st = topology_ask_all(options->topology, options->client, "repair the store")) &&
            (unplaced = find_unplaced(reunion))) {
         if (loop_now_ms() > until_ms) {
-            say_error("shard %u does not learn which keys it has: it must reach all other shards; "
-                      "see its log",
-                      unplaced);
+            output_error(
+                "shard %u does not learn which keys it has: it must reach all other shards; "
+                "see its log",
+                unplaced);
             return ST_SHARD;
         }
         interrupt_sleep(REST_MS);
@@ -230,7 +232,7 @@ static enum status wait_for_places(struct reunion *reunion)
 }
 
 /* All shards seek before any is waited for: a taker's place follows from its givers'. */
-enum status reunite_begin(struct reunion **begun, const struct reunite_options *options)
+enum status reconcile_begin(struct reunion **begun, const struct reconcile_options *options)
 {
     *begun = NULL;
     enum status st = topology_check(options->topology, inventory_shards(options->inventory));
@@ -240,7 +242,7 @@ enum status reunite_begin(struct reunion **begun, const struct reunite_options *
     reunion->options = *options;
     st = prepare(reunion);
     if (st) {
-        say_error("could not begin the repair: %s", status_text(st));
+        output_error("could not begin the repair: %s", status_text(st));
         reunion_free(reunion);
         return st;
     }
@@ -248,7 +250,7 @@ enum status reunite_begin(struct reunion **begun, const struct reunite_options *
     while (asked < reunion->count && !st)
         st = stop_writes(reunion->targets[asked++].client);
     if (st == ST_CONFLICT && asked == 1) {
-        reunite_end(reunion);
+        reconcile_end(reunion);
         return st;
     }
     *begun = reunion;
@@ -258,7 +260,7 @@ enum status reunite_begin(struct reunion **begun, const struct reunite_options *
 }
 
 /* Where the master is away by now it forgets the name by itself. */
-void reunite_end(struct reunion *reunion)
+void reconcile_end(struct reunion *reunion)
 {
     if (!reunion)
         return;
@@ -324,8 +326,8 @@ static void count_laid_aside(struct reunion *reunion, const struct scan_group *g
     if (++reunion->laid_aside > NAMED)
         return;
     key_encode(&key, group->key.bytes, group->key.len);
-    say_error("%s: its last copies are damaged; one is in the quarantine of %s", buf_text(&key),
-              group->quarantined.items[group->quarantined.count - 1].place);
+    output_error("%s: its last copies are damaged; one is in the quarantine of %s", buf_text(&key),
+                 group->quarantined.items[group->quarantined.count - 1].place);
     buf_free(&key);
 }
 
@@ -497,8 +499,8 @@ static enum status repair(struct reunion *reunion, const struct target *target,
     return st;
 }
 
-enum status reunite_run(struct reunion *reunion, const struct scan *scan, uint64_t files,
-                        bool *well)
+enum status reconcile_run(struct reunion *reunion, const struct scan *scan, uint64_t files,
+                          bool *well)
 {
     bool writes = true;
     reunion->progress = progress_new("comparing", "files", files * reunion->count + 1);

@@ -21,11 +21,11 @@ struct topology;
 
 /* Asks whether an index of the store counts as restored, and fills the topology for that. Says why
  * where it fails. */
-enum status reunite_is_needed(struct client *client, struct topology *topology,
-                              bool *needed) MUST_CHECK;
+enum status reconcile_is_needed(struct client *client, struct topology *topology,
+                                bool *needed) MUST_CHECK;
 
 /* What they point to must outlive the reunion. */
-struct reunite_options {
+struct reconcile_options {
     struct client *client;
     const char *masters; /* as for client_new() */
     struct topology *topology;
@@ -37,14 +37,15 @@ struct reunite_options {
  * shards know their keys. From now on this is the only repair: their masters refuse all others
  * while it is heard of. ST_CONFLICT: another is at it. *begun is there where writes may be refused
  * from now on, also after a failure. */
-enum status reunite_begin(struct reunion **begun, const struct reunite_options *options) MUST_CHECK;
+enum status reconcile_begin(struct reunion **begun,
+                            const struct reconcile_options *options) MUST_CHECK;
 /* With what is on the volumes since (`files` of them): looks at all keys, sends what is to change,
  * and ends the restored state. *well: no key has lost all of its copies to quarantine. Shows
  * progress, and says on standard output what was done. Interrupted or failed: the index counts as
  * restored still, and it can be begun again. */
-enum status reunite_run(struct reunion *reunion, const struct scan *scan, uint64_t files,
-                        bool *well) MUST_CHECK;
+enum status reconcile_run(struct reunion *reunion, const struct scan *scan, uint64_t files,
+                          bool *well) MUST_CHECK;
 /* Another may begin. NULL is fine. */
-void reunite_end(struct reunion *reunion);
+void reconcile_end(struct reunion *reunion);
 
 #endif

@@ -80,10 +80,10 @@ enum status scan_list_add(struct scan_list *list, const struct scan_file *file)
 static enum status complain(const char *doing, const char *path, enum status st, char *why)
 {
     if (st == ST_LOCKED)
-        say_error("%s %s: another run is at work on it; wait for it to end", doing, path);
+        output_error("%s %s: another run is at work on it; wait for it to end", doing, path);
     else
-        say_error("%s %s: %s; is there space and the right to write?", doing, path,
-                  why ? why : status_text(st));
+        output_error("%s %s: %s; is there space and the right to write?", doing, path,
+                     why ? why : status_text(st));
     free(why);
     return st;
 }
@@ -140,8 +140,8 @@ enum status scan_open_below(struct scan **made, const char *dir, const struct pl
         return ST_NO_MEMORY;
     if (mkdtemp(path))
         return make(made, path, places, count);
-    say_error("could not make a scratch directory in %s: %s; give another with --scratch", dir,
-              strerror(errno));
+    output_error("could not make a scratch directory in %s: %s; give another with --scratch", dir,
+                 strerror(errno));
     free(path);
     return ST_IO;
 }
@@ -154,8 +154,8 @@ void scan_discard(struct scan *scan)
     ldb_close(scan->db);
     enum status st = ldb_destroy(scan->path);
     if (st)
-        say_error("could not remove the scratch database %s (%s); remove it by hand", scan->path,
-                  status_text(st));
+        output_error("could not remove the scratch database %s (%s); remove it by hand", scan->path,
+                     status_text(st));
     (void)pthread_mutex_destroy(&scan->lock);
     free(scan->path);
     free(scan);
@@ -201,7 +201,7 @@ enum status scan_flush(struct scan *scan)
 enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key, uint32_t place,
                      const struct scan_file *file)
 {
-    unsigned char entry[KEY_ROOM + TAIL];
+    unsigned char entry[KEY_CAPACITY + TAIL];
     unsigned char *at = entry + key->len;
     uint64_t generation = htobe64(file->generation);
     uint32_t number = htobe32(place);
@@ -216,7 +216,7 @@ enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *k
 
 enum status scan_add_suspect(struct scan *scan, const struct key *key)
 {
-    unsigned char entry[sizeof suspects + KEY_ROOM];
+    unsigned char entry[sizeof suspects + KEY_CAPACITY];
     memcpy(entry, suspects, sizeof suspects);
     memcpy(entry + sizeof suspects, key->bytes, key->len);
     return put(scan, entry, sizeof suspects + key->len, "", 0);
@@ -247,8 +247,9 @@ void scan_reader_free(struct scan_reader *reader)
 static enum status unreadable(enum status st)
 {
     if (st && st != ST_NOT_FOUND)
-        say_error("could not read the scratch database back: %s; see to the disk, and begin again",
-                  status_text(st));
+        output_error(
+            "could not read the scratch database back: %s; see to the disk, and begin again",
+            status_text(st));
     return st;
 }
 

@@ -119,7 +119,7 @@ static enum status ask_all(struct topology *topology, const struct buf *greeting
 enum status topology_ask(struct topology *topology, struct client *client)
 {
     struct shard_report report;
-    bool sharded = topology->map || client_field(client, "Larder-Shard");
+    bool sharded = topology->map || client_header(client, "Larder-Shard");
     topology_free(topology);
     if (!sharded)
         return ST_OK;
@@ -147,12 +147,12 @@ enum status topology_ask_all(struct topology *topology, struct client *client, c
     if (st || !topology->why[0])
         return st;
     if (!topology->map->number)
-        say_error("could not %s: this master has not joined the store yet; ask another", doing);
+        output_error("could not %s: this master has not joined the store yet; ask another", doing);
     else if (proxy_is_at_fault(topology->why) || failure_is_rejection(topology->why))
-        say_error("could not %s, which takes all shards: %s%s", doing, topology->why,
-                  proxy_advice(topology->why));
+        output_error("could not %s, which takes all shards: %s%s", doing, topology->why,
+                     proxy_advice(topology->why));
     else
-        say_error(
+        output_error(
             "could not %s, which takes all shards: %s. Start its master; if its index is lost, "
             "'larder restore' or 'larder rebuild --join URL' makes one%s",
             doing, topology->why, proxy_advice(topology->why));
@@ -168,7 +168,7 @@ enum status topology_check(const struct topology *topology, const struct owner_l
         (map ? list->number && list->number <= map->number + (list->count == map->count)
              : list->count == 1 && !owner_has_left(list, 1)))
         return ST_OK;
-    say_error(
+    output_error(
         "the volumes say that shards have come or gone, of which this master knows nothing. Start "
         "it with --join URL of a shard that does; if there is none, stop all masters, and "
         "'larder rebuild --volumes' makes one index of the whole store");
@@ -200,7 +200,7 @@ void topology_become(struct topology *topology, unsigned shard, const char *id)
 {
     struct shard_map *map = topology->map;
     map->self = shard;
-    map->standing = SHARD_ASTRAY;
+    map->standing = SHARD_STALE;
     shard_map_begin(map, map->number, map->joins, map->leaves);
     memcpy(shard_map_find(map, shard)->id, id, IDENTITY_SIZE + 1);
 }
@@ -220,7 +220,7 @@ static enum status greet_all(struct topology *topology, const struct shard *self
 }
 
 /* Beyond any life that the shard is known to have had, whatever the clock says. */
-static uint64_t next_life(const struct topology *topology)
+static uint64_t next_incarnation(const struct topology *topology)
 {
     uint64_t life = loop_wall_ms();
     for (size_t i = 0; i < topology->map->count; i++) {
@@ -240,7 +240,7 @@ enum status topology_place(struct topology *topology)
     struct shard_news *news = calloc(SHARDS_MAX, sizeof *news);
     enum status st = news ? ST_OK : ST_NO_MEMORY;
     uint64_t until = loop_now_ms() + PLACE_MS;
-    self->life = next_life(topology);
+    self->life = next_incarnation(topology);
     while (!st && !(st = greet_all(topology, self))) {
         shard_map_begin(map, map->number, map->joins, map->leaves);
         for (size_t i = 0; i < map->count; i++) {
@@ -250,15 +250,16 @@ enum status topology_place(struct topology *topology)
         }
         unsigned awaited = shard_map_place(map, news);
         if (!(self = shard_map_find(map, map->self))) {
-            say_error("shard %u has just left the store: it needs no index any more", map->self);
+            output_error("shard %u has just left the store: it needs no index any more", map->self);
             st = ST_GONE;
         } else if (!awaited) {
             map->standing = SHARD_WHOLE;
             break;
         } else if (loop_now_ms() > until) {
-            say_error("shard %u has not taken note of the new index%s%s; see 'larder status', and "
-                      "begin again",
-                      awaited, topology->why[0] ? ": " : "", topology->why);
+            output_error(
+                "shard %u has not taken note of the new index%s%s; see 'larder status', and "
+                "begin again",
+                awaited, topology->why[0] ? ": " : "", topology->why);
             st = ST_SHARD;
         }
         interrupt_sleep(AGAIN_MS);

@@ -92,9 +92,9 @@ static enum status say_failed(struct walker *walker, enum status st, const char 
 {
     const char *name = walker->walk->places[walker->place].name;
     if (st && fail(walker->walk, st) && *why && !interrupt_seen())
-        say_error("could not read all of %s: %s. See to the volume and begin again, or leave it "
-                  "out with '--without %s': what is on it is not looked at then",
-                  name, why, name);
+        output_error("could not read all of %s: %s. See to the volume and begin again, or leave it "
+                     "out with '--without %s': what is on it is not looked at then",
+                     name, why, name);
     return st;
 }
 
@@ -128,7 +128,7 @@ static void unreadable(struct walker *walker, const char *directory, const char 
     (void)pthread_mutex_unlock(&walker->walk->lock);
     char *url = count <= UNREADABLE_NAMED ? url_of(walker, directory, name) : NULL;
     if (url)
-        say_error("%s cannot be read by its volume; see to its owner and mode", url);
+        output_error("%s cannot be read by its volume; see to its owner and mode", url);
     free(url);
 }
 
@@ -373,7 +373,8 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, struct
     if (!st)
         st = scan_flush(scan);
     if (!st && result->unreadable > UNREADABLE_NAMED)
-        say_error("%" PRIu64 " files in all cannot be read by their volumes", result->unreadable);
+        output_error("%" PRIu64 " files in all cannot be read by their volumes",
+                     result->unreadable);
     (void)pthread_mutex_destroy(&walk.lock);
     progress_free(walk.progress);
     free(walk.starts);

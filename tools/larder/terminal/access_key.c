@@ -24,7 +24,7 @@ static void sign(struct buf *lines, const struct http_head *head)
     char target[HTTP_HEAD_MAX];
     (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
                    (int)head->query_len, head->query);
-    signature_sign(lines, name, secret, head->method_name, http_head_field(head, "Host"), target,
+    signature_sign(lines, name, secret, head->method_name, http_head_header(head, "Host"), target,
                    loop_wall_ms());
 }
 
@@ -56,7 +56,7 @@ static bool read_file(const char *path)
     }
     found = found && *secret;
     if (!found)
-        say_error("--credentials or LARDER_CREDENTIALS: cannot use %s: %s", path, fault);
+        output_error("--credentials or LARDER_CREDENTIALS: cannot use %s: %s", path, fault);
     buf_free(&raw);
     buf_free(&text);
     return found;
@@ -68,8 +68,8 @@ static bool read_environment(void)
     (void)take_word(secret, getenv("LARDER_SECRET_KEY"), 0);
     if (!*name == !*secret)
         return true;
-    say_error("LARDER_ACCESS_KEY and LARDER_SECRET_KEY go together, and %s is not set",
-              *name ? "LARDER_SECRET_KEY" : "LARDER_ACCESS_KEY");
+    output_error("LARDER_ACCESS_KEY and LARDER_SECRET_KEY go together, and %s is not set",
+                 *name ? "LARDER_SECRET_KEY" : "LARDER_ACCESS_KEY");
     return false;
 }
 

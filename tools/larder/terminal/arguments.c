@@ -22,13 +22,14 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
-/* The name of the command is put before the message without "larder ", which say_error() adds. */
+/* The name of the command is put before the message without "larder ", which output_error() adds.
+ */
 bool arguments_fit(const char *command, int count, int min, int max)
 {
     if (count >= min && count <= max)
         return true;
-    say_error("%s: %s; see '%s --help'", command + strlen("larder "),
-              count < min ? "an argument is missing" : "there are too many arguments", command);
+    output_error("%s: %s; see '%s --help'", command + strlen("larder "),
+                 count < min ? "an argument is missing" : "there are too many arguments", command);
     return false;
 }
 
@@ -57,9 +58,10 @@ bool arguments_prefix(const char *text, bool raw, struct buf *out)
     else
         good = add_decoded(out, text, len);
     if (!good)
-        say_error("'%s' is no key: a %% must be followed by two hex digits. Write a %% itself as "
-                  "%%25, or use --raw",
-                  text);
+        output_error(
+            "'%s' is no key: a %% must be followed by two hex digits. Write a %% itself as "
+            "%%25, or use --raw",
+            text);
     return good && buf_ok(out);
 }
 
@@ -69,8 +71,9 @@ bool arguments_key(const char *text, bool raw, struct key *key)
     struct buf bytes = BUF_INIT;
     bool good = arguments_prefix(text, raw, &bytes);
     if (good && key_from_bytes(key, bytes.data, bytes.len)) {
-        say_error("'%.100s' is no key: a key has 1 to %d bytes after its '/', none of them a NUL",
-                  text, KEY_MAX - 1);
+        output_error(
+            "'%.100s' is no key: a key has 1 to %d bytes after its '/', none of them a NUL", text,
+            KEY_MAX - 1);
         good = false;
     }
     buf_free(&bytes);
@@ -95,9 +98,10 @@ bool arguments_target(const char *text, bool raw)
 {
     if (raw || tree_is_plain(text + (*text == '/')))
         return true;
-    say_of_file("nothing is stored at", text,
-                "'.', '..' and '//' would become part of the keys. Name a place in the store, like "
-                "photos/ or /, or insist with --raw; 'larder get' writes local files");
+    output_file_error(
+        "nothing is stored at", text,
+        "'.', '..' and '//' would become part of the keys. Name a place in the store, like "
+        "photos/ or /, or insist with --raw; 'larder get' writes local files");
     return false;
 }
 
@@ -125,7 +129,7 @@ bool arguments_names_differ(char *const *texts, size_t count, bool raw)
 {
     struct buf *paths = calloc(count, sizeof *paths);
     if (!paths) {
-        say_error("out of memory");
+        output_error("out of memory");
         return false;
     }
     bool good = true;
@@ -134,8 +138,8 @@ bool arguments_names_differ(char *const *texts, size_t count, bool raw)
     qsort(paths, count, sizeof *paths, by_name);
     for (size_t i = 1; i < count && good; i++)
         if (by_name(&paths[i - 1], &paths[i]) == 0) {
-            say_of_file("two are named", tree_name(buf_text(&paths[i])),
-                        "they would get the same key");
+            output_file_error("two are named", tree_name(buf_text(&paths[i])),
+                              "they would get the same key");
             good = false;
         }
     for (size_t i = 0; i < count; i++)
@@ -148,8 +152,8 @@ bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1])
 {
     const char *why = address_volume_name(text, strlen(text), name);
     if (why)
-        say_error("'%s' is not a valid volume address: %s. Use HOST:PORT[/PATH]",
-                  options_redact(text), why);
+        output_error("'%s' is not a valid volume address: %s. Use HOST:PORT[/PATH]",
+                     options_redact(text), why);
     return !why;
 }
 
@@ -192,7 +196,7 @@ static bool set_up_tls(const struct option_program *program, char *option)
     arguments_scheme(first_servers(program));
     if (!has_ca || http_tls_setup(&(struct http_tls_files){.ca = ca}, why))
         return true;
-    say_error("%s%s", option ? "" : "LARDER_TLS_CA or ", why);
+    output_error("%s%s", option ? "" : "LARDER_TLS_CA or ", why);
     return false;
 }
 
@@ -208,7 +212,7 @@ static bool set_up_signing(const char *credentials, const char *secret)
     char why[SECRET_WHY];
     if (secret_setup(file_of(secret, "LARDER_SECRET_FILE"), why))
         return access_key_setup(file_of(credentials, "LARDER_CREDENTIALS"));
-    say_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);
+    output_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);
     return false;
 }
 
@@ -230,7 +234,7 @@ enum options_result arguments_parse(const struct option_program *program, int ar
     whole.count += sizeof shared / sizeof *shared;
     struct option_spec *options = calloc(whole.count, sizeof *options);
     if (!options) {
-        say_error("out of memory");
+        output_error("out of memory");
         return OPTIONS_BAD;
     }
     memcpy(options, program->options, program->count * sizeof *options);
@@ -253,7 +257,7 @@ int arguments_run(const struct option_program *program, int argc, char **argv, i
 {
     int rest = 0;
     enum options_result parsed = arguments_parse(program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_WELL : EXIT_TROUBLE;
+    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_fit(program->name, argc - rest, min, max))
         result = run(arg, argv + rest, argc - rest);
     options_free(program);

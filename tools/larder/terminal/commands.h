@@ -11,7 +11,7 @@
 #define LARDER_TOOLS_COMMANDS_H
 
 enum {
-    EXIT_WELL = 0,
+    EXIT_OK = 0,
     EXIT_FAILED = 1, /* it failed; or there is something to report, for verify */
     EXIT_TROUBLE = 2 /* wrong usage; or the work could not be done, for verify */
 };
@@ -34,7 +34,7 @@ int removevolume_run(int argc, char **argv);
 int removeshard_run(int argc, char **argv);
 int repair_run(int argc, char **argv);
 int scrub_run(int argc, char **argv);
-int watchkeys_run(int argc, char **argv);
+int watch_run(int argc, char **argv);
 int backup_run(int argc, char **argv);
 int restore_run(int argc, char **argv);
 int rebuild_run(int argc, char **argv);

@@ -21,7 +21,7 @@
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static bool line_stands; /* a transient line is on the terminal; under `lock` */
 
-bool say_on_terminal(void)
+bool output_is_terminal(void)
 {
     return isatty(STDERR_FILENO) == 1;
 }
@@ -78,7 +78,7 @@ static void print_locked(FILE *stream, const char *format, va_list args)
 }
 
 /* An error of stderr itself cannot be told to anybody. */
-void say_error(const char *format, ...)
+void output_error(const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -91,16 +91,16 @@ void say_error(const char *format, ...)
     va_end(args);
 }
 
-void say_of_file(const char *what, const char *path, const char *why)
+void output_file_error(const char *what, const char *path, const char *why)
 {
     struct buf shown = BUF_INIT;
     for (; *path; path++)
         buf_add(&shown, (unsigned char)*path < ' ' ? "?" : path, 1);
-    say_error("%s %s: %s", what, buf_text(&shown), why);
+    output_error("%s %s: %s", what, buf_text(&shown), why);
     buf_free(&shown);
 }
 
-/* Buffered by stdio; say_flush() tells at the end whether all of it was written. */
+/* Buffered by stdio; output_flush() tells at the end whether all of it was written. */
 void say(const char *format, ...)
 {
     va_list args;
@@ -112,7 +112,7 @@ void say(const char *format, ...)
     va_end(args);
 }
 
-void say_bytes(const void *bytes, size_t len)
+void output_bytes(const void *bytes, size_t len)
 {
     (void)pthread_mutex_lock(&lock);
     wipe_locked();
@@ -120,9 +120,9 @@ void say_bytes(const void *bytes, size_t len)
     (void)pthread_mutex_unlock(&lock);
 }
 
-void say_transient(const char *line)
+void output_transient(const char *line)
 {
-    if (!say_on_terminal())
+    if (!output_is_terminal())
         return;
     (void)pthread_mutex_lock(&lock);
     wipe_locked();
@@ -133,7 +133,7 @@ void say_transient(const char *line)
 }
 
 /* Also on a terminal, for summaries that are to stay. */
-void say_note(const char *line)
+void output_note(const char *line)
 {
     (void)pthread_mutex_lock(&lock);
     wipe_locked();
@@ -143,11 +143,11 @@ void say_note(const char *line)
 }
 
 /* ferror() too: an earlier write may have failed where nobody asked. */
-bool say_flush(void)
+bool output_flush(void)
 {
     bool good = fflush(stdout) == 0 && !ferror(stdout);
     if (!good)
-        say_error("could not write the result to standard output: %s", strerror(errno));
+        output_error("could not write the result to standard output: %s", strerror(errno));
     return good;
 }
 
@@ -174,13 +174,13 @@ struct progress *progress_new(const char *label, const char *unit, uint64_t tota
     progress->figures = (struct progress_figures){.label = label, .unit = unit, .total = total};
     progress->figures.part = -1;
     progress->started_ms = progress->said_ms = loop_now_ms();
-    progress->every_ms = say_on_terminal() ? TERMINAL_EVERY_MS : PLAIN_EVERY_MS;
+    progress->every_ms = output_is_terminal() ? TERMINAL_EVERY_MS : PLAIN_EVERY_MS;
     return progress;
 }
 
 struct progress *progress_of_bytes(const char *label, uint64_t total)
 {
-    return say_on_terminal() ? progress_new(label, NULL, total) : NULL;
+    return output_is_terminal() ? progress_new(label, NULL, total) : NULL;
 }
 
 /* No other thread may use it any more. */
@@ -188,7 +188,7 @@ void progress_free(struct progress *progress)
 {
     if (!progress)
         return;
-    say_transient("");
+    output_transient("");
     (void)pthread_mutex_destroy(&progress->lock);
     free(progress);
 }
@@ -204,9 +204,9 @@ static void tell_locked(struct progress *progress)
     struct buf line = BUF_INIT;
     progress_text(&line, &progress->figures);
     if (progress->every_ms == TERMINAL_EVERY_MS)
-        say_transient(buf_text(&line));
+        output_transient(buf_text(&line));
     else
-        say_note(buf_text(&line));
+        output_note(buf_text(&line));
     buf_free(&line);
 }
 

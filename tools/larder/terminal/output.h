@@ -13,27 +13,27 @@
 #include "common/base/attr.h"
 
 /* "larder: …" and a newline, on standard error. */
-void say_error(const char *format, ...) PRINTF_LIKE(1, 2);
+void output_error(const char *format, ...) PRINTF_LIKE(1, 2);
 
 /* "larder: WHAT PATH: WHY", with a '?' for each control character of the path. */
-void say_of_file(const char *what, const char *path, const char *why);
+void output_file_error(const char *what, const char *path, const char *why);
 
 /* Text for standard output, as it is. */
 void say(const char *format, ...) PRINTF_LIKE(1, 2);
-void say_bytes(const void *bytes, size_t len);
+void output_bytes(const void *bytes, size_t len);
 
 /* A line that the next one replaces; only where standard error is a terminal. "" wipes it. */
-void say_transient(const char *line);
+void output_transient(const char *line);
 
 /* A line of progress where it is not. */
-void say_note(const char *line);
+void output_note(const char *line);
 
 /* True where standard error is a terminal. */
-bool say_on_terminal(void);
+bool output_is_terminal(void);
 
 /* Flushes standard output. False where something could not be written (said already): a result
  * that was cut short, by a full disk for one, must not look like success. */
-bool say_flush(void) MUST_CHECK;
+bool output_flush(void) MUST_CHECK;
 
 /* --- Progress of long work: done, total, rate, time left. On a terminal one line that is written
  * over a few times a second; elsewhere a plain line every few seconds. --- */

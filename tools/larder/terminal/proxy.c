@@ -59,7 +59,7 @@ bool proxy_setup(const char *option)
     const char *why = address_parse(&address, text, strlen(text),
                                     ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS | ADDRESS_STRICT_HOST);
     if (why || (why = check_scheme(address.scheme))) {
-        say_error(
+        output_error(
             "the URL in --proxy%s is not valid: %s. Use [SCHEME://][USER:PASSWORD@]HOST:PORT%s",
             option ? "" : " or LARDER_PROXY", why,
             strchr(text, '@') ? ", and percent-encode special characters in the password" : "");
@@ -87,7 +87,7 @@ bool proxy_sent_error(const struct http_fetcher *fetcher)
     int status = http_fetch_status(fetcher);
     if (!proxy_is_used() || (status != 401 && status != 403 && status < 500))
         return false;
-    const char *server = http_fetch_field(fetcher, "Server");
+    const char *server = http_fetch_header(fetcher, "Server");
     return !server || strncmp(server, "larder", strlen("larder")) != 0;
 }
 
