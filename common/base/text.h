@@ -5,6 +5,8 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
+#include <string.h>
 
 #include "common/base/attr.h"
 
@@ -18,6 +20,40 @@ static inline int hex_value(char c)
     if (c >= 'a' && c <= 'f')
         return c - 'a' + 10;
     return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+}
+
+/* Parses exactly `len` decimal digits. Unlike strtoull(), it accepts no sign and no white space.
+ * Returns false, and leaves *number unchanged, if `len` is 0, if a byte is not a digit, or if the
+ * number does not fit in 64 bits. */
+static inline MUST_CHECK bool decimal_parse_bytes(const char *text, size_t len, uint64_t *number)
+{
+    uint64_t value = 0;
+    for (size_t i = 0; i < len; i++) {
+        unsigned digit = (unsigned)(text[i] - '0');
+        if (digit > 9 || __builtin_mul_overflow(value, 10, &value) ||
+            __builtin_add_overflow(value, digit, &value))
+            return false;
+    }
+    if (len)
+        *number = value;
+    return len > 0;
+}
+
+/* Parses a string that consists only of decimal digits. `text` may be NULL, which is an error. */
+static inline MUST_CHECK bool decimal_parse(const char *text, uint64_t *number)
+{
+    return text && decimal_parse_bytes(text, strlen(text), number);
+}
+
+/* Parses the decimal digits at the start of the string *text. On success, advances *text past them.
+ */
+static inline MUST_CHECK bool decimal_next(const char **text, uint64_t *number)
+{
+    size_t len = strspn(*text, "0123456789");
+    if (!decimal_parse_bytes(*text, len, number))
+        return false;
+    *text += len;
+    return true;
 }
 
 /* Two lower-case digits a byte, and a NUL. */

@@ -20,6 +20,13 @@ enum {
     KEY_CAPACITY = 1152 /* of any key: the store's own have a client's in them */
 };
 
+/* Paths with this prefix are reserved for the admin routes, so clients cannot use them as keys. */
+#define KEY_ADMIN "/admin/"
+static inline bool key_is_admin(const char *bytes, size_t len)
+{
+    return len >= strlen(KEY_ADMIN) && memcmp(bytes, KEY_ADMIN, strlen(KEY_ADMIN)) == 0;
+}
+
 /* The store's own keys begin so: buckets and uploads. They are kept as all others are, and clients
  * neither see nor change them. */
 #define KEY_INTERNAL "/admin/s3/"
