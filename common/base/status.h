@@ -70,7 +70,10 @@
     X(ST_NOT_LEADER, 503, "this master does not take changes at the moment; try again")            \
     X(ST_OUTCOME_UNKNOWN, 503, "the change may have been made or not; look before trying again")   \
     X(ST_LAGGING, 503, "this master is not up to date; try again, or another, or with ?stale")     \
-    X(ST_SHARD, 503, "a shard is down, or keys are moving; try again, or see 'larder status'")     \
+    X(ST_SHARD_UNAVAILABLE, 503,                                                                   \
+      "a shard is down, or keys are moving; try again, or see 'larder status'")                    \
+    X(ST_WRONG_SHARD, 503, "the key belongs to another shard, or is moving to one; try again")     \
+    X(ST_NO_METADATA, 503, "the index has no metadata for the object; try again")                  \
     X(ST_BUSY, 503, "too many requests at once; try again later")                                  \
     X(ST_READ_ONLY, 503, "read-only after an error of its disk; writes are refused")               \
     X(ST_PEER_TIMEOUT, 504, "a volume did not answer in time")                                     \

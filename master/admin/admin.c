@@ -67,7 +67,7 @@ static void demanded(void *req, const struct shard_answers *all)
     if (!all)
         http_reply_status(req, ST_NO_MEMORY, NULL);
     else if (all->why[0])
-        http_reply_status(req, ST_SHARD, all->why);
+        http_reply_status(req, ST_SHARD_UNAVAILABLE, all->why);
     else
         http_reply(req, 204, NULL, 0);
 }

@@ -238,7 +238,7 @@ static void member_summed(void *arg, const struct shard_answers *all)
 {
     struct member *member = arg;
     if (!all || all->why[0]) {
-        member_finish(member, all ? ST_SHARD : ST_NO_MEMORY, "%s",
+        member_finish(member, all ? ST_SHARD_UNAVAILABLE : ST_NO_MEMORY, "%s",
                       all ? all->why : status_text(ST_NO_MEMORY));
         return;
     }
@@ -252,7 +252,7 @@ static void member_summed(void *arg, const struct shard_answers *all)
     }
     if (!all->agree || (member->with_work && shard_map_moves(all->map)))
         member_finish(
-            member, ST_SHARD,
+            member, ST_SHARD_UNAVAILABLE,
             "keys are moving between shards; try again when 'larder status' shows the end");
     else
         member_counted(member);
@@ -267,7 +267,7 @@ static void count_everywhere(struct member *member)
     buf_addf(&path, "/admin/volume-keys?own%s&volume=", member->with_work ? "&work" : "");
     key_encode(&path, member->name, strlen(member->name));
     if (unaware)
-        member_finish(member, ST_SHARD, "all shards must know of the draining, and %s",
+        member_finish(member, ST_SHARD_UNAVAILABLE, "all shards must know of the draining, and %s",
                       shards_why(shards, unaware, why));
     else if (buf_ok(&path))
         shards_broadcast(member->worker, "GET", buf_text(&path), COUNT_MS, member_summed, member);
@@ -286,7 +286,8 @@ static void member_count(struct member *member)
     if (is_for_all_shards(member))
         count_everywhere(member);
     else if (sharded && index_restored(master->index))
-        member_finish(member, ST_SHARD, "its index is out of date: run 'larder verify --repair'");
+        member_finish(member, ST_SHARD_UNAVAILABLE,
+                      "its index is out of date: run 'larder verify --repair'");
     else if (sharded && member->with_work && !master_may_write(master))
         member_finish(member, ST_NOT_LEADER, NULL);
     else if (member->with_work)

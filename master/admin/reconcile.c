@@ -291,7 +291,8 @@ void reconcile_start(struct worker *worker, struct http_request *req)
 
 static void reconcile_seeks(void *reconcile, enum status st)
 {
-    reconcile_finish(reconcile, st, st == ST_SHARD ? "this master is no shard of the store" : NULL);
+    reconcile_finish(reconcile, st,
+                     st == ST_SHARD_UNAVAILABLE ? "this master is no shard of the store" : NULL);
 }
 
 static void reconcile_committed(void *arg, enum status st)

@@ -87,7 +87,7 @@ static void describe(const struct replica *replica)
 static void located(void *arg, enum status st, unsigned shard)
 {
     struct replica *replica = arg;
-    if (st && st != ST_SHARD)
+    if (st && st != ST_SHARD_UNAVAILABLE)
         http_reply_status(replica->req, st, NULL);
     else if (st || shard)
         route_to_shard(replica->worker, replica->req, shard);

@@ -64,7 +64,7 @@ static void copy_object_stored(void *arg, enum status st, const char *why, const
     if (!st) {
         http_reply_header(copy->req, "Content-Md5", md5);
         http_reply(copy->req, 201, NULL, 0);
-    } else if (st != ST_SHARD || !route_if_gone(copy->worker, copy->req, &copy->key)) {
+    } else if (st != ST_WRONG_SHARD || !route_if_gone(copy->worker, copy->req, &copy->key)) {
         bool corrupt = st == ST_DIGEST && !strcmp(copy->put.md5, copy->original.rec.md5);
         http_reply_status(copy->req, corrupt ? ST_CORRUPT : st, why);
     }

@@ -58,7 +58,7 @@ static enum status send_order(struct ordering *ordering)
 
 static void tried_here(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
-    if (st != ST_SHARD)
+    if (st != ST_WRONG_SHARD)
         order_end(arg, st, why);
     else if (send_order(arg))
         order_end(arg, ST_NO_MEMORY, NULL);
@@ -101,7 +101,8 @@ struct visit {
 static void visit_end(void *arg, enum status st, const char *text, const char *md5 UNUSED)
 {
     struct visit *visit = arg;
-    if (st != ST_SHARD || !route_if_gone(visit->worker, visit->req, &visit->value.key))
+    bool may_have_moved = st == ST_WRONG_SHARD || st == ST_SHARD_UNAVAILABLE;
+    if (!may_have_moved || !route_if_gone(visit->worker, visit->req, &visit->value.key))
         shard_client_reply(visit->req, st, text);
     stored_free(&visit->value);
     buf_free(&visit->text);
@@ -116,7 +117,7 @@ static void found(void *arg, enum status st)
     const struct key *key = &visit->value.key;
     if (st == ST_NOT_FOUND && !visit->worker->master->vouched &&
         !strncmp(key->bytes, KEY_UPLOADS, strlen(KEY_UPLOADS)))
-        st = ST_SHARD;
+        st = ST_SHARD_UNAVAILABLE;
     if (!st)
         st = stored_encode(&visit->value, &visit->text);
     visit_end(visit, st, st ? NULL : visit->text.data, NULL);

@@ -125,7 +125,7 @@ static void edit_look(void *arg)
 static void edit_elsewhere(struct edit *edit)
 {
     if (shards_other(edit->worker->master->shards, &edit->key) || !waits(edit, SHARDS_WAIT_MS))
-        edit_end(edit, ST_SHARD, status_text(ST_SHARD));
+        edit_end(edit, ST_WRONG_SHARD, status_text(ST_WRONG_SHARD));
 }
 
 static void edit_lock(struct edit *edit)
@@ -332,7 +332,7 @@ void edit_end(struct edit *edit, enum status st, const char *why)
         why = health_explain(master, st, text);
     if (edit->order.done)
         edit->order.done(edit->order.arg, st, why, edit->rec.md5);
-    else if (st == ST_SHARD)
+    else if (st == ST_WRONG_SHARD)
         route_to_shard(edit->worker, edit->req, shards_other(master->shards, &edit->key));
     else if (st)
         http_reply_status(edit->req, st, why);

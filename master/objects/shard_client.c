@@ -43,7 +43,10 @@ static const char *wire_name(enum status st)
         [ST_HEADER_UNSIGNED] = "ST_FIELD_UNSIGNED",
         [ST_METADATA_TOO_LARGE] = "ST_FIELDS_TOO_LARGE",
         [ST_NOT_LEADER] = "ST_NOT_WRITER",
-        [ST_OUTCOME_UNKNOWN] = "ST_UNKNOWN"};
+        [ST_OUTCOME_UNKNOWN] = "ST_UNKNOWN",
+        [ST_NO_METADATA] = "ST_UNKNOWN",
+        [ST_SHARD_UNAVAILABLE] = "ST_SHARD",
+        [ST_WRONG_SHARD] = "ST_SHARD"};
     return old_names[st] ? old_names[st] : results[st];
 }
 
@@ -61,7 +64,7 @@ static void finish(struct question *question, enum status st, const char *text)
     if (!text && st == ST_LAGGING)
         text = shards_why_untrusted(question->worker->master->shards, why);
     if (!text)
-        text = st == ST_SHARD && !question->hops
+        text = st == ST_SHARD_UNAVAILABLE && !question->hops
                    ? shards_why(question->worker->master->shards, question->shard, why)
                    : status_text(st);
     question->done(question->arg, st, text);
@@ -83,7 +86,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
         }
     question->spec.url = heard ? http_call_header(call, "Location") : NULL;
     if (!question->spec.url || ++question->hops == SHARD_RPC_HOPS)
-        finish(question, ST_SHARD, NULL);
+        finish(question, ST_SHARD_UNAVAILABLE, NULL);
     else if (!http_call_start(question->worker->client, &question->spec))
         finish(question, ST_NO_MEMORY, NULL);
 }

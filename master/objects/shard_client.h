@@ -13,7 +13,8 @@ struct worker;
 
 enum { SHARD_RPC_HOPS = 8 }; /* masters that a request may come to while its key moves */
 
-/* `st` is the shard's, or ST_SHARD where none has answered. `text`: the answer, or why not. */
+/* `st` is the shard's, or ST_SHARD_UNAVAILABLE where none has answered. `text`: the answer, or why
+ * not. */
 typedef void shard_client_done(void *arg, enum status st, const char *text);
 
 /* `lines`: "Name: value\n" for each field; they and the key are copied. Never calls `done` before

@@ -45,7 +45,7 @@ void stored_free(struct stored *value)
 /* What was not found may have left while it was looked for. */
 static enum status unless_gone(const struct master *master, const struct key *key, enum status st)
 {
-    return !st || shards_is_here(master->shards, key) ? st : ST_SHARD;
+    return !st || shards_is_here(master->shards, key) ? st : ST_WRONG_SHARD;
 }
 
 enum status stored_exists(struct worker *worker, const struct key *key)
@@ -53,7 +53,7 @@ enum status stored_exists(struct worker *worker, const struct key *key)
     struct record_view view;
     struct record_cache_ticket ticket;
     if (!shards_is_here(worker->master->shards, key))
-        return ST_SHARD;
+        return ST_WRONG_SHARD;
     enum status st = index_look(worker->master->index, key, &worker->texts[0], &view, &ticket);
     return unless_gone(worker->master, key, st || view.state == KEY_LIVE ? st : ST_NOT_FOUND);
 }
@@ -62,12 +62,12 @@ enum status stored_read(const struct master *master, struct stored *value)
 {
     stored_free(value);
     if (!shards_is_here(master->shards, &value->key))
-        return ST_SHARD;
+        return ST_WRONG_SHARD;
     enum status st = index_get(master->index, &value->key, &value->rec);
     if (st || value->rec.state != KEY_LIVE)
         return unless_gone(master, &value->key, st ? st : ST_NOT_FOUND);
     st = index_get_meta(master->index, &value->key, &value->rec, &value->text, &value->meta);
-    return unless_gone(master, &value->key, st == ST_NOT_FOUND ? ST_OUTCOME_UNKNOWN : st);
+    return unless_gone(master, &value->key, st == ST_NOT_FOUND ? ST_NO_METADATA : st);
 }
 
 bool stored_may_be_outdated(const struct master *master, const struct stored *value)
@@ -256,10 +256,10 @@ static void ask_next(struct search *search)
     if (place && stored_call(search->worker, search->value, place, &spec))
         return;
     enum status st = stored_read(search->worker->master, search->value); /* it may be gone */
-    if (st == ST_SHARD)
+    if (st == ST_WRONG_SHARD)
         ask_shard(search, &search->value->key);
     else
-        finish(search, st == ST_OUTCOME_UNKNOWN ? ST_UNAVAILABLE : st);
+        finish(search, st == ST_NO_METADATA ? ST_UNAVAILABLE : st);
 }
 
 static void confirmed(void *arg, enum status st, uint64_t replicas UNUSED)
@@ -277,9 +277,9 @@ static void find(struct worker *worker, const struct key *key, struct stored *va
     enum status st = value ? stored_read(worker->master, value) : stored_exists(worker, key);
     if (st == ST_NOT_FOUND)
         st = shards_miss(worker->master->shards);
-    bool lacks_meta = value && st == ST_OUTCOME_UNKNOWN;
+    bool lacks_meta = value && st == ST_NO_METADATA;
     bool doubtful = (!st || lacks_meta) && index_restored(worker->master->index);
-    bool asks = st == ST_SHARD || lacks_meta || doubtful;
+    bool asks = st == ST_WRONG_SHARD || lacks_meta || doubtful;
     struct search *search = asks ? malloc(sizeof *search) : NULL;
     if (!search) {
         found(arg, asks ? ST_NO_MEMORY : st);
@@ -287,7 +287,7 @@ static void find(struct worker *worker, const struct key *key, struct stored *va
     }
     *search = (struct search){
         .worker = worker, .value = value, .lacks_meta = lacks_meta, .found = found, .arg = arg};
-    if (st == ST_SHARD)
+    if (st == ST_WRONG_SHARD)
         ask_shard(search, key);
     else if (doubtful)
         confirm_start(worker, key, confirmed, search);

@@ -28,14 +28,14 @@ struct stored {
     struct buf text; /* that `meta` points into */
 };
 
-/* ST_OK, ST_NOT_FOUND, or why the index cannot tell. ST_SHARD: the key is another shard's. */
+/* ST_OK, ST_NOT_FOUND, or why the index cannot tell. ST_WRONG_SHARD: the key is another shard's. */
 enum status stored_exists(struct worker *worker, const struct key *key) MUST_CHECK;
-/* Fills it from the index; any thread. The same errors; ST_OUTCOME_UNKNOWN: only the record is
+/* Fills it from the index; any thread. The same errors; ST_NO_METADATA: only the record is
  * there. */
 enum status stored_read(const struct master *master, struct stored *value) MUST_CHECK;
 
-/* The same two for a key of any shard; ST_SHARD: that does not answer. They call `found` once, for
- * a key of this shard as a rule before they return. */
+/* The same two for a key of any shard; ST_SHARD_UNAVAILABLE: that does not answer. They call
+ * `found` once, for a key of this shard as a rule before they return. */
 void stored_check(struct worker *worker, const struct key *key,
                   void (*found)(void *arg, enum status st), void *arg);
 /* Asks the volumes for what the index lacks: ST_UNAVAILABLE where none tells. */

@@ -127,7 +127,7 @@ static void flag_turned(void *arg)
     bool gone = !flag->locked && shards_other(master->shards, &flag->key);
     if (!flag->locked && !gone && try_again(flag))
         return;
-    enum status st = gone ? ST_SHARD : ST_BUSY;
+    enum status st = gone ? ST_WRONG_SHARD : ST_BUSY;
     if (flag->locked)
         st = index_get_all(master->index, &flag->key, &flag->rec);
     char fingerprint[MD5_HEX + 1] = "";

@@ -112,7 +112,7 @@ static void flagged(void *arg, enum status st)
         sweep->locked = mark;
         sweep->locked_count++;
     } else {
-        drop_mark(mark, st && st != ST_SHARD); /* who has taken the key sweeps, too */
+        drop_mark(mark, st && st != ST_WRONG_SHARD); /* who has taken the key sweeps, too */
     }
     if (!sweep->retrying)
         key_walk_done(&sweep->walk);

@@ -140,14 +140,14 @@ void s3_find_bucket(struct s3 *s3, const struct key *of, bool marks,
     names_bucket(&mark, of);
     enum status st = stored_exists(s3->worker, &mark);
     /* CreateBucket must make sure of the mark. */
-    if (st == ST_SHARD && (!marks || of->len > s3->bucket_len) && has_witness(s3->worker, of))
+    if (st == ST_WRONG_SHARD && (!marks || of->len > s3->bucket_len) && has_witness(s3->worker, of))
         st = ST_OK;
-    if (st != ST_NOT_FOUND && st != ST_SHARD) {
+    if (st != ST_NOT_FOUND && st != ST_WRONG_SHARD) {
         found(s3, st);
         return;
     }
     struct search *search = search_new(s3, of, marks, found);
-    if (search && st == ST_SHARD)
+    if (search && st == ST_WRONG_SHARD)
         stored_check(s3->worker, &mark, mark_sought, search);
     else if (search)
         mark_sought(search, st);

@@ -180,10 +180,10 @@ static bool was_completed(struct complete *complete)
     bool same = joined && !strncmp(joined, complete->joined, strlen(complete->joined));
     if (same)
         answer_again(complete, &value.meta);
-    else if (st == ST_SHARD)
+    else if (st == ST_WRONG_SHARD)
         s3_follow(s3, &s3->key);
     stored_free(&value);
-    return same || st == ST_SHARD;
+    return same || st == ST_WRONG_SHARD;
 }
 
 static void refuse(struct complete *complete, enum s3_error error, const char *why)
@@ -209,7 +209,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5 U
     struct complete *complete = arg;
     if (!st)
         s3_edit(complete->s3, &complete->upload.key, NULL, closed, complete);
-    else if (st == ST_SHARD)
+    else if (st == ST_WRONG_SHARD)
         s3_follow(complete->s3, &complete->s3->key);
     else if (complete->failure)
         refuse_unreadable(complete, complete->next - 1);
@@ -229,7 +229,7 @@ static enum status read_part(struct complete *complete, size_t i)
     enum status st = *record ? record_decode(&complete->part.rec, record, strlen(record), NULL, 0)
                              : stored_read(complete->s3->worker->master, &complete->part);
     complete->part.meta.size = part->size;
-    if (st && st != ST_OUTCOME_UNKNOWN)
+    if (st && st != ST_NO_METADATA)
         return st == ST_NOT_FOUND ? ST_CONFLICT : st;
     return strcmp(complete->part.rec.md5, part->md5) ? ST_CONFLICT : ST_OK;
 }

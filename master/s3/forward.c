@@ -208,9 +208,9 @@ static void begin(struct forward *forward, unsigned shard)
     char text[HEALTH_TEXT], why[SHARDS_WHY];
     forward->shard = shard;
     if (s3->hops >= SHARD_RPC_HOPS) {
-        s3_fail(s3, ST_SHARD, NULL);
+        s3_fail(s3, ST_SHARD_UNAVAILABLE, NULL);
     } else if (shard && !shards_address(master->shards, shard, forward->writer)) {
-        s3_fail(s3, ST_SHARD, shards_why(master->shards, shard, why));
+        s3_fail(s3, ST_SHARD_UNAVAILABLE, shards_why(master->shards, shard, why));
     } else if (!shard && ((s3->unwrapped && !s3->hops) ||
                           !cluster_leader(master->cluster, forward->writer))) {
         s3_fail(s3, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
@@ -238,7 +238,7 @@ static void located(void *arg, enum status st, unsigned shard)
     if (!shard)
         shard = shards_self(forward->s3->worker->master->shards);
     if (st || !shard)
-        s3_fail(forward->s3, st ? st : ST_SHARD, NULL);
+        s3_fail(forward->s3, st ? st : ST_SHARD_UNAVAILABLE, NULL);
     else
         begin(forward, shard);
 }
@@ -248,7 +248,7 @@ void s3_follow(struct s3 *s3, const struct key *key)
     const struct key sought = *key; /* it may be a part of the state */
     bool was_read = s3->payload && payload_is_begun(s3->payload);
     if (was_read && (int64_t)s3->document.len != http_request_body_length(s3->req)) {
-        s3_fail(s3, ST_SHARD, "the key has moved to another shard meanwhile; try again");
+        s3_fail(s3, ST_WRONG_SHARD, "the key has moved to another shard meanwhile; try again");
         return;
     }
     struct forward *forward = s3_state(s3, sizeof *forward, forward_clear);

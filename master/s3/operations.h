@@ -42,8 +42,8 @@ void s3_put_object(struct s3 *s3);
 void s3_create_upload(struct s3 *s3);
 void s3_upload_part(struct s3 *s3);
 /* Stores `put`, or deletes the key where that is NULL; a client's key under the request's
- * conditions and --overwrite. Calls `done` once; with an error perhaps before it returns. ST_SHARD,
- * where `put` has a source: see s3_follow(). */
+ * conditions and --overwrite. Calls `done` once; with an error perhaps before it returns.
+ * ST_WRONG_SHARD, where `put` has a source: see s3_follow(). */
 void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, edit_done *done,
              void *arg);
 /* s3_fail() for that: an If-Match where there is no value is a missing key. */

@@ -117,7 +117,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5)
     struct writing *writing = arg;
     struct s3 *s3 = writing->s3;
     struct key upload;
-    if (st == ST_SHARD && writing->kind != UPLOAD) {
+    if (st == ST_WRONG_SHARD && writing->kind != UPLOAD) {
         s3_follow(s3, &writing->key);
     } else if (writing->kind == PART && !st) {
         (void)snprintf(writing->md5, sizeof writing->md5, "%s", md5);

@@ -104,10 +104,11 @@ static enum status begin_move(struct posted *posted, struct shard_map *map, unsi
     struct shards *shards = posted->shards;
     char why[SHARDS_WHY];
     if (shard_map_moves(map) || shard_map_first(map) != map->self)
-        return refuse(posted, ST_SHARD, "keys are moving, and shards come and go one at a time");
+        return refuse(posted, ST_SHARD_UNAVAILABLE,
+                      "keys are moving, and shards come and go one at a time");
     unsigned awaited = shards_awaited(shards);
     if (awaited || (awaited = shards_unaware(shards, true)))
-        return refuse(posted, ST_SHARD, "all shards must be up for that, and %s",
+        return refuse(posted, ST_SHARD_UNAVAILABLE, "all shards must be up for that, and %s",
                       shards_why(shards, awaited, why));
     next_list(shards, map, joins, leaves);
     return ST_OK;
@@ -168,7 +169,7 @@ static void called_back(void *arg, struct http_call *call, enum status st)
     }
     if (!st && http_call_status(call) == 200)
         body = "another server answers there";
-    decided(posted, refuse(posted, ST_SHARD,
+    decided(posted, refuse(posted, ST_SHARD_UNAVAILABLE,
                            "the store does not reach the new master at %s (%.*s): are --listen and "
                            "--advertise right?",
                            report->address, (int)strcspn(body, "\r\n"), body));
@@ -325,7 +326,7 @@ static enum status decide_seeking(void *arg UNUSED, struct shard_map *map,
     struct shard *self = shard_map_find(map, map->self);
     uint64_t now = loop_wall_ms();
     if (!self || !map->number)
-        return ST_SHARD;
+        return ST_SHARD_UNAVAILABLE;
     if (map->standing == SHARD_STALE) {
         map->standing = SHARD_SEEKING;
         self->life = now > self->life ? now : self->life + 1;

@@ -100,7 +100,7 @@ static void miss_shard(struct scan *scan, unsigned shard)
     if (number > scan->number)
         await_list(scan, number);
     else
-        finish(scan, ST_SHARD, shards_why(scan->shards, shard, scan->why));
+        finish(scan, ST_SHARD_UNAVAILABLE, shards_why(scan->shards, shard, scan->why));
 }
 
 static void begin_round(struct scan *scan)
@@ -126,7 +126,8 @@ static void begin_round(struct scan *scan)
     else if (loop_now_ms() < scan->later_ms)
         loop_timer_set(scan->timer, LIST_LOOK_MS);
     else
-        finish(scan, ST_SHARD, scan->number ? NULL : shards_why(scan->shards, 0, scan->why));
+        finish(scan, ST_SHARD_UNAVAILABLE,
+               scan->number ? NULL : shards_why(scan->shards, 0, scan->why));
 }
 
 /* --- merging --- */
@@ -134,7 +135,7 @@ static void begin_round(struct scan *scan)
 static void next_row(struct answer *answer)
 {
     if (!entry_next_op(&answer->rest, buf_text(&answer->body) + answer->body.len, &answer->row))
-        answer->scan->st = ST_SHARD;
+        answer->scan->st = ST_SHARD_UNAVAILABLE;
 }
 
 /* An empty key is behind all others. */
@@ -225,7 +226,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
                 snprintf(scan->why, SHARDS_WHY, "shard %u (%s): ", answer->shard, answer->address);
         (void)snprintf(scan->why + len, SHARDS_WHY - (size_t)len, "%.*s",
                        (int)strcspn(body, "\r\n"), body);
-        finish(scan, ST_SHARD, scan->why);
+        finish(scan, ST_SHARD_UNAVAILABLE, scan->why);
     } else {
         answer->rest = body;
         next_row(answer);
@@ -266,7 +267,7 @@ static void ask(struct scan *scan, bool second)
     }
     buf_free(&url);
     loop_timer_set(scan->timer, LOOK_MS);
-    if (st == ST_SHARD)
+    if (st == ST_SHARD_UNAVAILABLE)
         miss_shard(scan, shard);
     else if (st)
         finish(scan, st, NULL);

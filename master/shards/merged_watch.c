@@ -319,7 +319,7 @@ static enum status feed_ask(struct feed *feed, uint64_t since)
     if (!feed->away_ms)
         feed->away_ms = loop_now_ms();
     if (!known || loop_now_ms() - feed->away_ms > AWAY_MS)
-        return known ? ST_SHARD : ST_GONE;
+        return known ? ST_SHARD_UNAVAILABLE : ST_GONE;
     buf_clear(&feed->rows);
     feed->used = 0;
     buf_addf(&url, "%s&since=%" PRIu64, buf_text(&feed->follow->path), since);
@@ -333,7 +333,7 @@ static enum status feed_ask(struct feed *feed, uint64_t since)
     if (buf_ok(&url) && buf_ok(&feed->follow->path))
         feed->call = shards_call(worker, feed->shard, &spec, &st);
     buf_free(&url);
-    return st == ST_SHARD ? ST_OK : st;
+    return st == ST_SHARD_UNAVAILABLE ? ST_OK : st;
 }
 
 static void tend_feeds(void *arg)

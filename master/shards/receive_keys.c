@@ -78,7 +78,7 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     else if (strcmp(giver->taken, take->begin) != 0 && !planted("take-twice"))
         take->why = "the batch is not the next one";
     if (take->why)
-        return ST_SHARD;
+        return ST_SHARD_UNAVAILABLE;
     buf_add(&change->ops, buf_text(&take->ops), take->ops.len);
     struct key mark;
     mark.len =

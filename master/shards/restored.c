@@ -83,7 +83,7 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
 {
     const struct purge *purge = arg;
     if (!purge->at.life || placed_incarnation(map) != purge->at.life)
-        return ST_SHARD;
+        return ST_SHARD_UNAVAILABLE;
     buf_add(&change->ops, buf_text(&purge->ops), purge->ops.len);
     return buf_ok(&purge->ops) ? purge->st : ST_NO_MEMORY;
 }

@@ -8,7 +8,8 @@
 bool shards_is_placed(struct shards *shards, const struct key *key) MUST_CHECK;
 
 /* Drops a batch of the entries whose keys it does not hold; their files are left alone. `done` is
- * called once. ST_OK: none is left. ST_BUSY: call it again. ST_SHARD: it is not placed. */
+ * called once. ST_OK: none is left. ST_BUSY: call it again. ST_SHARD_UNAVAILABLE: it is not placed.
+ */
 void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);
 
 #endif

@@ -32,7 +32,8 @@ void route_to_shard(struct worker *worker, struct http_request *req, unsigned sh
     if (shards_address(worker->master->shards, shard, address))
         route_to_master(worker, req, address);
     else
-        http_reply_status(req, ST_SHARD, shards_why(worker->master->shards, shard, why));
+        http_reply_status(req, ST_SHARD_UNAVAILABLE,
+                          shards_why(worker->master->shards, shard, why));
 }
 
 bool route_to_first(struct worker *worker, struct http_request *req)

@@ -336,7 +336,7 @@ static void part_answered(void *arg, struct http_call *call, enum status st)
     part->call = NULL;
     if (!taken)
         warn(part->giver, part->taker, st ? "it does not answer" : http_call_body(call, &len));
-    count_answer(part->giver, taken ? ST_OK : ST_SHARD);
+    count_answer(part->giver, taken ? ST_OK : ST_SHARD_UNAVAILABLE);
 }
 
 static enum status send_part(struct key_sender *giver, struct part *part, const struct shard *taker)
@@ -398,7 +398,7 @@ static enum status decide_sent(void *arg, struct shard_map *map, struct index_ch
         return ST_IO;
     for (size_t i = 0; i < map->count; i++)
         if (map->shards[i].life != giver->map->shards[i].life)
-            return ST_SHARD;
+            return ST_SHARD_UNAVAILABLE;
     memcpy(map->sent, giver->end, SHARD_POSITION);
     return ST_OK;
 }

@@ -12,7 +12,7 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
     char address[SHARD_ADDRESS];
     struct buf url = BUF_INIT;
     struct http_call_spec whole = *spec;
-    *st = ST_SHARD;
+    *st = ST_SHARD_UNAVAILABLE;
     if (!shards_address(worker->master->shards, shard, address))
         return NULL;
     buf_addf(&url, "%s%s%s", url_scheme(), address, spec->url);

@@ -81,7 +81,8 @@ void shards_release(struct shards *shards);
 /* Where its master is, of several the one that writes. False: it does not answer there. */
 bool shards_address(struct shards *shards, unsigned shard, char address[SHARD_ADDRESS]) MUST_CHECK;
 
-/* What a client is told of ST_SHARD, in `text`: why that shard, or with 0 this one, does not serve.
+/* What a client is told of ST_SHARD_UNAVAILABLE, in `text`: why that shard, or with 0 this one,
+ * does not serve.
  */
 enum { SHARDS_WHY = 512 };
 const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY]);
@@ -93,7 +94,8 @@ const char *shards_why_untrusted(struct shards *shards, char text[SHARDS_WHY]);
 
 enum { SHARDS_WAIT_MS = 2000 };
 
-/* `shard`: the one to ask, which may know better; 0: this one. ST_SHARD, ST_NO_MEMORY. */
+/* `shard`: the one to ask, which may know better; 0: this one. ST_SHARD_UNAVAILABLE, ST_NO_MEMORY.
+ */
 typedef void shards_located(void *arg, enum status st, unsigned shard);
 
 /* Calls `located` once, as a rule before it returns. The key is copied. */
@@ -115,7 +117,8 @@ void shards_submit_list(struct worker *worker, struct pool_job *job, shards_refu
 
 /* --- requests to a shard, also to this one (call.c) --- */
 
-/* `spec->url` is a path with its query. Returns NULL with *st set: ST_SHARD where it is down. */
+/* `spec->url` is a path with its query. Returns NULL with *st set: ST_SHARD_UNAVAILABLE where it is
+ * down. */
 struct http_call *shards_call(struct worker *worker, unsigned shard,
                               const struct http_call_spec *spec, enum status *st) MUST_CHECK;
 

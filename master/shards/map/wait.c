@@ -47,7 +47,7 @@ static bool wait_look(const struct wait *wait)
     bool may_pass = doubt == DOUBT_ASKING || wait->worker->master->cluster;
     if (doubt >= DOUBT_ASKING)
         return wait->look(wait, late || !may_pass ? ST_LAGGING : ST_OK);
-    return wait->look(wait, in_vain ? ST_SHARD : ST_OK);
+    return wait->look(wait, in_vain ? ST_SHARD_UNAVAILABLE : ST_OK);
 }
 
 static void wait_due(void *arg)

@@ -358,7 +358,8 @@ static bool turn_to_other(struct client *client, unsigned long home)
     return true;
 }
 
-/* ST_SHARD: nothing was done, as the way has led in circles or to one that does not answer. */
+/* ST_SHARD_UNAVAILABLE: nothing was done, as the way has led in circles or to one that does not
+ * answer. */
 static enum status follow_shards(struct client *client, const struct http_call_spec *spec,
                                  const char *path)
 {
@@ -366,9 +367,9 @@ static enum status follow_shards(struct client *client, const struct http_call_s
     for (int hop = 0; hop < HOPS && turn_to_other(client, home); hop++) {
         enum status st = send_once(client, *spec, path);
         if (st || client_status(client) != 307)
-            return st == ST_UNAVAILABLE ? ST_SHARD : st;
+            return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
     }
-    return ST_SHARD;
+    return ST_SHARD_UNAVAILABLE;
 }
 
 static bool is_repeatable(const struct http_call_spec *spec)
@@ -397,7 +398,7 @@ static enum status send_following(struct client *client, const struct http_call_
             redirected = true;
         } else {
             st = follow_shards(client, spec, path);
-            if (st != ST_SHARD || loop_now_ms() > until)
+            if (st != ST_SHARD_UNAVAILABLE || loop_now_ms() > until)
                 break;
             interrupt_sleep(ELECTION_PAUSE_MS); /* the shards miss one of them within seconds */
             st = interrupt_seen() ? ST_CLOSED : ST_OK;
@@ -418,7 +419,7 @@ enum status client_send(struct client *client, const struct http_call_spec *spec
     if (st || client_status(client) != 405)
         return st;
     st = send_once(client, *spec, path);
-    return st == ST_UNAVAILABLE ? ST_SHARD : st;
+    return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
 }
 
 bool client_again(const struct client *client, enum status st, unsigned *tries)
@@ -623,11 +624,11 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         buf_addf(out, ": %s did not answer in time", master);
     } else if (st == ST_PEER) {
         buf_addf(out, ": the connection to %s broke off; try again", master);
-    } else if (st == ST_SHARD &&
+    } else if (st == ST_SHARD_UNAVAILABLE &&
                (proxy_is_at_fault(client->other_why) || failure_is_rejection(client->other_why))) {
         buf_addf(out, ": the store points to its master at %s: %s%s", master, client->other_why,
                  proxy_advice(client->other_why));
-    } else if (st == ST_SHARD) {
+    } else if (st == ST_SHARD_UNAVAILABLE) {
         buf_addf(out,
                  ": the store points to its master at %s, which does not serve this machine; see "
                  "'larder status', and that master's --advertise%s",

@@ -41,7 +41,8 @@ enum status client_post(struct client *client, const char *path, const char *tex
 void client_post_with(struct client *client, const char *field);
 /* As client_request; all but the URL is in the spec. A 307, by which one of several masters points
  * to the one that writes or to another shard, is followed. A body that is read in pieces is sent
- * once, to the key's shard: client_find_leader() first. ST_SHARD: that cannot be reached. */
+ * once, to the key's shard: client_find_leader() first. ST_SHARD_UNAVAILABLE: that cannot be
+ * reached. */
 enum status client_send(struct client *client, const struct http_call_spec *spec,
                         const char *path) MUST_CHECK;
 

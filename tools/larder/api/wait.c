@@ -140,9 +140,9 @@ static enum status wait_for_shards(struct client *client, struct json **status)
         bool late = loop_now_ms() - began > AWAY_MS || has_restored_shard(*status);
         if (first || late)
             output_error("%s: %s", late ? "cannot go on" : "waiting",
-                         why ? why : status_text(ST_SHARD));
+                         why ? why : status_text(ST_SHARD_UNAVAILABLE));
         if (late)
-            return ST_SHARD;
+            return ST_SHARD_UNAVAILABLE;
         json_free(*status);
         interrupt_sleep(AWAY_PAUSE_MS);
         st = watch_fetch(client, "/admin/status", status);

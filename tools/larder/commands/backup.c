@@ -292,7 +292,7 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
     output_error("could not back up: the index of shard %u is out of date; run 'larder verify "
                  "--repair' first",
                  report->map->self);
-    return ST_SHARD;
+    return ST_SHARD_UNAVAILABLE;
 }
 
 /* Givers before takers, so that a key that moves meanwhile is in one of them: who leaves comes
@@ -317,7 +317,7 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
     if (st || backup->topology.map->number <= settled)
         return st;
     output_error("could not back up: a shard has begun to join or leave meanwhile; run it again");
-    return ST_SHARD;
+    return ST_SHARD_UNAVAILABLE;
 }
 
 /* The checkpoint of a wrong, empty index must not replace a good backup. */

@@ -98,7 +98,7 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
             "no shard of a store answers at %s. --join takes a master that runs; where there "
             "is none, or the store has no shards, give --volumes instead",
             rebuild->join);
-        return ST_SHARD;
+        return ST_SHARD_UNAVAILABLE;
     }
     bool is_address = said && !placement_volume_name(said, strlen(said), address);
     for (size_t i = 0; i < topology->map->count; i++) {

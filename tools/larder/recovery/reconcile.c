@@ -221,7 +221,7 @@ static enum status wait_for_places(struct reunion *reunion)
                 "shard %u does not learn which keys it has: it must reach all other shards; "
                 "see its log",
                 unplaced);
-            return ST_SHARD;
+            return ST_SHARD_UNAVAILABLE;
         }
         interrupt_sleep(REST_MS);
     }

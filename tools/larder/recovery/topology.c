@@ -156,7 +156,7 @@ enum status topology_ask_all(struct topology *topology, struct client *client, c
             "could not %s, which takes all shards: %s. Start its master; if its index is lost, "
             "'larder restore' or 'larder rebuild --join URL' makes one%s",
             doing, topology->why, proxy_advice(topology->why));
-    return ST_SHARD;
+    return ST_SHARD_UNAVAILABLE;
 }
 
 /* Shards that all have an old list would share out the keys of one that came later. A step that
@@ -260,7 +260,7 @@ enum status topology_place(struct topology *topology)
                 "shard %u has not taken note of the new index%s%s; see 'larder status', and "
                 "begin again",
                 awaited, topology->why[0] ? ": " : "", topology->why);
-            st = ST_SHARD;
+            st = ST_SHARD_UNAVAILABLE;
         }
         interrupt_sleep(AGAIN_MS);
     }

@@ -22,7 +22,8 @@ struct topology {
 /* Asks the client's master, then all shards. Says why where it fails; silent shards are no failure.
  */
 enum status topology_ask(struct topology *topology, struct client *client) MUST_CHECK;
-/* The same until all have answered, for some seconds: else ST_SHARD. `doing` is for the message. */
+/* The same until all have answered, for some seconds: else ST_SHARD_UNAVAILABLE. `doing` is for the
+ * message. */
 enum status topology_ask_all(struct topology *topology, struct client *client,
                              const char *doing) MUST_CHECK;
 void topology_free(struct topology *topology);
