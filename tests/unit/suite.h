@@ -4,6 +4,17 @@
 
 #include <check.h>
 
+/* check records the location of every assertion that passes, which costs a system call. A property
+ * test passes millions of them, so only every 256th is recorded after the first 256. In such a
+ * test, the location that check prints for a crash or a timeout is therefore approximate. */
+static inline void suite_mark_point(const char *file, int line)
+{
+    static _Thread_local unsigned passed;
+    if (++passed < 256 || passed % 256 == 0)
+        _mark_point(file, line);
+}
+#define _mark_point suite_mark_point
+
 /* A case's tests, ended by NULL. */
 static inline TCase *suite_case(Suite *suite, const char *name, const TTest *const *tests)
 {
