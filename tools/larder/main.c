@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,40 +14,37 @@
 /* A row of the help, and what is called. */
 struct command {
     const char *name;
-    const char *title; /* argv[0] of the command: what its messages begin with */
     const char *what;
     int (*run)(int argc, char **argv);
 };
 
 static const struct command commands[] = {
-    {"put", "larder put", "stores a value, files, or a directory", put_run},
-    {"get", "larder get", "reads a value, or a folder of them", get_run},
-    {"sync", "larder sync", "stores what is new or changed in a directory", sync_run},
-    {"cp", "larder cp", "copies values within the store", cp_run},
-    {"mv", "larder mv", "gives values other keys", mv_run},
-    {"rm", "larder rm", "deletes keys", rm_run},
-    {"unlink", "larder unlink", "hides keys, and keeps their values", unlink_run},
-    {"ls", "larder ls", "lists keys", ls_run},
-    {"du", "larder du", "adds up sizes, by folder", du_run},
-    {"stat", "larder stat", "shows where a key's copies are, and whether they are there", stat_run},
-    {"status", "larder status", "shows the state of the master and its volumes", status_run},
-    {"console", "larder console", "shows the store in a browser", console_run},
-    {"add-volume", "larder add-volume", "gives the master another volume", addvolume_run},
-    {"drain", "larder drain", "moves everything off a volume", drain_run},
-    {"remove-volume", "larder remove-volume", "takes a volume out of the store", removevolume_run},
-    {"remove-shard", "larder remove-shard", "hands a shard's keys to the others, and takes it out",
-     removeshard_run},
-    {"repair", "larder repair", "makes the copies that keys lack", repair_run},
-    {"scrub", "larder scrub", "has all values read and compared, and repaired", scrub_run},
-    {"watch", "larder watch", "prints what happens to keys", watch_run},
-    {"backup", "larder backup", "writes the index of a running master to a file", backup_run},
-    {"restore", "larder restore", "makes an index of a backup", restore_run},
-    {"rebuild", "larder rebuild", "makes a new index from the volumes", rebuild_run},
-    {"rebalance", "larder rebalance", "moves values to where placement wants them", rebalance_run},
-    {"verify", "larder verify", "compares the index with the volumes", verify_run},
-    {"reload", "larder reload", "reloads the credentials and certificates of a local server",
-     reload_run},
-    {"bench", "larder bench", "loads a store with requests, and measures", bench_run},
+    {"put", "stores a value, files, or a directory", put_run},
+    {"get", "reads a value, or a folder of them", get_run},
+    {"sync", "stores what is new or changed in a directory", sync_run},
+    {"cp", "copies values within the store", cp_run},
+    {"mv", "gives values other keys", mv_run},
+    {"rm", "deletes keys", rm_run},
+    {"unlink", "hides keys, and keeps their values", unlink_run},
+    {"ls", "lists keys", ls_run},
+    {"du", "adds up sizes, by folder", du_run},
+    {"stat", "shows where a key's copies are, and whether they are there", stat_run},
+    {"status", "shows the state of the master and its volumes", status_run},
+    {"console", "shows the store in a browser", console_run},
+    {"add-volume", "gives the master another volume", addvolume_run},
+    {"drain", "moves everything off a volume", drain_run},
+    {"remove-volume", "takes a volume out of the store", removevolume_run},
+    {"remove-shard", "hands a shard's keys to the others, and takes it out", removeshard_run},
+    {"repair", "makes the copies that keys lack", repair_run},
+    {"scrub", "has all values read and compared, and repaired", scrub_run},
+    {"watch", "prints what happens to keys", watch_run},
+    {"backup", "writes the index of a running master to a file", backup_run},
+    {"restore", "makes an index of a backup", restore_run},
+    {"rebuild", "makes a new index from the volumes", rebuild_run},
+    {"rebalance", "moves values to where placement wants them", rebalance_run},
+    {"verify", "compares the index with the volumes", verify_run},
+    {"reload", "reloads the credentials and certificates of a local server", reload_run},
+    {"bench", "loads a store with requests, and measures", bench_run},
 };
 enum { COMMANDS = sizeof commands / sizeof commands[0] };
 
@@ -93,9 +89,14 @@ static int unknown(const char *name)
 }
 
 /* The command gets its title as argv[0], which getopt puts before its messages. */
-static int run(const struct command *command, int argc, char **argv)
+static int run(const char *name, int argc, char **argv)
 {
-    argv[0] = (char *)(uintptr_t)command->title;
+    const struct command *command = find(name);
+    if (!command)
+        return unknown(name);
+    static char title[32];
+    (void)snprintf(title, sizeof title, "larder %s", command->name);
+    argv[0] = title;
     return command->run(argc, argv);
 }
 
@@ -103,13 +104,9 @@ static int run(const struct command *command, int argc, char **argv)
 static int run_help(int argc, char **argv)
 {
     char option[] = "--help";
-    const struct command *command = argc > 1 ? find(argv[1]) : NULL;
     if (argc <= 1)
         return help();
-    if (!command)
-        return unknown(argv[1]);
-    char *arguments[] = {argv[1], option, NULL};
-    return run(command, 2, arguments);
+    return run(argv[1], 2, (char *[]){argv[1], option, NULL});
 }
 
 /* Some options may stand before the command, too. Returns how many arguments the first took. */
@@ -120,26 +117,20 @@ static int take_option(int argc, char **argv)
     } options[] = {
         {"-m", "LARDER_MASTER"},
         {"-master", "LARDER_MASTER"},
-        {"--master", "LARDER_MASTER"},
         {"-tls-ca", "LARDER_TLS_CA"},
-        {"--tls-ca", "LARDER_TLS_CA"},
         {"-secret", "LARDER_SECRET_FILE"},
-        {"--secret", "LARDER_SECRET_FILE"},
         {"-credentials", "LARDER_CREDENTIALS"},
-        {"--credentials", "LARDER_CREDENTIALS"},
         {"-proxy", "LARDER_PROXY"},
-        {"--proxy", "LARDER_PROXY"},
     };
     for (size_t i = 0; i < sizeof options / sizeof options[0] && argc > 1; i++) {
         const char *name = options[i].name;
         size_t len = strlen(name);
-        const char *value = NULL;
-        if (strcmp(argv[1], name) == 0 && argc > 2)
-            value = argv[2];
-        else if (i > 0 && strncmp(argv[1], name, len) == 0 && argv[1][len] == '=')
-            value = argv[1] + len + 1;
-        if (value)
-            return setenv(options[i].variable, value, 1) ? 0 : value == argv[2] ? 2 : 1;
+        bool is_long = i > 0; /* Long options accept a second dash, and "=VALUE". */
+        const char *word = argv[1] + (is_long && strncmp(argv[1], "--", 2) == 0);
+        if (strcmp(word, name) == 0 && argc > 2)
+            return setenv(options[i].variable, argv[2], 1) ? 0 : 2;
+        if (is_long && strncmp(word, name, len) == 0 && word[len] == '=')
+            return setenv(options[i].variable, word + len + 1, 1) ? 0 : 1;
     }
     return 0;
 }
@@ -176,6 +167,5 @@ int main(int argc, char **argv)
         output_error("a command is missing; see 'larder help'");
         return EXIT_TROUBLE;
     }
-    const struct command *command = find(name);
-    return command ? run(command, argc - 1, argv + 1) : unknown(name);
+    return run(name, argc - 1, argv + 1);
 }

@@ -17,6 +17,8 @@
 /* The master says nothing until a copy is whole: it gets minutes, and a second for each MB. */
 enum { ANSWER_MS = 300 * 1000, BYTES_A_MS = 1000, CONDITION = 128 };
 
+static const struct http_call_spec head_spec = {.method = "HEAD", .timeout_ms = ANSWER_MS};
+
 static const char no_key[] = "there is no such key; a folder needs -r, a local file 'larder put'";
 static const char replaced[] = "it was replaced while it was copied; both keys stay";
 static const char other_headers[] =
@@ -63,8 +65,7 @@ static const char *new_key(const struct copy *copy, const struct key *from, stru
 
 static enum batch_result note_tag(struct batch_job *job, char condition[CONDITION])
 {
-    const struct http_call_spec spec = {.method = "HEAD", .timeout_ms = ANSWER_MS};
-    enum status st = client_insist(job->client, &spec, &job->value->key, "?relay");
+    enum status st = client_insist(job->client, &head_spec, &job->value->key, "?relay");
     const char *tag =
         !st && client_status(job->client) == 200 ? client_header(job->client, "ETag") : NULL;
     if (!st && client_status(job->client) == 404)
@@ -112,8 +113,7 @@ static enum batch_result duplicate(struct batch_job *job, const struct key *to,
 static enum batch_result read_headers(struct batch_job *job, const struct key *key,
                                       struct buf *lines)
 {
-    const struct http_call_spec spec = {.method = "HEAD", .timeout_ms = ANSWER_MS};
-    enum status st = client_insist(job->client, &spec, key, "?relay");
+    enum status st = client_insist(job->client, &head_spec, key, "?relay");
     if (st || client_status(job->client) != 200)
         return batch_explain(job, st, "read the headers of", key);
     const char *type = client_header(job->client, "Content-Type");
@@ -193,14 +193,15 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     struct key to;
     char condition[CONDITION] = "";
     char md5[MD5_HEX + 1] = "";
+    const char *doing = copy->moves ? "move" : "copy";
     const char *why = new_key(copy, &job->value->key, &to);
     if (why)
-        return batch_fail(job, copy->moves ? "move" : "copy", why);
+        return batch_fail(job, doing, why);
     enum batch_result result = copy->moves ? note_tag(job, condition) : BATCH_DONE;
     if (result == BATCH_DONE)
         result = duplicate(job, &to, md5);
     if (result == BATCH_SAME)
-        result = compare_headers(job, copy->moves ? "move" : "copy", &to);
+        result = compare_headers(job, doing, &to);
     if (copy->moves && result == BATCH_SAME)
         result = check_present(job, &to);
     if (copy->moves && result == BATCH_DONE)

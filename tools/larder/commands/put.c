@@ -2,7 +2,6 @@
  * sync is put -r that first asks, of each file, whether the store has it so. */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -10,7 +10,7 @@
  * interrupted anywhere: what was moved stands right, and is passed over the next time.
  */
 #include <inttypes.h>
-#include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -61,10 +61,9 @@ struct rebalance {
     struct progress *progress;
     uint64_t looked_at, misplaced;
 
-    pthread_mutex_t lock; /* over all below */
-    bool unreachable;     /* no master answers: nothing more can be done */
-    uint64_t bytes;       /* moved */
-    uint64_t counts[OUTCOMES];
+    atomic_bool unreachable; /* no master answers: nothing more can be done */
+    _Atomic uint64_t bytes;  /* moved */
+    _Atomic uint64_t counts[OUTCOMES];
 };
 
 /* What a worker's thread has. */
@@ -86,14 +85,13 @@ static void mover_end(void *state)
 static void *mover_begin(void *arg)
 {
     struct rebalance *rebalance = arg;
-    struct mover *mover = calloc(1, sizeof *mover);
+    struct mover *mover = malloc(sizeof *mover);
     if (!mover)
         return NULL;
-    mover->rebalance = rebalance;
-    mover->client = client_new(rebalance->master);
+    *mover = (struct mover){rebalance, client_new(rebalance->master)};
     if (mover->client)
         return mover;
-    mover_end(mover);
+    free(mover);
     return NULL;
 }
 
@@ -115,11 +113,9 @@ static enum outcome why_not_moved(struct mover *mover, const struct key *key)
 static enum outcome fail(struct mover *mover, const struct key *key, enum status st)
 {
     struct rebalance *rebalance = mover->rebalance;
-    (void)pthread_mutex_lock(&rebalance->lock);
-    bool silent = rebalance->counts[OUTCOME_FAILED] >= FAILURES_SAID || rebalance->unreachable;
-    rebalance->unreachable = rebalance->unreachable || st == ST_UNAVAILABLE;
-    (void)pthread_mutex_unlock(&rebalance->lock);
-    if (!silent)
+    bool was_unreachable = st == ST_UNAVAILABLE ? atomic_exchange(&rebalance->unreachable, true)
+                                                : rebalance->unreachable;
+    if (!was_unreachable && rebalance->counts[OUTCOME_FAILED] < FAILURES_SAID)
         client_explain(mover->client, st, "move", key);
     return OUTCOME_FAILED;
 }
@@ -152,10 +148,7 @@ static enum outcome ask(struct mover *mover, const struct key *key, bool is_last
 /* Asked before each key. What is under way then goes to its end. */
 static bool must_stop(struct rebalance *rebalance)
 {
-    (void)pthread_mutex_lock(&rebalance->lock);
-    bool stop = rebalance->unreachable;
-    (void)pthread_mutex_unlock(&rebalance->lock);
-    return stop || interrupt_seen();
+    return rebalance->unreachable || interrupt_seen();
 }
 
 /* Owns the item. A key that was not begun, or not ended for an interruption, counts as nothing. */
@@ -173,10 +166,8 @@ static void move_key(void *state, void *item)
     free(item);
     if (outcome == OUTCOME_AGAIN)
         return;
-    (void)pthread_mutex_lock(&rebalance->lock);
     rebalance->bytes += bytes;
     rebalance->counts[outcome]++;
-    (void)pthread_mutex_unlock(&rebalance->lock);
     progress_add(rebalance->progress, 1);
     if (bytes)
         throttle_moved(rebalance->throttle, bytes);
@@ -313,16 +304,6 @@ static void print_summary(const struct rebalance *rebalance)
     buf_free(&text);
 }
 
-/* What was moved is still where it was, too, for readers that were sent there; so that a look at
- * the volumes finds nothing left over when this has ended. Work for volumes that are away may stay.
- */
-static void wait_for_removals(const struct rebalance *rebalance, struct client *client)
-{
-    if (!rebalance->bytes || !rebalance->waits || rebalance->unreachable || interrupt_seen())
-        return;
-    (void)!watch_settle(client, SETTLE_MS);
-}
-
 /* An interruption is a failure for a script: not everything stands right. */
 static int rebalance_result(const struct rebalance *rebalance, enum status st)
 {
@@ -332,22 +313,20 @@ static int rebalance_result(const struct rebalance *rebalance, enum status st)
         output_error("interrupted; what was moved stands right. Run it again to go on");
     if (rebalance->unreachable)
         return EXIT_TROUBLE;
-    return st || rebalance->counts[OUTCOME_FAILED] || rebalance->counts[OUTCOME_LEFT] ||
-                   interrupt_seen()
-               ? EXIT_FAILED
-               : EXIT_OK;
+    bool incomplete = rebalance->counts[OUTCOME_FAILED] || rebalance->counts[OUTCOME_LEFT];
+    return st || incomplete || interrupt_seen() ? EXIT_FAILED : EXIT_OK;
 }
 
 /* Threads run within move_keys() only; all else is done by this one, without the lock. */
-static int rebalance_all(struct rebalance *rebalance)
+static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
+    struct rebalance *rebalance = arg;
     interrupt_watch();
     struct client *client = client_new(rebalance->master);
     if (!client || !volumes_agree(rebalance, client)) {
         client_free(client);
         return EXIT_TROUBLE;
     }
-    (void)pthread_mutex_init(&rebalance->lock, NULL);
     rebalance->throttle = throttle_new(rebalance->rate);
     enum status st = rebalance->throttle ? count_keys(rebalance, client) : ST_NO_MEMORY;
     bool counted = !st;
@@ -355,12 +334,13 @@ static int rebalance_all(struct rebalance *rebalance)
         st = move_keys(rebalance, client);
     if (counted)
         print_summary(rebalance);
-    wait_for_removals(rebalance, client);
+    /* Old replicas stay for a while, for readers that were redirected to them. */
+    if (rebalance->bytes && rebalance->waits && !must_stop(rebalance))
+        (void)!watch_settle(client, SETTLE_MS);
     int result = counted ? rebalance_result(rebalance, st) : EXIT_TROUBLE;
     if (!output_flush())
         result = EXIT_FAILED;
     throttle_free(rebalance->throttle);
-    (void)pthread_mutex_destroy(&rebalance->lock);
     client_free(client);
     return result;
 }
@@ -399,11 +379,5 @@ int rebalance_run(int argc, char **argv)
     };
     const struct option_program program = {"larder rebalance", "[OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
-    int rest = 0;
-    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
-    if (parsed == OPTIONS_OK && arguments_fit("larder rebalance", argc - rest, 0, 0))
-        result = rebalance_all(&rebalance);
-    options_free(&program);
-    return result;
+    return arguments_run(&program, argc, argv, 0, 0, rebalance_all, &rebalance);
 }

@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include "common/base/attr.h"
-#include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
@@ -35,7 +34,7 @@ enum {
 /* One run of either. */
 struct healing {
     char *master;
-    bool waits;
+    bool scrubs, waits;
     unsigned patience_ms;
     bool only_volumes, only_master; /* parts of a scrub */
     struct client *client;
@@ -269,11 +268,10 @@ static bool begin_reading(struct healing *scrub, struct http_fetcher *fetcher,
     char why[VOLUME_WHY];
     struct json *json = NULL;
     enum status st = ST_BAD_REQUEST;
-    if (!*volume->kind || !*state) {
-        return false; /* an older master's */
-    } else if (!strcmp(state, "lost")) {
-        return false; /* note_unavailable() has named it. */
-    } else if (is_unavailable(state)) {
+    /* An older master reports no kind or state. note_unavailable() has reported lost volumes. */
+    if (!*volume->kind || !*state || !strcmp(state, "lost"))
+        return false;
+    if (is_unavailable(state)) {
         if (!scrub->incomplete) /* Otherwise note_unavailable() has named it. */
             output_error("%s is %s: it is not scrubbed", name, state);
         scrub->incomplete = true;
@@ -490,61 +488,63 @@ static enum watch_end scrub(struct healing *scrub)
 
 /* --- the commands --- */
 
-/* `trouble` is the exit status where nobody could be asked; what was found and not repaired is
- * EXIT_FAILED. */
-static int run(struct healing *healing, enum watch_end (*work)(struct healing *healing),
-               int trouble)
+static int run_work(void *arg, char *const *none UNUSED, int count UNUSED)
 {
+    struct healing *healing = arg;
+    if (healing->only_volumes && healing->only_master) {
+        output_error("--volumes-only and --master-only exclude each other");
+        return EXIT_TROUBLE;
+    }
     healing->client = client_new(healing->master);
     if (!healing->client)
         return EXIT_TROUBLE;
+
     interrupt_watch();
-    enum watch_end end = work(healing);
+    enum watch_end end = healing->scrubs ? scrub(healing) : repair(healing);
     client_free(healing->client);
     if (end == WATCH_FAILED)
-        return trouble;
+        return healing->scrubs ? EXIT_TROUBLE : EXIT_FAILED;
     return output_flush() && end == WATCH_DONE ? EXIT_OK : EXIT_FAILED;
 }
 
-static int run_repair(void *arg, char *const *none UNUSED, int count UNUSED)
+static int run(bool scrubs, const char *summary, int argc, char **argv)
 {
-    return run(arg, repair, EXIT_FAILED);
+    struct healing healing = {
+        .scrubs = scrubs, .waits = output_is_terminal(), .patience_ms = 60 * 1000};
+    const struct option_spec options[] = {
+        {"master", 'm', OPTION_TEXT, &healing.master, 0, 0, NULL, "URL", "the master"},
+        {"wait", 'w', OPTION_FLAG, &healing.waits, 0, 0, NULL, NULL,
+         "wait until all is repaired (on a terminal that is the default; --no-wait: do not)"},
+        {"patience", 0, OPTION_DURATION, &healing.patience_ms, 1, 0xffffffff, NULL, "TIME",
+         "give up waiting where nothing changes for so long (1m)"},
+        /* Only scrub has the last two options. */
+        {"volumes-only", 0, OPTION_FLAG, &healing.only_volumes, 0, 0, NULL, NULL,
+         "only have the volumes read their values"},
+        {"master-only", 0, OPTION_FLAG, &healing.only_master, 0, 0, NULL, NULL,
+         "only have the master compare index and volumes"},
+    };
+    const struct option_program program = {scrubs ? "larder scrub" : "larder repair", "[OPTION]...",
+                                           summary, options,
+                                           sizeof options / sizeof options[0] - (scrubs ? 0 : 2)};
+    return arguments_run(&program, argc, argv, 0, 0, run_work, &healing);
 }
+
+static const char repair_summary[] =
+    "Has the master look through its index for keys with too few copies, now, and make the\n"
+    "missing ones from the others. It does so by itself, too, whenever there is reason.\n"
+    "That includes the copies on a disk that was replaced. Copies on a volume or disk that is\n"
+    "down are replaced only after --down-after; until then, --wait reports them and exits with "
+    "1.\n"
+    "Single files that are missing or corrupt are repaired if 'larder verify' has reported "
+    "them;\n"
+    "'larder scrub' finds and repairs them in one step.\n"
+    "Interrupting it ends the waiting, not the repair.\n"
+    "Exit status: 0 the repair has begun (with --wait: all keys have their copies), 1 not, 2 "
+    "wrong\nusage.";
 
 int repair_run(int argc, char **argv)
 {
-    struct healing of = {.waits = output_is_terminal(), .patience_ms = 60 * 1000};
-    const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &of.master, 0, 0, NULL, "URL", "the master"},
-        {"wait", 'w', OPTION_FLAG, &of.waits, 0, 0, NULL, NULL,
-         "wait until all is repaired (on a terminal that is the default; --no-wait: do not)"},
-        {"patience", 0, OPTION_DURATION, &of.patience_ms, 1, 0xffffffff, NULL, "TIME",
-         "give up waiting where nothing changes for so long (1m)"},
-    };
-    const struct option_program program = {
-        "larder repair", "[OPTION]...",
-        "Has the master look through its index for keys with too few copies, now, and make the\n"
-        "missing ones from the others. It does so by itself, too, whenever there is reason.\n"
-        "That includes the copies on a disk that was replaced. Copies on a volume or disk that is\n"
-        "down are replaced only after --down-after; until then, --wait reports them and exits with "
-        "1.\n"
-        "Single files that are missing or corrupt are repaired if 'larder verify' has reported "
-        "them;\n"
-        "'larder scrub' finds and repairs them in one step.\n"
-        "Interrupting it ends the waiting, not the repair.\n"
-        "Exit status: 0 the repair has begun (with --wait: all keys have their copies), 1 not, 2 "
-        "wrong\nusage.",
-        options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 0, 0, run_repair, &of);
-}
-
-static int run_scrub(void *arg, char *const *none UNUSED, int count UNUSED)
-{
-    const struct healing *of = arg;
-    if (!of->only_volumes || !of->only_master)
-        return run(arg, scrub, EXIT_TROUBLE);
-    output_error("--volumes-only and --master-only exclude each other");
-    return EXIT_TROUBLE;
+    return run(false, repair_summary, argc, argv);
 }
 
 static const char scrub_summary[] =
@@ -563,20 +563,5 @@ static const char scrub_summary[] =
 
 int scrub_run(int argc, char **argv)
 {
-    struct healing of = {.waits = output_is_terminal(), .patience_ms = 60 * 1000};
-    const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &of.master, 0, 0, NULL, "URL", "the master"},
-        {"wait", 'w', OPTION_FLAG, &of.waits, 0, 0, NULL, NULL,
-         "wait until all is read, compared and repaired (on a terminal that is the default; "
-         "--no-wait: do not)"},
-        {"volumes-only", 0, OPTION_FLAG, &of.only_volumes, 0, 0, NULL, NULL,
-         "only have the volumes read their values"},
-        {"master-only", 0, OPTION_FLAG, &of.only_master, 0, 0, NULL, NULL,
-         "only have the master compare index and volumes"},
-        {"patience", 0, OPTION_DURATION, &of.patience_ms, 1, 0xffffffff, NULL, "TIME",
-         "give up waiting for repairs where nothing changes for so long (1m)"},
-    };
-    const struct option_program program = {"larder scrub", "[OPTION]...", scrub_summary, options,
-                                           sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 0, 0, run_scrub, &of);
+    return run(true, scrub_summary, argc, argv);
 }

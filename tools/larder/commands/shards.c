@@ -105,11 +105,10 @@ static bool begin(struct removal *removal)
         struct buf reason = BUF_INIT;
         enum status st = client_post(client, "/admin/shards?remove", name);
         http = st ? 0 : client_status(client);
-        if (http == 503 && client_reason(client, &reason))
-            pause_for(removal, buf_text(&reason));
-        else if (http == 503)
-            pause_for(removal, status_reason(http));
-        else if (http == 409 && client_reason(client, &reason))
+        bool has_reason = (http == 503 || http == 409) && client_reason(client, &reason);
+        if (http == 503)
+            pause_for(removal, has_reason ? buf_text(&reason) : status_reason(http));
+        else if (has_reason)
             output_error("could not remove shard %s: %s", name, buf_text(&reason));
         else if (http != 200 && http != 404)
             client_explain(client, st, "remove the shard", NULL);

@@ -13,7 +13,6 @@
 #include "common/base/buf.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
-#include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
@@ -38,7 +37,6 @@ static void look(struct http_fetcher *fetcher, const struct inventory *volumes,
                  const struct info *info, const char *place, struct looked *looked)
 {
     const struct record *record = &info->record;
-    memset(looked, 0, sizeof *looked);
     looked->corrupt = record->bad.corrupt & record_place_bit(record, place);
     inventory_reach(volumes, place, looked->reached);
     looked->answered =
@@ -183,19 +181,29 @@ static void explain_missing(struct client *client, const char *master, const str
     client_free(reader);
 }
 
-static int stat_key(const char *master, const struct key *key)
+struct stat_options {
+    char *master;
+    bool raw;
+};
+
+static int stat_key(void *arg, char *const *texts, int count UNUSED)
 {
+    const struct stat_options *options = arg;
+    struct key key;
+    if (!arguments_key(texts[0], options->raw, &key))
+        return EXIT_TROUBLE;
+
     struct info info;
     info_init(&info);
-    struct client *client = client_new(master);
+    struct client *client = client_new(options->master);
     struct http_fetcher *fetcher = http_fetcher_new();
     struct inventory *volumes = NULL;
     int result = EXIT_TROUBLE;
     if (client && fetcher) {
-        enum status st = info_fetch(client, key, &info);
+        enum status st = info_fetch(client, &key, &info);
         result = EXIT_FAILED;
         if (st == ST_NOT_FOUND) {
-            explain_missing(client, master, key);
+            explain_missing(client, options->master, &key);
         } else if (!st && !inventory_fetch(&volumes, client, NULL)) {
             print_record(&info);
             if (print_copies(fetcher, volumes, &info, find_size(client, &info)) &&
@@ -204,26 +212,11 @@ static int stat_key(const char *master, const struct key *key)
             print_rest(&info);
         }
     }
-    if (!output_flush())
-        result = EXIT_FAILED;
     inventory_free(volumes);
     http_fetcher_free(fetcher);
     client_free(client);
     info_free(&info);
-    return result;
-}
-
-struct stat_options {
-    char *master;
-    bool raw;
-};
-
-static int run(void *arg, char *const *texts, int count UNUSED)
-{
-    const struct stat_options *options = arg;
-    struct key key;
-    return arguments_key(texts[0], options->raw, &key) ? stat_key(options->master, &key)
-                                                       : EXIT_TROUBLE;
+    return output_flush() ? result : EXIT_FAILED;
 }
 
 static const char summary[] =
@@ -248,5 +241,5 @@ int stat_run(int argc, char **argv)
     };
     const struct option_program program = {"larder stat", "KEY", summary, options,
                                            sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 1, 1, run, &of);
+    return arguments_run(&program, argc, argv, 1, 1, stat_key, &of);
 }

@@ -105,23 +105,23 @@ static bool remove_volume(struct change *change)
 static int64_t count_keys(struct change *change)
 {
     struct buf path = BUF_INIT;
-    uint64_t began;
     buf_adds(&path, "/admin/volume-keys?volume=");
     key_encode(&path, change->name, strlen(change->name));
     enum status st;
     unsigned tries = 0;
     do { /* shards refuse a count during which a move has begun or ended */
-        began = loop_now_ms();
+        uint64_t began = loop_now_ms();
         st = buf_ok(&path) ? client_request(change->client, "GET", buf_text(&path)) : ST_NO_MEMORY;
+        change->count_ms = loop_now_ms() - began;
     } while (!st && client_list(change->client) && client_again(change->client, st, &tries));
     buf_free(&path);
+
     struct json *json =
         !st && client_status(change->client) == 200 ? client_json(change->client) : NULL;
     int64_t count = json_int(json_member(json, "keys"), -1);
     if (count < 0)
         client_explain(change->client, st, "count the keys of the volume", NULL);
     json_free(json);
-    change->count_ms = loop_now_ms() - began;
     return count;
 }
 

@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -31,7 +30,7 @@ enum {
 struct watching {
     char *master, *since; /* options */
     struct client *client;
-    const char *prefix; /* encoded, with its leading '/' */
+    struct buf prefix; /* encoded, with its leading '/' */
     bool json;
     unsigned long long left;  /* events to print; 0: no end */
     char seen[WATCH_ID_TEXT]; /* "": not known yet */
@@ -143,7 +142,7 @@ static bool take_piece(void *arg, const char *data, size_t len)
 static enum status watch_once(struct watching *watching)
 {
     struct buf path = BUF_INIT;
-    buf_addf(&path, "%s?watch", watching->prefix);
+    buf_addf(&path, "%s?watch", buf_text(&watching->prefix));
     if (*watching->seen) {
         buf_adds(&path, "&since=");
         key_encode(&path, watching->seen, strlen(watching->seen));
@@ -195,24 +194,18 @@ static bool may_go_on(struct watching *watching, enum status st)
     int http = st ? 0 : client_status(watching->client);
     if (watching->over || interrupt_seen())
         return false;
-    if (watching->broken) {
+    if (watching->broken)
         output_error("what came is no stream of events; is this a larder master?");
-        return false;
-    }
-    if (watching->behind || http == 410) {
+    else if (watching->behind || http == 410)
         explain_gone(watching);
-        return false;
-    }
-    if (http == 401 || http == 403) {
+    else if (http == 401 || http == 403)
         output_error("could not watch: the master answered %d: %.*s", http, reason_len(watching),
                      buf_text(&watching->refusal));
-        return false;
-    }
-    if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || (st && !*watching->seen)) {
+    else if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || (st && !*watching->seen))
         client_explain(watching->client, st, "watch", NULL);
-        return false;
-    }
-    return true;
+    else
+        return true;
+    return false;
 }
 
 /* A loss is told once, until something has come again: a master that is away for a day is one line.
@@ -238,7 +231,6 @@ static int watch_prefix(void *arg, char *const *texts, int count)
     struct watching *watching = arg;
     int result = EXIT_TROUBLE;
     struct buf bytes = BUF_INIT;
-    struct buf path = BUF_INIT;
     struct watch_id id;
     (void)snprintf(watching->seen, sizeof watching->seen, "%s",
                    watching->since ? watching->since : "");
@@ -248,24 +240,23 @@ static int watch_prefix(void *arg, char *const *texts, int count)
     }
     if (!arguments_prefix(count ? texts[0] : "", false, &bytes))
         return EXIT_TROUBLE;
-    key_encode(&path, bytes.data, bytes.len);
-    watching->prefix = buf_text(&path);
+    key_encode(&watching->prefix, bytes.data, bytes.len);
     watching->client = client_new(watching->master);
-    if (watching->client && buf_ok(&path))
+    if (watching->client && buf_ok(&watching->prefix))
         result = watch_all(watching);
     client_free(watching->client);
     buf_free(&watching->line);
     buf_free(&watching->event);
     buf_free(&watching->data);
     buf_free(&watching->refusal);
-    buf_free(&path);
+    buf_free(&watching->prefix);
     buf_free(&bytes);
     return result;
 }
 
 int watch_run(int argc, char **argv)
 {
-    struct watching watching = {.line = BUF_INIT};
+    struct watching watching = {0};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &watching.master, 0, 0, NULL, "URL", "the master"},
         {"since", 's', OPTION_TEXT, &watching.since, 0, 0, NULL, "N",

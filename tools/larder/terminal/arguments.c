@@ -48,15 +48,13 @@ static bool add_decoded(struct buf *out, const char *text, size_t len)
 /* "%2f" at the beginning is a slash as well: other tools may write it so. */
 bool arguments_prefix(const char *text, bool raw, struct buf *out)
 {
-    bool good = true;
     size_t len = strlen(text);
     bool has_slash = *text == '/' || (!raw && strncasecmp(text, "%2f", 3) == 0);
     if (!has_slash)
         buf_addc(out, '/');
     if (raw)
         buf_add(out, text, len);
-    else
-        good = add_decoded(out, text, len);
+    bool good = raw || add_decoded(out, text, len);
     if (!good)
         output_error(
             "'%s' is no key: a %% must be followed by two hex digits. Write a %% itself as "
@@ -115,7 +113,7 @@ const char *arguments_join(const struct buf *prefix, const char *rest, struct ke
     if (st)
         return st == ST_NO_MEMORY ? status_text(st)
                                   : "a key has 2 to 1024 bytes, none of them a NUL";
-    if (strncmp(key->bytes, "/admin/", strlen("/admin/")) == 0)
+    if (key_is_admin(key->bytes, key->len))
         return "keys that begin with /admin/ are reserved; give another prefix";
     return NULL;
 }
@@ -166,6 +164,12 @@ void arguments_scheme(const char *servers)
     url_scheme_set(strcasestr(servers, "https://") || (has_ca && !strcasestr(servers, "http://")));
 }
 
+static const char *file_of(const char *option, const char *variable)
+{
+    const char *path = option ? option : getenv(variable);
+    return path && *path ? path : NULL;
+}
+
 /* Whom the command asks first: its masters, or without that option one of its volumes. */
 static const char *first_servers(const struct option_program *program)
 {
@@ -200,12 +204,6 @@ static bool set_up_tls(const struct option_program *program, char *option)
     return false;
 }
 
-static const char *file_of(const char *option, const char *variable)
-{
-    const char *path = option ? option : getenv(variable);
-    return path && *path ? path : NULL;
-}
-
 /* False: said. */
 static bool set_up_signing(const char *credentials, const char *secret)
 {
@@ -230,8 +228,9 @@ enum options_result arguments_parse(const struct option_program *program, int ar
         {"proxy", 0, OPTION_TEXT, &proxy, 0, 0, NULL, "URL",
          "HTTP or SOCKS proxy; not for bench (default: LARDER_PROXY, otherwise none)"},
     };
+    size_t shared_count = sizeof shared / sizeof *shared;
     struct option_program whole = *program;
-    whole.count += sizeof shared / sizeof *shared;
+    whole.count += shared_count;
     struct option_spec *options = calloc(whole.count, sizeof *options);
     if (!options) {
         output_error("out of memory");
@@ -245,10 +244,7 @@ enum options_result arguments_parse(const struct option_program *program, int ar
         !(set_up_tls(program, ca) && set_up_signing(credentials, secret) && proxy_setup(proxy)))
         parsed = OPTIONS_BAD;
     free(options);
-    free(ca);
-    free(credentials);
-    free(secret);
-    free(proxy);
+    options_free(&(struct option_program){.options = shared, .count = shared_count});
     return parsed;
 }
 

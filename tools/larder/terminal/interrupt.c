@@ -8,7 +8,6 @@
 
 #include <signal.h>
 #include <stdatomic.h>
-#include <string.h>
 #include <time.h>
 
 #include "common/http/http_fetch.h"
@@ -16,18 +15,14 @@
 /* Lock-free, so a signal handler may store it. */
 static atomic_bool seen;
 
-static void signal_came(int number)
+static void signal_came(int number UNUSED)
 {
-    (void)number;
     atomic_store(&seen, true);
 }
 
 void interrupt_watch(void)
 {
-    struct sigaction action;
-    memset(&action, 0, sizeof action);
-    action.sa_handler = signal_came;
-    action.sa_flags = (int)SA_RESETHAND;
+    struct sigaction action = {.sa_handler = signal_came, .sa_flags = (int)SA_RESETHAND};
     (void)sigemptyset(&action.sa_mask);
     http_fetch_until(interrupt_seen); /* no server that is silent keeps the process */
     (void)sigaction(SIGINT, &action, NULL);

@@ -60,8 +60,7 @@ static void write_locked(FILE *stream, const char *text, size_t len)
     buf_free(&shown);
 }
 
-static void print_locked(FILE *stream, const char *format, va_list args) PRINTF_LIKE(2, 0);
-static void print_locked(FILE *stream, const char *format, va_list args)
+static PRINTF_LIKE(2, 0) void print_locked(FILE *stream, const char *format, va_list args)
 {
     char *text;
     if (!is_terminal_locked(stream)) {
@@ -171,8 +170,8 @@ struct progress *progress_new(const char *label, const char *unit, uint64_t tota
     if (!progress)
         return NULL;
     (void)pthread_mutex_init(&progress->lock, NULL);
-    progress->figures = (struct progress_figures){.label = label, .unit = unit, .total = total};
-    progress->figures.part = -1;
+    progress->figures =
+        (struct progress_figures){.label = label, .unit = unit, .total = total, .part = -1};
     progress->started_ms = progress->said_ms = loop_now_ms();
     progress->every_ms = output_is_terminal() ? TERMINAL_EVERY_MS : PLAIN_EVERY_MS;
     return progress;
@@ -328,14 +327,6 @@ static int64_t left_ms(const struct progress_figures *figures)
     return left < 1e15 ? (int64_t)left : -1;
 }
 
-/* Since the beginning, not of the last moments: listings come in bursts. */
-static uint64_t rate(const struct progress_figures *figures)
-{
-    if (figures->elapsed_ms == 0)
-        return 0;
-    return (uint64_t)((double)figures->done * 1000 / (double)figures->elapsed_ms);
-}
-
 /* One line without an end, short enough for a terminal of 80 columns mostly. */
 void progress_text(struct buf *out, const struct progress_figures *figures)
 {
@@ -352,7 +343,9 @@ void progress_text(struct buf *out, const struct progress_figures *figures)
     if (part >= 0)
         buf_addf(out, " (%u %%)", (unsigned)(part * 100));
     buf_adds(out, ", ");
-    add(out, rate(figures));
+    /* The rate is the average since the start, because listings arrive in bursts. */
+    double elapsed_ms = (double)figures->elapsed_ms;
+    add(out, figures->elapsed_ms ? (uint64_t)((double)figures->done * 1000 / elapsed_ms) : 0);
     buf_adds(out, "/s");
     int64_t left = left_ms(figures);
     if (left >= 0) {

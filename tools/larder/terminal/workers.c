@@ -26,7 +26,6 @@ struct member {
 
 struct workers {
     struct workers_work work;
-    struct member *members;
     unsigned begun;       /* members that have a state */
     unsigned started;     /* and a thread */
     pthread_mutex_t lock; /* over all below */
@@ -34,6 +33,7 @@ struct workers {
     void *queue[QUEUE];
     size_t first, count;
     bool closed; /* there will be no more items */
+    struct member members[];
 };
 
 /* Waits for an item. NULL at the end: closed, and nothing left; items that were given are always
@@ -67,14 +67,13 @@ static void *member_run(void *arg)
  * what one cannot get (memory, a connection) is the operator's business. */
 struct workers *workers_new(unsigned threads, const struct workers_work *work)
 {
-    struct workers *workers = calloc(1, sizeof *workers);
+    struct workers *workers = calloc(1, sizeof *workers + threads * sizeof(struct member));
     if (!workers)
         return NULL;
     workers->work = *work;
     (void)pthread_mutex_init(&workers->lock, NULL);
     (void)pthread_cond_init(&workers->changed, NULL);
-    workers->members = calloc(threads, sizeof *workers->members);
-    while (workers->members && workers->begun < threads) {
+    while (workers->begun < threads) {
         struct member *member = &workers->members[workers->begun];
         member->workers = workers;
         member->state = work->begin(work->arg);
@@ -82,7 +81,7 @@ struct workers *workers_new(unsigned threads, const struct workers_work *work)
             break;
         workers->begun++;
     }
-    while (workers->members && workers->begun == threads && workers->started < threads) {
+    while (workers->begun == threads && workers->started < threads) {
         struct member *member = &workers->members[workers->started];
         if (pthread_create(&member->thread, NULL, member_run, member))
             break;
@@ -130,18 +129,16 @@ void workers_finish(struct workers *workers)
         workers->work.end(workers->members[i].state);
     (void)pthread_cond_destroy(&workers->changed);
     (void)pthread_mutex_destroy(&workers->lock);
-    free(workers->members);
     free(workers);
 }
 
-/* A debt in time: what was moved should have taken so long; what has passed since is paid off.
- * Whoever moves something sleeps for the whole debt, so with several threads each sleeps longer,
- * and the sum stays at the rate. The lock is never held while sleeping. */
+/* Each transfer postpones `due_ms` by the time that it should have taken at the given rate, and its
+ * thread sleeps until then. With more threads, each sleeps longer, so the total stays at the rate.
+ * The lock is never held while sleeping. */
 struct throttle {
-    pthread_mutex_t lock; /* over debt_ms and now_ms; the rate does not change */
-    double rate;          /* bytes a millisecond; 0: no limit */
-    double debt_ms;       /* how long what was moved should have taken, less what has passed */
-    uint64_t now_ms;      /* when the debt was reckoned last */
+    double rate;          /* Bytes per millisecond, or 0 for no limit. */
+    pthread_mutex_t lock; /* Protects `due_ms`. */
+    double due_ms;        /* When the transfers so far would have finished at that rate. */
 };
 
 struct throttle *throttle_new(unsigned long long rate)
@@ -167,15 +164,11 @@ uint64_t throttle_wait_ms(struct throttle *throttle, uint64_t bytes, uint64_t no
     if (throttle->rate <= 0)
         return 0;
     (void)pthread_mutex_lock(&throttle->lock);
-    if (now_ms > throttle->now_ms) {
-        throttle->debt_ms -= (double)(now_ms - throttle->now_ms);
-        throttle->now_ms = now_ms;
-    }
-    /* Time in which nothing was moved is not saved up. */
-    if (throttle->debt_ms < 0)
-        throttle->debt_ms = 0;
-    throttle->debt_ms += (double)bytes / throttle->rate;
-    double wait = throttle->debt_ms;
+    /* Idle time is not saved up for a later burst. */
+    if (throttle->due_ms < (double)now_ms)
+        throttle->due_ms = (double)now_ms;
+    throttle->due_ms += (double)bytes / throttle->rate;
+    double wait = throttle->due_ms - (double)now_ms;
     (void)pthread_mutex_unlock(&throttle->lock);
     return wait < 1e15 ? (uint64_t)wait : (uint64_t)1e15;
 }
