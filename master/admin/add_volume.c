@@ -86,11 +86,9 @@ static void take_answer(void *arg, struct http_call *call, enum status st)
     struct volume_report report = {0};
     probe_read(&report, call, st);
     join->is_master = !st && probe_is_master(call);
-    struct subvolume_report *subvolumes = report.subvolumes;
-    struct disk_owner *owners = report.owners;
     join->answered(join, &report, st); /* which may be the end of the join */
-    free(subvolumes);
-    free(owners);
+    free(report.subvolumes);
+    free(report.owners);
 }
 
 static void ask(struct join *join, const char *address, join_step *answered)
@@ -112,6 +110,8 @@ void join_start(struct worker *worker, struct http_request *req, const char *add
     }
     join->worker = worker;
     join->req = req;
+    join->change =
+        (struct registry_change){.done = join_recorded, .arg = join, .loop = worker->loop};
     memcpy(join->address, address, strlen(address) + 1);
     ask(join, address, join_met);
 }
@@ -122,14 +122,10 @@ void join_start(struct worker *worker, struct http_request *req, const char *add
 static void submit(struct join *join, const char *name, const char *event,
                    enum status (*decide)(void *arg, bool known, struct volume_facts *facts))
 {
-    struct registry_change *change = &join->change;
     join->event = event;
-    memcpy(change->name, name, strlen(name) + 1);
-    change->decide = decide;
-    change->done = join_recorded;
-    change->arg = join;
-    change->loop = join->worker->loop;
-    registry_submit(join->worker->master->registry, change);
+    join->change.decide = decide;
+    memcpy(join->change.name, name, strlen(name) + 1);
+    registry_submit(join->worker->master->registry, &join->change);
 }
 
 /* A volume that was removed cannot register itself again; only an operator can add it back. */

@@ -106,13 +106,10 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
 
 static void submit(struct member *member)
 {
-    struct registry_change *change = &member->change;
-    memcpy(change->name, member->name, sizeof change->name);
-    change->decide = decide;
-    change->done = member_recorded;
-    change->arg = member;
-    change->loop = member->worker->loop;
-    registry_submit(member->worker->master->registry, change);
+    member->change = (struct registry_change){
+        .decide = decide, .done = member_recorded, .arg = member, .loop = member->worker->loop};
+    memcpy(member->change.name, member->name, sizeof member->change.name);
+    registry_submit(member->worker->master->registry, &member->change);
 }
 
 /* --- counting the keys of a volume, on the pool: of a large index it takes seconds to minutes ---
@@ -327,17 +324,18 @@ static void member_start(struct worker *worker, struct http_request *req, enum w
 {
     struct volumes *volumes = worker->master->volumes;
     struct volume_facts facts;
-    struct member *member = calloc(1, sizeof *member);
+    struct member *member = malloc(sizeof *member);
     if (!member) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    member->worker = worker;
-    member->req = req;
-    member->wish = wish;
+    *member = (struct member){.worker = worker, .req = req, .wish = wish};
     bool known = volumes_find(volumes, name, member->name);
-    if (!known && wish != WISH_COUNT && (member->disk = disks_find(volumes, name, member->name))) {
-        give_up_disk(member);
+    if (!known && wish != WISH_COUNT) {
+        if ((member->disk = disks_find(volumes, name, member->name)))
+            give_up_disk(member);
+        else
+            member_finish(member, ST_NOT_FOUND, NO_SUCH_VOLUME);
         return;
     }
     if (!known)
@@ -345,9 +343,7 @@ static void member_start(struct worker *worker, struct http_request *req, enum w
     (void)volumes_facts(volumes, member->name, &facts);
     member->draining = facts.draining;
     member->turns = facts.turns;
-    if (!known && wish != WISH_COUNT)
-        member_finish(member, ST_NOT_FOUND, NO_SUCH_VOLUME);
-    else if (wish == WISH_REMOVE || wish == WISH_COUNT)
+    if (wish == WISH_REMOVE || wish == WISH_COUNT)
         member_count(member);
     else
         submit(member);

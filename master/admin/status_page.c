@@ -1,8 +1,8 @@
 /* GET /admin/status and /admin/metrics. Both come from parts that any thread may ask, one after the
  * other: a page is not of one instant. */
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
@@ -121,10 +121,12 @@ static void look_at_room(struct master *master, const struct census_report *cens
 
 /* --- GET /admin/status --- */
 
-/* `all`: NULL where it is of this master alone. `part`: see STATUS_PART. */
-static void write_status(struct master *master, const struct shard_answers *all, bool part,
-                         struct buf *out)
+/* `all`: NULL where it is of this master alone. */
+static void reply_status(struct master *master, struct http_request *req,
+                         const struct shard_answers *all)
 {
+    bool part = http_request_has(req, "part");
+    struct buf text = BUF_INIT;
     struct http_server_stats sum = add_requests(master);
     const struct config *config = master->config;
     uint64_t waiting;
@@ -149,52 +151,44 @@ static void write_status(struct master *master, const struct shard_answers *all,
         status_add_problems(all, &verdict);
         health_of_copies(master->volumes, &census, config->replicas, &verdict);
     }
-    buf_addc(out, '{');
-    health_json(&verdict, out);
-    buf_addf(out,
+    buf_addc(&text, '{');
+    health_json(&verdict, &text);
+    buf_addf(&text,
              "\"version\":\"%s\",\"id\":\"%s\",\"sequence\":%" PRIu64 ",\"uptime\":%" PRIu64
              ",\"restored\":%s,\"restored_made\":%" PRIu64
-             ",\n\"replicas\":%u,\"min_replicas\":%u,\"subvolumes\":%u,\"volumes\":"
-             "%zu,\n",
+             ",\n\"replicas\":%u,\"min_replicas\":%u,\"subvolumes\":%u,\"volumes\":%zu,\n",
              LARDER_VERSION, id, index_sequence(master->index),
              (loop_now_ms() - master->started_ms) / 1000,
              index_restored(master->index) ? "true" : "false",
              index_restored_made_ms(master->index), config->replicas, config->min_replicas,
              config->subvolumes, volumes_members(master->volumes));
-    buf_addf(out,
+    buf_addf(&text,
              "\"index\":\"%s\",\"damaged_records\":%" PRIu64
              ",\"queues\":{\"commits\":%zu,\"pool\":%zu,\"locked_keys\":%zu},\n"
              "\"work\":%" PRIu64 ",\"settled\":%" PRIu64 ",\n",
              index_health(master->index) ? status_text(index_health(master->index)) : "ok",
              index_damaged(master->index), index_queued(master->index), pool_queued(master->pool),
              keylock_count(master->locks), waiting, settled);
-    census_json(&census, config->replicas, out);
-    buf_addf(out,
+    census_json(&census, config->replicas, &text);
+    buf_addf(&text,
              "\"room\":{\"total\":%" PRIu64 ",\"free\":%" PRIu64 ",\"values_estimate\":%" PRIu64
              ",\"at_most\":%s,\"exact\":%s},\n",
              capacity.total, capacity.free, capacity.values, capacity.at_most ? "true" : "false",
              census.exact ? "true" : "false");
     if (all)
-        status_write_shards(all, out);
+        status_write_shards(all, &text);
     else
-        janitor_json(master->janitor, out);
+        janitor_json(master->janitor, &text);
     if (part)
-        status_write_part(master, &census, out);
+        status_write_part(master, &census, &text);
     if (shards_active(master->shards))
-        buf_addf(out, "\"shard\":%u,", shards_self(master->shards));
-    cluster_json(master->cluster, out);
-    buf_addf(out,
+        buf_addf(&text, "\"shard\":%u,", shards_self(master->shards));
+    cluster_json(master->cluster, &text);
+    buf_addf(&text,
              "\"requests\":{\"connections\":%" PRIu64 ",\"total\":%" PRIu64 ",\"refused\":%" PRIu64
              ",\"2xx\":%" PRIu64 ",\"3xx\":%" PRIu64 ",\"4xx\":%" PRIu64 ",\"5xx\":%" PRIu64 "}}\n",
              sum.connections, sum.requests, sum.refused, sum.answers[2], sum.answers[3],
              sum.answers[4], sum.answers[5]);
-}
-
-static void reply_status(struct master *master, struct http_request *req,
-                         const struct shard_answers *all)
-{
-    struct buf text = BUF_INIT;
-    write_status(master, all, http_request_has(req, "part"), &text);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
     buf_free(&text);
 }
@@ -230,61 +224,38 @@ void status_page_start(struct worker *worker, struct http_request *req)
 
 /* --- GET /admin/metrics --- */
 
-/* Prometheus' text format, version 0.0.4. */
-static void add_metric(struct buf *out, const char *name, const char *type, const char *help,
-                       uint64_t value)
-{
-    buf_addf(out, "# HELP %s %s\n# TYPE %s %s\n%s %" PRIu64 "\n", name, help, name, type, name,
-             value);
-}
+struct metric {
+    const char *name; /* Names of counters end in "_total". All others are gauges. */
+    const char *help;
+    uint64_t value;
+};
 
-/* Of one shard's keys: where there are shards it has a label, by which they can be added up. */
-static void add_shard_gauge(struct buf *out, unsigned shard, const char *name, const char *help,
-                            uint64_t value)
+/* Appends metrics in the Prometheus text format, version 0.0.4. If `shard` is not 0, each sample
+ * gets it as a label, so that the samples of different shards can be added up. */
+static void add_metrics(struct buf *out, unsigned shard, const struct metric *list, size_t count)
 {
-    if (shard)
-        buf_addf(out, "# HELP %s %s\n# TYPE %s gauge\n%s{shard=\"%u\"} %" PRIu64 "\n", name, help,
-                 name, name, shard, value);
-    else
-        add_metric(out, name, "gauge", help, value);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = list[i].name;
+        const char *type = strcmp(strrchr(name, '_'), "_total") == 0 ? "counter" : "gauge";
+        buf_addf(out, "# HELP %s %s\n# TYPE %s %s\n%s", name, list[i].help, name, type, name);
+        if (shard)
+            buf_addf(out, "{shard=\"%u\"}", shard);
+        buf_addf(out, " %" PRIu64 "\n", list[i].value);
+    }
 }
 
 static void add_shard_metrics(const struct shard_view *view, struct buf *out)
 {
-    add_metric(out, "larder_shards", "gauge", "Shards of the store.", view->count);
-    add_metric(out, "larder_shards_away", "gauge", "Others that are down or restored.", view->away);
-    add_shard_gauge(out, view->name, "larder_shard_moved_keys",
-                    "Keys that have left this shard in the move under way.", view->moved);
-    add_shard_gauge(out, view->name, "larder_shard_stalled_seconds",
-                    "Since it last gave keys, while it has some to give.", view->still_ms / 1000);
-}
-
-static void add_request_metrics(const struct http_server_stats *sum, struct buf *out)
-{
-    add_metric(out, "larder_connections", "gauge", "Open connections of clients.",
-               sum->connections);
-    add_metric(out, "larder_connections_refused_total", "counter", "Connections over the limit.",
-               sum->refused);
-    buf_adds(out, "# HELP larder_requests_total Answers by class.\n"
-                  "# TYPE larder_requests_total counter\n");
-    for (int i = 2; i < 6; i++)
-        buf_addf(out, "larder_requests_total{class=\"%dxx\"} %" PRIu64 "\n", i, sum->answers[i]);
-    add_metric(out, "larder_received_bytes_total", "counter", "Bytes from clients.", sum->bytes_in);
-    add_metric(out, "larder_sent_bytes_total", "counter", "Bytes to clients.", sum->bytes_out);
-}
-
-static void add_recall_metrics(struct index *index, struct buf *out)
-{
-    uint64_t hits;
-    uint64_t misses;
-    uint64_t keys;
-    index_recalled(index, &hits, &misses, &keys);
-    add_metric(out, "larder_index_recalled_total", "counter", "GETs whose record was in memory.",
-               hits);
-    add_metric(out, "larder_index_read_total", "counter", "GETs whose record was not.", misses);
-    add_metric(out, "larder_index_recalled_keys", "gauge", "Records in memory.", keys);
-    add_metric(out, "larder_index_warming", "gauge",
-               "1 while all of the index is read, at the start.", index_warming(index));
+    const struct metric store[] = {
+        {"larder_shards", "Number of shards in the store.", view->count},
+        {"larder_shards_away", "Other shards that are down or have an outdated index.", view->away},
+    };
+    const struct metric shard[] = {
+        {"larder_shard_moved_keys", "Keys this shard has sent in the current move.", view->moved},
+        {"larder_shard_stalled_seconds", "Time without progress in a move.", view->still_ms / 1000},
+    };
+    add_metrics(out, 0, store, sizeof store / sizeof *store);
+    add_metrics(out, view->name, shard, sizeof shard / sizeof *shard);
 }
 
 static void add_latency_metrics(const struct master *master, struct buf *out)
@@ -302,91 +273,88 @@ static void add_latency_metrics(const struct master *master, struct buf *out)
         http_latency_metrics(&s3, name, "api=\"s3\",", out);
 }
 
-static void add_census_metrics(const struct census_report *census, unsigned shard, unsigned wanted,
-                               struct buf *out)
-{
-    add_shard_gauge(out, shard, "larder_keys", "Keys that readers see, as last counted.",
-                    census->keys);
-    add_shard_gauge(out, shard, "larder_keys_unsized", "Keys whose size the index lacks.",
-                    census->keys - census->sized);
-    add_shard_gauge(out, shard, "larder_own_keys", "The store's own: buckets, uploads, parts.",
-                    census->own.keys);
-    add_metric(out, "larder_copies_wanted", "gauge", "Copies that each value should have.", wanted);
-    add_shard_gauge(out, shard, "larder_keys_below",
-                    "Keys with fewer copies within reach than are wanted, the store's own too.",
-                    census_below(&census->count, wanted) + census_below(&census->own, wanted));
-    add_shard_gauge(out, shard, "larder_keys_unreadable", "Those without any.",
-                    census->count.copies[0] + census->own.copies[0]);
-    add_metric(out, "larder_census_whole", "gauge", "0 while only some keys were counted.",
-               census->whole);
-    add_metric(out, "larder_census_age_seconds", "gauge", "How old the count may be.",
-               census->age_ms / 1000);
-}
-
 static void add_store_metrics(struct master *master, struct buf *out)
 {
+    unsigned wanted = master->config->replicas;
     struct health verdict;
     struct census_report census;
     struct capacity capacity;
+    struct shard_view view;
     health_assess(master, &verdict);
     census_look(master->census, &census);
     look_at_room(master, &census, &capacity);
-    struct shard_view view;
     if (shards_view(master->shards, &view))
         add_shard_metrics(&view, out);
-    add_metric(out, "larder_ready", "gauge", "1 where this master takes PUTs.",
-               health_is_ready(&verdict));
-    add_census_metrics(&census, view.name, master->config->replicas, out);
-    add_metric(out, "larder_room_bytes", "gauge", "Room of the volumes within reach.",
-               capacity.total);
-    add_metric(out, "larder_free_bytes", "gauge", "What of it is free.", capacity.free);
-    add_shard_gauge(out, view.name, "larder_values_bytes",
-                    "All values, one copy of each; estimated for larder_keys_unsized.",
-                    capacity.values);
+    const struct metric store[] = {
+        {"larder_ready", "1 if this master accepts PUTs.", health_is_ready(&verdict)},
+        {"larder_copies_wanted", "Number of replicas that each object should have.", wanted},
+        {"larder_census_whole", "1 if all keys have been counted.", census.whole},
+        {"larder_census_age_seconds", "Maximum age of the key counts.", census.age_ms / 1000},
+        {"larder_room_bytes", "Total capacity of the available volumes.", capacity.total},
+        {"larder_free_bytes", "Free space on the available volumes.", capacity.free},
+    };
+    const struct metric shard[] = {
+        {"larder_keys", "Visible keys at the last count.", census.keys},
+        {"larder_keys_unsized", "Keys with no size in the index.", census.keys - census.sized},
+        {"larder_own_keys", "Internal keys: buckets, uploads and parts.", census.own.keys},
+        {"larder_keys_below", "Under-replicated keys, including internal keys.",
+         census_below(&census.count, wanted) + census_below(&census.own, wanted)},
+        {"larder_keys_unreadable", "Keys with no available replica, including internal keys.",
+         census.count.copies[0] + census.own.copies[0]},
+        {"larder_values_bytes", "Estimated size of one replica of every object.", capacity.values},
+    };
+    add_metrics(out, 0, store, sizeof store / sizeof *store);
+    add_metrics(out, view.name, shard, sizeof shard / sizeof *shard);
 }
 
-static void write_metrics(struct master *master, struct buf *out)
+static void add_master_metrics(struct master *master, struct buf *out)
 {
     struct http_server_stats sum = add_requests(master);
-    uint64_t waiting;
-    uint64_t settled;
-    uint64_t changes;
-    uint64_t writes;
+    struct index *index = master->index;
+    uint64_t waiting, settled, changes, writes, hits, misses, cached;
     janitor_counters(master->janitor, &waiting, &settled);
-    index_counters(master->index, &changes, &writes);
-    buf_adds(out, "# HELP larder_build_info 1, with the version as a label.\n"
-                  "# TYPE larder_build_info gauge\n"
-                  "larder_build_info{version=\"" LARDER_VERSION "\"} 1\n");
-    add_store_metrics(master, out);
-    add_request_metrics(&sum, out);
-    add_latency_metrics(master, out);
-    add_metric(out, "larder_index_changes_total", "counter", "Changes of the index.", changes);
-    add_metric(out, "larder_index_writes_total", "counter", "Synced writes that carried them.",
-               writes);
-    add_recall_metrics(master->index, out);
-    add_metric(out, "larder_index_queue", "gauge", "Changes that wait for a write.",
-               index_queued(master->index));
-    add_metric(out, "larder_index_failing", "gauge", "1 where the last write of the index failed.",
-               index_health(master->index) != ST_OK);
-    add_metric(out, "larder_index_damaged_records", "gauge",
-               "Records that could not be understood, met since the start; 64 at most.",
-               index_damaged(master->index));
-    add_metric(out, "larder_pool_queue", "gauge", "Scans that wait for a thread.",
-               pool_queued(master->pool));
-    add_metric(out, "larder_work_keys", "gauge", "Keys with work for the janitor.", waiting);
-    add_metric(out, "larder_work_settled_total", "counter", "Keys that the janitor has settled.",
-               settled);
-    add_metric(out, "larder_log_lines_lost_total", "counter",
-               "Lines of the log that standard error did not take.", log_lost());
-    janitor_metrics(master->janitor, out);
-    cluster_metrics(master->cluster, out);
-    volumes_metrics(master->volumes, out);
+    index_counters(index, &changes, &writes);
+    index_recalled(index, &hits, &misses, &cached);
+    const struct metric metrics[] = {
+        {"larder_connections", "Open client connections.", sum.connections},
+        {"larder_connections_refused_total", "Connections refused at the limit.", sum.refused},
+        {"larder_received_bytes_total", "Bytes received from clients.", sum.bytes_in},
+        {"larder_sent_bytes_total", "Bytes sent to clients.", sum.bytes_out},
+        {"larder_index_changes_total", "Changes committed to the index.", changes},
+        {"larder_index_writes_total", "Synced index writes, each of one or more changes.", writes},
+        {"larder_index_recalled_total", "GETs whose record was in the cache.", hits},
+        {"larder_index_read_total", "GETs whose record was not in the cache.", misses},
+        {"larder_index_recalled_keys", "Records in the cache.", cached},
+        {"larder_index_warming", "1 while the index is read at startup.", index_warming(index)},
+        {"larder_index_queue", "Index changes waiting to be written.", index_queued(index)},
+        {"larder_index_failing", "1 if the last index write failed.", index_health(index) != ST_OK},
+        {"larder_index_damaged_records", "Corrupt records found since startup, at most 64.",
+         index_damaged(index)},
+        {"larder_pool_queue", "Scans waiting for a thread.", pool_queued(master->pool)},
+        {"larder_work_keys", "Keys with pending work for the janitor.", waiting},
+        {"larder_work_settled_total", "Keys whose work the janitor has completed.", settled},
+        {"larder_log_lines_lost_total", "Log lines that could not be written.", log_lost()},
+    };
+    add_metrics(out, 0, metrics, sizeof metrics / sizeof *metrics);
+    buf_adds(out, "# HELP larder_requests_total Responses by status class.\n"
+                  "# TYPE larder_requests_total counter\n");
+    for (int i = 2; i < 6; i++)
+        buf_addf(out, "larder_requests_total{class=\"%dxx\"} %" PRIu64 "\n", i, sum.answers[i]);
 }
 
 void status_page_metrics(struct worker *worker, struct http_request *req)
 {
+    struct master *master = worker->master;
     struct buf text = BUF_INIT;
-    write_metrics(worker->master, &text);
+    buf_adds(&text, "# HELP larder_build_info Always 1, with the version as a label.\n"
+                    "# TYPE larder_build_info gauge\n"
+                    "larder_build_info{version=\"" LARDER_VERSION "\"} 1\n");
+    add_store_metrics(master, &text);
+    add_master_metrics(master, &text);
+    add_latency_metrics(master, &text);
+    janitor_metrics(master->janitor, &text);
+    cluster_metrics(master->cluster, &text);
+    volumes_metrics(master->volumes, &text);
     http_text_reply(req, 200, HTTP_TEXT_METRICS, &text);
     buf_free(&text);
 }

@@ -8,7 +8,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
@@ -24,6 +23,8 @@
 #include "master/volumes/disks.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
+
+#define ADD_VOLUME_ADVICE "Add a volume with 'larder add-volume HOST:PORT'"
 
 void health_add(struct health *verdict, enum health_effect effect, const char *advice,
                 const char *format, ...)
@@ -125,47 +126,36 @@ void health_adopt(struct health *verdict, const struct json *problems, unsigned 
 /* A move stands still after so long without a batch: where it waits for a shard; where not. */
 enum { AWAITED_MS = 3000, STILL_MS = 60 * 1000 };
 
-static void look_at_shard(struct master *master, struct health *verdict)
+static void look_at_shard(struct master *master, const struct shard_view *view,
+                          struct health *verdict)
 {
-    struct shard_view view;
     char why[SHARDS_WHY];
-    if (!shards_view(master->shards, &view))
-        return;
-    if (!view.serves && !index_restored(master->index))
+    if (!view->serves && !index_restored(master->index))
         health_add(verdict, HEALTH_ALL, "Ask another master meanwhile", "%s",
                    shards_why(master->shards, 0, why));
-    if (view.removed)
+    if (view->removed)
         health_add(verdict, HEALTH_WARNING,
                    "Give clients and volumes another master, and stop this one",
-                   "this master has no keys: its shard %u was removed", view.name);
-    if (view.cramped)
+                   "this master has no keys: its shard %u was removed", view->name);
+    if (view->cramped)
         health_add(verdict, HEALTH_WARNING, "Make room there",
-                   "shard %u takes no keys: the disk of its index is nearly full", view.name);
-    if (view.wanted[0])
+                   "shard %u takes no keys: the disk of its index is nearly full", view->name);
+    if (view->wanted[0])
         health_add(verdict, HEALTH_WARNING,
                    "Restart that shard's master, without options that differ",
-                   "shard %u runs with '%s', the first shard with '%s'", view.name, view.settings,
-                   view.wanted);
-    if (view.awaited && view.still_ms >= AWAITED_MS)
+                   "shard %u runs with '%s', the first shard with '%s'", view->name, view->settings,
+                   view->wanted);
+    if (view->awaited && view->still_ms >= AWAITED_MS)
         health_add(
             verdict, HEALTH_WARNING,
             "It goes on by itself when that shard is up, and reaches the volumes (their --base) "
             "and all masters (their --advertise). A new one that was sent no keys yet can be "
             "removed",
-            "the move of keys waits for shard %u", view.awaited);
-    else if (view.still_ms >= STILL_MS)
+            "the move of keys waits for shard %u", view->awaited);
+    else if (view->still_ms >= STILL_MS)
         health_add(verdict, HEALTH_WARNING,
                    "A long upload holds it up until it ends; else that master's log says why",
-                   "the move of keys from shard %u has stood still for over a minute", view.name);
-}
-
-static void look_at_other_shards(struct master *master, struct health *verdict)
-{
-    struct shard_view view;
-    char why[SHARDS_WHY];
-    if (shards_view(master->shards, &view) && view.away)
-        health_add(verdict, view.away < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL, "%s",
-                   shards_why(master->shards, view.first_away, why));
+                   "the move of keys from shard %u has stood still for over a minute", view->name);
 }
 
 /* --- the index, and other masters --- */
@@ -224,37 +214,28 @@ static void look_at_cluster(struct master *master, struct health *verdict)
                    etcd_trouble(trouble) ? trouble : "no master writes just now");
 }
 
-/* True where the disk has what a change needs (index_commit.c asks the same). */
-static bool index_has_room(struct master *master, struct health *verdict)
-{
-    struct statvfs is;
-    const char *path = index_path(master->index);
-    uint64_t reserve = master->config->reserve_bytes;
-    if (statvfs(path, &is) || (uint64_t)is.f_bavail * is.f_frsize >= reserve)
-        return true;
-    health_add(verdict, master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING,
-               "Make room on that disk; writes go on by themselves then",
-               "the disk of the index, %s, has less than %" PRIu64 " MiB left (--reserve)", path,
-               reserve >> 20);
-    return false;
-}
-
 /* For want of room a write fails only as long as there is none: on the index' disk, which is looked
  * at, or, of several masters, in etcd. */
 static void look_at_index(struct master *master, struct health *verdict)
 {
     enum status st = index_health(master->index);
     uint64_t damaged = index_damaged(master->index);
-    bool room = index_has_room(master, verdict);
+    const char *path = index_path(master->index);
+    uint64_t reserve = master->config->reserve_bytes;
+    struct statvfs disk;
     char trouble[ETCD_TROUBLE_MAX];
-    if (room && st == ST_NO_SPACE && master->cluster)
+    if (statvfs(path, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < reserve)
+        health_add(verdict, master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING,
+                   "Make room on that disk; writes go on by themselves then",
+                   "the disk of the index, %s, has less than %" PRIu64 " MiB left (--reserve)",
+                   path, reserve >> 20);
+    else if (st == ST_NO_SPACE && master->cluster)
         health_add(verdict, HEALTH_WRITES,
                    "Make room in it: etcdctl compact, etcdctl defrag, etcdctl alarm disarm", "%s",
                    etcd_trouble(trouble) ? trouble : "etcd is out of space");
-    else if (room && st && st != ST_NO_SPACE)
+    else if (st && st != ST_NO_SPACE)
         health_add(verdict, HEALTH_WRITES, "The master's log has the error",
-                   "the index in %s cannot be written: %s", index_path(master->index),
-                   status_text(st));
+                   "the index in %s cannot be written: %s", path, status_text(st));
     if (damaged)
         health_add(verdict, HEALTH_SOME_READS,
                    "The master's log names them; see larder-recovery(7)",
@@ -299,7 +280,9 @@ struct tally {
     struct group plain;       /* volumes with disks that keep no attributes */
     struct group quarantines; /* … and with values that were set aside */
     uint64_t quarantined;     /* such values */
-    phrase foreign;           /* why one is not of this store, where that is known */
+    phrase notes[NAMES_MAX];  /* the explanations of the first volumes that have one */
+    size_t note_count;
+    phrase foreign; /* why one is not of this store, where that is known */
 };
 
 static const struct {
@@ -322,7 +305,7 @@ static const struct {
      "Look at what answers there; see 'Replaced' in larder-volume(8)", NULL},
     {VOLUME_READ_ONLY, "read-only",
      "The volume's log says why; mount or replace the disk, and start the volume again", NULL},
-    {VOLUME_FULL, "full", "Add a volume with 'larder add-volume HOST:PORT', or make room", NULL},
+    {VOLUME_FULL, "full", ADD_VOLUME_ADVICE ", or make room", NULL},
     {VOLUME_DRAINING, "being drained", NULL, NULL},
     {GIVEN_UP, "given up", NULL, NULL},
 };
@@ -433,6 +416,8 @@ static void count_volumes(struct tally *tally, struct volumes *volumes)
         look_at_values(tally, volume);
         if (state == VOLUME_FOREIGN && *volume->why && !*tally->foreign)
             tell_why(tally->foreign, volume);
+        if (*volume->why && tally->note_count < NAMES_MAX)
+            tell_why(tally->notes[tally->note_count++], volume);
         if (volume_writable(state))
             look_at_disks(tally, volumes, volume);
         else
@@ -473,10 +458,9 @@ static const char *tell_reasons(const struct tally *tally, bool few, phrase text
 static void judge(const struct tally *tally, unsigned replicas, unsigned least,
                   struct health *verdict)
 {
-    static const char add[] = "Add a volume with 'larder add-volume HOST:PORT'";
     static const char first[] =
-        "Add a volume with 'larder add-volume HOST:PORT'. If the store had volumes before, this is "
-        "not its index: is --db right? See larder-recovery(7)";
+        ADD_VOLUME_ADVICE ". If the store had volumes before, this is "
+                          "not its index: is --db right? See larder-recovery(7)";
     phrase text = "";
     bool few = tally->whole < least;
     const char *advice = tell_reasons(tally, few, text);
@@ -485,20 +469,20 @@ static void judge(const struct tally *tally, unsigned replicas, unsigned least,
         health_add(verdict, HEALTH_WRITES, "Wait a moment",
                    "not every volume was asked yet how it is, or has had its disks claimed");
     else if (tally->members < least)
-        health_add(verdict, HEALTH_WRITES, tally->members ? add : first,
+        health_add(verdict, HEALTH_WRITES, tally->members ? ADD_VOLUME_ADVICE : first,
                    "a write needs %u volumes, and the store has %zu", least, tally->members);
     else if (few)
         health_add(verdict,
                    !tally->readable                     ? HEALTH_ALL
                    : tally->whole + tally->part < least ? HEALTH_WRITES
                                                         : HEALTH_SOME_WRITES,
-                   advice ? advice : add, "of %zu volume%s, %s, and a write needs %u",
+                   advice ? advice : ADD_VOLUME_ADVICE, "of %zu volume%s, %s, and a write needs %u",
                    tally->members, plural, text, least);
     else if (*text)
         health_add(verdict, HEALTH_WARNING, advice, "of %zu volume%s, %s", tally->members, plural,
                    text);
     if (tally->members >= least && tally->members < replicas)
-        health_add(verdict, HEALTH_WARNING, add,
+        health_add(verdict, HEALTH_WARNING, ADD_VOLUME_ADVICE,
                    "%u copies are wanted, and the store has %zu volume%s", replicas, tally->members,
                    plural);
 }
@@ -524,23 +508,6 @@ static void judge_values(const struct tally *tally, struct health *verdict)
                    "on that disk once the objects are repaired",
                    "%" PRIu64 " damaged %s set aside (%s)", tally->quarantined,
                    tally->quarantined == 1 ? "value was" : "values were", tally->quarantines.names);
-}
-
-/* What a volume or the master has to say of one, in its own words. */
-static void explain(struct volumes *volumes, struct health *verdict)
-{
-    size_t told = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    for (size_t i = 0; i < volumes->count && told < NAMES_MAX; i++) {
-        const struct volume *volume = volumes->list[i];
-        if (volume->facts.removed || !*volume->why)
-            continue;
-        phrase why = "";
-        tell_why(why, volume);
-        health_add(verdict, HEALTH_WARNING, NULL, "%s", why);
-        told++;
-    }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 static void warn_of_layout(struct volumes *volumes, struct health *verdict)
@@ -570,8 +537,8 @@ void health_of_draining(struct volumes *volumes, unsigned replicas, struct healt
     (void)pthread_rwlock_unlock(&volumes->lock);
     if (draining && others < replicas)
         health_add(verdict, HEALTH_WARNING,
-                   "Add a volume with 'larder add-volume HOST:PORT'; 'larder drain --stop' takes "
-                   "the draining back",
+                   ADD_VOLUME_ADVICE "; 'larder drain --stop' takes "
+                                     "the draining back",
                    "what is drained cannot be emptied: %u copies need %u other volumes, and the "
                    "store has %zu",
                    replicas, replicas, others);
@@ -590,7 +557,8 @@ static void look_at_volumes(struct master *master, struct health *verdict)
         look_at_doubt(doubt, HEALTH_WRITES, verdict);
     judge(&tally, replicas, master->config->min_replicas, verdict);
     health_of_draining(volumes, replicas, verdict);
-    explain(volumes, verdict);
+    for (size_t i = 0; i < tally.note_count; i++)
+        health_add(verdict, HEALTH_WARNING, NULL, "%s", tally.notes[i]);
     judge_values(&tally, verdict);
     warn_of_layout(volumes, verdict);
     if (!held)
@@ -659,13 +627,15 @@ void health_of_copies(struct volumes *volumes, const struct census_report *censu
 
 void health_of_master(struct master *master, struct health *verdict)
 {
+    struct shard_view view;
+    bool sharded = shards_view(master->shards, &view);
     verdict->count = 0;
     look_at_backup(master, verdict);
     look_at_cluster(master, verdict);
-    look_at_shard(master, verdict);
+    if (sharded)
+        look_at_shard(master, &view, verdict);
     look_at_index(master, verdict);
-    struct shard_view view;
-    if (!shards_view(master->shards, &view) || !view.emptied)
+    if (!sharded || !view.emptied)
         look_at_volumes(master, verdict);
     else
         look_at_doubt(shards_doubt(master->shards), HEALTH_SOME_READS, verdict);
@@ -674,9 +644,13 @@ void health_of_master(struct master *master, struct health *verdict)
 void health_assess(struct master *master, struct health *verdict)
 {
     struct census_report census;
+    struct shard_view view;
+    char why[SHARDS_WHY];
     census_look(master->census, &census);
     health_of_master(master, verdict);
-    look_at_other_shards(master, verdict);
+    if (shards_view(master->shards, &view) && view.away)
+        health_add(verdict, view.away < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL, "%s",
+                   shards_why(master->shards, view.first_away, why));
     health_of_copies(master->volumes, &census, master->config->replicas, verdict);
 }
 

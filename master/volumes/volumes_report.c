@@ -79,9 +79,8 @@ void volumes_json(struct volumes *volumes, struct buf *out)
         if (volume->facts.removed)
             continue;
         buf_addf(out,
-                 "%s\n{\"name\":\"%s\",\"address\":\"%s\",\"state\":\"%s\",\"kind\":\"%s\",\"id\":"
-                 "\"%s\","
-                 "\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"errors\":%" PRIu64
+                 "%s\n{\"name\":\"%s\",\"address\":\"%s\",\"state\":\"%s\",\"kind\":\"%s\","
+                 "\"id\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"errors\":%" PRIu64
                  ",\"subvolumes\":{",
                  shown++ ? "," : "", volume->name, volume->facts.address, state_name(volume),
                  volume->kind == VOLUME_LARDER ? "larder" : "plain", volume->facts.id, volume->free,

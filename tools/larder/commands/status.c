@@ -7,7 +7,6 @@
  * (`sentences`).
  */
 #include <inttypes.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "common/base/attr.h"
@@ -23,6 +22,22 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
+
+/* Returns true if the member `name` of `object` is the JSON value true. */
+static bool flag(const struct json *object, const char *name)
+{
+    return json_bool(json_member(object, name), false);
+}
+
+/* Appends "1.2G of 3.0T", or only "1.2G" if `total` is 0. */
+static void add_bytes_of(struct buf *out, uint64_t bytes, uint64_t total)
+{
+    progress_bytes(out, bytes);
+    if (total) {
+        buf_adds(out, " of ");
+        progress_bytes(out, total);
+    }
+}
 
 /* --- the verdict --- */
 
@@ -99,7 +114,7 @@ static void add_census(struct buf *out, const struct json *census)
     const struct json *copies = json_member(census, "copies");
     uint64_t age = watch_number(census, "age_seconds");
     progress_number(out, watch_number(census, "keys"));
-    if (!json_bool(json_member(census, "whole"), false)) {
+    if (!flag(census, "whole")) {
         progress_counts(out, ", being counted; so far #",
                         (uint64_t[]){watch_number(census, "counted")});
     } else if (age) {
@@ -120,21 +135,18 @@ static void add_census(struct buf *out, const struct json *census)
 /* "1.2T of 3.0T are free; the values take about 560G, once" */
 static void add_room(struct buf *out, const struct json *room)
 {
-    int64_t total = json_int(json_member(room, "total"), 0);
-    int64_t values = json_int(json_member(room, "values_estimate"), 0);
-    if (total > 0) {
-        progress_bytes(out, watch_number(room, "free"));
-        buf_adds(out, " of ");
-        progress_bytes(out, (uint64_t)total);
-        buf_adds(out, " are free");
+    uint64_t total = watch_number(room, "total");
+    uint64_t values = watch_number(room, "values_estimate");
+    if (total) {
+        add_bytes_of(out, watch_number(room, "free"), total);
+        buf_adds(out, values ? " are free; " : " are free");
     }
-    if (values > 0) {
-        bool at_most = json_bool(json_member(room, "at_most"), false);
-        buf_addf(out, "%sone copy of all values takes %s ", total > 0 ? "; " : "",
-                 at_most ? "at most" : "about");
-        progress_bytes(out, (uint64_t)values);
+    if (values) {
+        buf_addf(out, "one copy of all values takes %s ",
+                 flag(room, "at_most") ? "at most" : "about");
+        progress_bytes(out, values);
     }
-    if (total <= 0 && values <= 0)
+    if (!total && !values)
         buf_addc(out, '-');
 }
 
@@ -143,9 +155,8 @@ static bool add_when(struct buf *out, const struct json *of)
 {
     int64_t finished = json_int(json_member(of, "finished"), 0);
     int64_t now = (int64_t)loop_wall_ms();
-    if (json_bool(json_member(of, "running"), false)) {
-        buf_adds(out, json_bool(json_member(of, "forced"), false) ? "running at full speed: "
-                                                                  : "running: ");
+    if (flag(of, "running")) {
+        buf_adds(out, flag(of, "forced") ? "running at full speed: " : "running: ");
     } else if (finished > 0) {
         buf_adds(out, "ended ");
         progress_duration(out, now > finished ? (uint64_t)(now - finished) : 0);
@@ -207,13 +218,12 @@ static void print_member(void *arg, const char *name, const struct json *value)
             buf_free(&text);
             return;
         }
-    bool group = json_text(value) == NULL && json_int(value, INT64_MIN) == INT64_MIN;
-    if (!group || is_bool(value)) {
+    if (json_text(value) || json_int(value, INT64_MIN) != INT64_MIN || is_bool(value)) {
         print_number(arg, name, value);
-        return;
+    } else {
+        say("%s\n", name);
+        json_each(value, print_number, indent);
     }
-    say("%s\n", name);
-    json_each(value, print_number, indent);
 }
 
 /* --- volumes --- */
@@ -222,14 +232,10 @@ static void print_member(void *arg, const char *name, const struct json *value)
 static void print_room(const struct json *of)
 {
     struct buf text = BUF_INIT;
-    int64_t total = json_int(json_member(of, "total"), 0);
-    if (total > 0) {
-        progress_bytes(&text, watch_number(of, "free"));
-        buf_adds(&text, " of ");
-        progress_bytes(&text, (uint64_t)total);
-    } else {
+    if (watch_number(of, "total"))
+        add_bytes_of(&text, watch_number(of, "free"), watch_number(of, "total"));
+    else
         buf_addc(&text, '-');
-    }
     say(" %-16s %" PRId64 "\n", buf_text(&text), json_int(json_member(of, "errors"), 0));
     buf_free(&text);
 }
@@ -241,16 +247,11 @@ static const char *text_of(const struct json *of, const char *name)
     return text ? text : "-";
 }
 
-static bool is_given_up(const struct json *disk)
-{
-    return json_bool(json_member(disk, "given_up"), false);
-}
-
 static void note_if_down(void *arg, const char *name UNUSED, const struct json *disk)
 {
     bool *good = arg;
     const char *state = text_of(disk, "state");
-    if ((strcmp(state, "down") == 0 || strcmp(state, "foreign") == 0) && !is_given_up(disk))
+    if ((strcmp(state, "down") == 0 || strcmp(state, "foreign") == 0) && !flag(disk, "given_up"))
         *good = false;
 }
 
@@ -258,11 +259,10 @@ static void note_if_down(void *arg, const char *name UNUSED, const struct json *
 static void print_disk(void *arg, const char *name, const struct json *disk)
 {
     const struct json *volume = arg;
-    bool stalled = json_bool(json_member(disk, "stalled"), false);
-    const char *state = stalled ? "stalled" : text_of(disk, "state");
+    const char *state = flag(disk, "stalled") ? "stalled" : text_of(disk, "state");
     if (!*name || strcmp(state, "up") == 0 || strcmp(state, text_of(volume, "state")) == 0)
         return;
-    say("  /%-30s %-10s %-8s", name, is_given_up(disk) ? "given-up" : state, "");
+    say("  /%-30s %-10s %-8s", name, flag(disk, "given_up") ? "given-up" : state, "");
     print_room(disk);
 }
 
@@ -286,12 +286,8 @@ static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
     if (!asks || volume_scrub(fetcher, address_of(volume), false, &scrub, why))
         return;
     if (scrub && add_when(&text, scrub)) {
-        int64_t total = json_int(json_member(scrub, "total_bytes_estimate"), 0);
-        progress_bytes(&text, watch_number(scrub, "bytes"));
-        if (total > 0) {
-            buf_adds(&text, " of ");
-            progress_bytes(&text, (uint64_t)total);
-        }
+        add_bytes_of(&text, watch_number(scrub, "bytes"),
+                     watch_number(scrub, "total_bytes_estimate"));
         progress_counts(&text, " read, # damaged", (uint64_t[]){watch_number(scrub, "damaged")});
     }
     if (text.len)
@@ -379,9 +375,8 @@ static bool ask_when_counted(struct client *client, struct buf *body)
     enum { TRIES = 15, PAUSE_MS = 100 };
     for (unsigned tries = 1; ask(client, "/admin/status", body); tries++) {
         struct json *status = json_parse(buf_text(body), body->len, NULL);
-        bool waits = watch_is_counting(status) && json_bool(json_member(status, "ready"), false) &&
-                     !json_bool(json_member(status, "partial"), false) &&
-                     !json_member(status, "move");
+        bool waits = watch_is_counting(status) && flag(status, "ready") &&
+                     !flag(status, "partial") && !json_member(status, "move");
         json_free(status);
         if (!waits || tries == TRIES)
             return true;

@@ -93,7 +93,7 @@ static bool take_key(struct visit *visit, const char *name, const char *query)
     }
     key_encode(&visit->path, key, strlen(key));
     buf_adds(&visit->path, query);
-    if (good && strncmp(key, "/admin/", 7) != 0 && buf_ok(&visit->path))
+    if (good && !key_is_admin(key, strlen(key)) && buf_ok(&visit->path))
         return true;
     refuse(visit, 400, "That is no key",
            "A key has up to 1,024 bytes, none of them a NUL, and does not begin with /admin/.");
