@@ -8,6 +8,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/text.h"
+#include "common/format/key.h"
 
 enum {
     MAGIC_SIZE = 8,
@@ -36,7 +37,6 @@ struct checkpoint_reader {
     enum phase phase;
     struct checkpoint_head head;
     struct checkpoint_point point;
-    struct buf key;      /* the last one of the last whole block, */
     struct buf last;     /* and of the entries that are being told */
     struct buf part;     /* the bytes of a block that is not whole yet */
     uint64_t offset;     /* of the stream, where `part` begins */
@@ -67,15 +67,6 @@ static void add_number(struct buf *out, size_t size, uint64_t number)
     buf_add(out, bytes, size);
 }
 
-/* The digest of a block: over the one before, and all of the block but itself. */
-static enum status chain(const unsigned char before[MD5_SIZE], const char *block, size_t len,
-                         unsigned char digest[MD5_SIZE])
-{
-    unsigned char copy[MD5_SIZE]; /* `before` may be `digest` */
-    memcpy(copy, before, sizeof copy);
-    return md5_pair(copy, sizeof copy, block, len, digest);
-}
-
 /* --- writing --- */
 
 /* The digest is over type, length and payload, and the one before: it becomes the point's, so the
@@ -90,7 +81,8 @@ static enum status write_block(struct buf *out, char type, const void *payload, 
     buf_add(out, payload, len);
     if (!buf_ok(out))
         return ST_NO_MEMORY;
-    enum status st = chain(point->chain, out->data + start, out->len - start, point->chain);
+    enum status st =
+        md5_pair(point->chain, MD5_SIZE, out->data + start, out->len - start, point->chain);
     buf_add(out, point->chain, sizeof point->chain);
     return !st && !buf_ok(out) ? ST_NO_MEMORY : st;
 }
@@ -142,10 +134,8 @@ enum status checkpoint_end(struct buf *out, struct checkpoint_point *point)
 struct checkpoint_reader *checkpoint_reader_new(const struct checkpoint_sink *sink, void *arg)
 {
     struct checkpoint_reader *reader = calloc(1, sizeof *reader);
-    if (!reader)
-        return NULL;
-    reader->sink = sink;
-    reader->arg = arg;
+    if (reader)
+        *reader = (struct checkpoint_reader){.sink = sink, .arg = arg};
     return reader;
 }
 
@@ -153,7 +143,6 @@ void checkpoint_reader_free(struct checkpoint_reader *reader)
 {
     if (!reader)
         return;
-    buf_free(&reader->key);
     buf_free(&reader->last);
     buf_free(&reader->part);
     free(reader);
@@ -205,14 +194,6 @@ static enum status read_head(struct checkpoint_reader *reader, const char *paylo
     return reader->sink->head ? reader->sink->head(reader->arg, head) : ST_OK;
 }
 
-/* Bytewise; below 0 where `a` comes first. */
-static int compare_keys(const char *a, size_t a_len, const char *b, size_t b_len)
-{
-    size_t len = a_len < b_len ? a_len : b_len;
-    int order = len ? memcmp(a, b, len) : 0;
-    return order ? order : (a_len > b_len) - (a_len < b_len);
-}
-
 /* One entry at `*at` of the payload, which moves on. */
 static enum status read_entry(struct checkpoint_reader *reader, const char *payload, size_t len,
                               size_t *at)
@@ -226,7 +207,7 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
     if (key_len == 0 || key_len > len - *at - ENTRY_SIZE ||
         value_len > len - *at - ENTRY_SIZE - key_len)
         return fault(reader, FRAME_SIZE + *at, "an entry is larger than its block");
-    if (compare_keys(key, key_len, last->data, last->len) <= 0)
+    if (key_order(key, key_len, buf_text(last), last->len) <= 0)
         return fault(reader, FRAME_SIZE + *at, "the keys do not ascend");
     buf_clear(last);
     buf_add(last, key, key_len);
@@ -243,11 +224,7 @@ static enum status read_data(struct checkpoint_reader *reader, const char *paylo
     enum status st = len ? ST_OK : fault(reader, 0, "an empty block");
     for (size_t at = 0; at < len && !st;)
         st = read_entry(reader, payload, len, &at);
-    if (st)
-        return st;
-    buf_clear(&reader->key);
-    buf_add(&reader->key, reader->last.data, reader->last.len);
-    return buf_ok(&reader->key) ? ST_OK : ST_NO_MEMORY;
+    return st;
 }
 
 static enum status read_end(struct checkpoint_reader *reader, const char *payload, size_t len)
@@ -293,7 +270,7 @@ static enum status read_block(struct checkpoint_reader *reader, const char *byte
     const char *payload = block + FRAME_SIZE;
     size_t len = size - start - MD5_SIZE;
     size_t payload_len = len - FRAME_SIZE;
-    enum status st = chain(reader->point.chain, block, len, digest);
+    enum status st = md5_pair(reader->point.chain, MD5_SIZE, block, len, digest);
     if (!st && memcmp(digest, block + len, MD5_SIZE) != 0)
         st = fault(reader, 0, "a block is damaged, or does not follow on the one before it");
     if (!st && block[0] == 'H')
@@ -341,14 +318,9 @@ void checkpoint_reader_cut(struct checkpoint_reader *reader)
 void checkpoint_reader_reset(struct checkpoint_reader *reader)
 {
     buf_clear(&reader->part);
-    buf_clear(&reader->key);
     buf_clear(&reader->last);
-    memset(&reader->head, 0, sizeof reader->head);
-    memset(&reader->point, 0, sizeof reader->point);
-    reader->offset = 0;
-    reader->phase = PHASE_HEAD;
-    reader->refusal = ST_OK;
-    reader->fault[0] = 0;
+    *reader = (struct checkpoint_reader){
+        .sink = reader->sink, .arg = reader->arg, .last = reader->last, .part = reader->part};
 }
 
 bool checkpoint_reader_whole(const struct checkpoint_reader *reader)
@@ -373,7 +345,7 @@ const struct checkpoint_point *checkpoint_reader_point(const struct checkpoint_r
 
 const struct buf *checkpoint_reader_key(const struct checkpoint_reader *reader)
 {
-    return &reader->key;
+    return &reader->last;
 }
 
 uint64_t checkpoint_reader_offset(const struct checkpoint_reader *reader)

@@ -233,14 +233,12 @@ static enum status judge(struct fetching *fetching)
 enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *why)
 {
     struct fetching fetching = {.spec = fetch, .block_ms = loop_now_ms()};
-    enum status st = ST_NO_MEMORY;
     fetching.patience_ms = fetch->patience_ms ? fetch->patience_ms : PATIENCE_MS;
     fetching.offset = checkpoint_reader_offset(fetch->reader);
     fetching.loop = loop_new();
     fetching.client = fetching.loop ? http_client_new(fetching.loop, 1) : NULL;
     fetching.tick = fetching.client ? loop_timer_new(fetching.loop, fetch_tick, &fetching) : NULL;
-    if (fetching.tick)
-        st = ST_OK;
+    enum status st = fetching.tick ? ST_OK : ST_NO_MEMORY;
     while (!st && !checkpoint_reader_whole(fetch->reader)) {
         attempt(&fetching);
         if (!checkpoint_reader_whole(fetch->reader) || fetching.read)

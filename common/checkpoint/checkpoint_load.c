@@ -26,6 +26,7 @@
 #include "common/base/durable.h"
 #include "common/base/loop.h"
 #include "common/checkpoint/checkpoint_fetch.h"
+#include "common/format/index_keys.h"
 #include "common/format/ldb.h"
 
 /* Of one write; and of LevelDB's memtable, large because all comes in one go and nobody reads. */
@@ -46,10 +47,8 @@ struct checkpoint_load {
     struct ldb_batch *batch;
     size_t batch_bytes;
     struct sum sum; /* of what was written */
-    uint64_t sequence;
-    uint64_t made_ms;
-    char store[IDENTITY_SIZE + 1]; /* of which the backup is */
-    char *fault;                   /* why the sink refused an entry */
+    struct checkpoint_head head;
+    char *fault; /* why the sink refused an entry */
 };
 
 /* Hands `st` on, with a text where one is wanted. */
@@ -207,17 +206,15 @@ enum status checkpoint_load_anew(struct checkpoint_load *load)
 static enum status load_head(void *arg, const struct checkpoint_head *head)
 {
     struct checkpoint_load *load = arg;
-    load->sequence = head->sequence;
-    memcpy(load->store, head->store, sizeof load->store);
-    load->made_ms = head->made_ms;
+    load->head = *head;
     return ST_OK;
 }
 
 /* What an index that goes on from a backup must have of its own. */
 static bool is_own(const char *key, size_t len)
 {
-    static const char *const own[] = {"!mid",      "!mborn",   "!mrestored", "!msequence",
-                                      "!mcluster", "!msynced", "!mclosed"};
+    static const char *const own[] = {INDEX_ID,      INDEX_BORN,   INDEX_RESTORED, INDEX_SEQUENCE,
+                                      INDEX_CLUSTER, INDEX_SYNCED, INDEX_CLOSED};
     for (size_t i = 0; i < sizeof own / sizeof own[0]; i++)
         if (strlen(own[i]) == len && memcmp(own[i], key, len) == 0)
             return true;
@@ -230,8 +227,8 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     struct checkpoint_load *load = arg;
     if (load->kind == CHECKPOINT_LOAD_RESTORE && is_own(key, key_len))
         return ST_OK;
-    if (key_len == 7 && memcmp(key, "!mstore", 7) == 0)
-        load->store[0] = '\0'; /* that one counts */
+    if (key_len == strlen(INDEX_STORE) && memcmp(key, INDEX_STORE, key_len) == 0)
+        load->head.store[0] = '\0'; /* that one counts */
     return put(load, key, key_len, value, value_len);
 }
 
@@ -244,15 +241,15 @@ static enum status put_own(struct checkpoint_load *load)
 {
     char text[64];
     uint64_t now_us = loop_wall_ms() * 1000;
-    uint64_t sequence = load->sequence < now_us ? now_us : load->sequence + 1;
+    uint64_t sequence = load->head.sequence < now_us ? now_us : load->head.sequence + 1;
     int len = snprintf(text, sizeof text, "%" PRIu64, sequence);
-    enum status st = put(load, "!msequence", 10, text, (size_t)len);
+    enum status st = put(load, INDEX_SEQUENCE, strlen(INDEX_SEQUENCE), text, (size_t)len);
     /* Volumes know the store by the identity that its first index had. */
-    if (!st && load->store[0])
-        st = put(load, "!mstore", 7, load->store, IDENTITY_SIZE);
+    if (!st && load->head.store[0])
+        st = put(load, INDEX_STORE, strlen(INDEX_STORE), load->head.store, IDENTITY_SIZE);
     len = snprintf(text, sizeof text, "{\"made\":%" PRIu64 ",\"sequence\":%" PRIu64 "}",
-                   load->made_ms, load->sequence);
-    return st ? st : put(load, "!mrestored", 10, text, (size_t)len);
+                   load->head.made_ms, load->head.sequence);
+    return st ? st : put(load, INDEX_RESTORED, strlen(INDEX_RESTORED), text, (size_t)len);
 }
 
 /* --- finishing --- */
@@ -330,10 +327,8 @@ static enum status put_in_place(const char *dir, const char *fresh, const char *
                                 struct buf *why)
 {
     /* Where there is no DIR, or an empty one, a plain rename will do. */
-    if (rename(fresh, dir) == 0)
-        return sync_names(dir, why);
-    bool occupied = errno == ENOTEMPTY || errno == EEXIST;
-    if (occupied && swap_exchange(dir, fresh, old))
+    if (rename(fresh, dir) == 0 ||
+        ((errno == ENOTEMPTY || errno == EEXIST) && swap_exchange(dir, fresh, old)))
         return sync_names(dir, why);
     return explain(status_of_errno(errno), why, "could not put %s in the place of %s: %s", fresh,
                    dir, strerror(errno));

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/text.h"
 #include "common/format/stored_headers.h"
 
 enum { MD5_DIGITS = 8 }; /* enough to tell a version from the one before it */
@@ -25,10 +26,7 @@ void meta_add_type(struct buf *fields, const char *type)
 /* Digits, and a blank. */
 static bool read_number(const char **at, uint64_t *number)
 {
-    const char *first = *at;
-    for (*number = 0; **at >= '0' && **at <= '9' && *at - first < 19; ++*at)
-        *number = *number * 10 + (uint64_t)(**at - '0');
-    return *at > first && *(*at)++ == ' ';
+    return decimal_next(at, number) && *(*at)++ == ' ';
 }
 
 bool meta_look(struct meta *meta, const char *text, uint64_t generation, const char *md5)

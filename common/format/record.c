@@ -122,7 +122,17 @@ enum status record_add_place(struct record *rec, const char *place)
     return add_string(&rec->places, &rec->place_count, place);
 }
 
-/* The place decides with the generation: of one version a place has one copy, under one naming. */
+/* Returns the garbage entry for a generation at a location, or NULL. The list has at most one. */
+static struct copy *find_garbage(const struct record *rec, uint64_t generation, const char *place)
+{
+    for (size_t i = 0; i < rec->garbage.count; i++) {
+        struct copy *copy = &rec->garbage.list[i];
+        if (copy->generation == generation && strcmp(copy->place, place) == 0)
+            return copy;
+    }
+    return NULL;
+}
+
 enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                const char *place)
 {
@@ -133,11 +143,9 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
                                     const char *place, uint64_t due)
 {
     struct copies *garbage = &rec->garbage;
-    for (size_t i = 0; i < garbage->count; i++) {
-        struct copy *copy = &garbage->list[i];
-        if (copy->generation != generation || strcmp(copy->place, place) != 0)
-            continue;
-        copy->due = due > copy->due ? due : copy->due;
+    struct copy *listed = find_garbage(rec, generation, place);
+    if (listed) {
+        listed->due = due > listed->due ? due : listed->due;
         return ST_OK;
     }
     struct copy *more = realloc(garbage->list, (garbage->count + 1) * sizeof *more);
@@ -199,15 +207,12 @@ static enum status doubt_holders(struct record *rec)
 void record_drop_garbage(struct record *rec, uint64_t generation, const char *place)
 {
     struct copies *garbage = &rec->garbage;
-    for (size_t i = 0; i < garbage->count; i++) {
-        struct copy *copy = &garbage->list[i];
-        if (copy->generation != generation || strcmp(copy->place, place) != 0)
-            continue;
-        free(copy->place);
-        memmove(copy, copy + 1, (garbage->count - i - 1) * sizeof *copy);
-        garbage->count--;
+    struct copy *copy = find_garbage(rec, generation, place);
+    if (!copy)
         return;
-    }
+    free(copy->place);
+    garbage->count--;
+    memmove(copy, copy + 1, (size_t)(garbage->list + garbage->count - copy) * sizeof *copy);
 }
 
 void record_drop_holder(struct record *rec, const char *place)

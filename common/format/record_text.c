@@ -9,25 +9,17 @@
  * Writing prefers minikeyvalue's form wherever it says all there is to say, so that its master can
  * take the index over. One text for one record: masters compare their indexes byte by byte.
  */
-#include <errno.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/text.h"
 #include "common/format/record.h"
 
 enum { PLACE_MAX = VOLUME_NAME_MAX + 15 };
 
 /* --- words. What is read is a copy that may be cut into strings. --- */
-
-static bool parse_number(const char *word, uint64_t *number)
-{
-    char *end;
-    errno = 0;
-    *number = strtoull(word, &end, 10);
-    return *word >= '0' && *word <= '9' && !*end && !errno;
-}
 
 /* Without a third kind: what is neither word is no record of ours. */
 static bool parse_naming(const char *word, enum naming *naming)
@@ -88,7 +80,7 @@ static enum status decode_v1(struct record_view *view, char **text)
     }
     view->state = strcmp(word[0], "live") == 0 ? KEY_LIVE : KEY_UNLINKED;
     bool good = (view->state == KEY_LIVE || strcmp(word[0], "unlinked") == 0) &&
-                parse_number(word[1], &view->generation) && parse_naming(word[2], &view->naming) &&
+                decimal_parse(word[1], &view->generation) && parse_naming(word[2], &view->naming) &&
                 (strcmp(word[3], "-") == 0 ||
                  (strlen(word[3]) == MD5_HEX && parse_hash(word[3], view->md5)));
     return good ? ST_OK : ST_CORRUPT;
@@ -170,7 +162,7 @@ static enum status decode_garbage(struct record *rec, char *text, uint64_t due)
     enum naming naming;
     const char *generation = strsep(&text, " ");
     const char *word = text ? strsep(&text, " ") : "";
-    if (!text || !parse_number(generation, &number) || !parse_naming(word, &naming) ||
+    if (!text || !decimal_parse(generation, &number) || !parse_naming(word, &naming) ||
         !good_place(text))
         return ST_CORRUPT;
     return record_add_late_garbage(rec, number, naming, text, due);
@@ -180,11 +172,10 @@ static enum status decode_garbage(struct record *rec, char *text, uint64_t due)
  * it, even if a later version wrote it: going on would lose that line with the next write. */
 static enum status decode_work_line(struct record *rec, char *rest, uint64_t *due)
 {
-    static char nothing[] = "";
-    const char *word = strsep(&rest, " ");
+    char *word = strsep(&rest, " ");
     uint64_t left = 0;
     bool good = false;
-    rest = rest ? rest : nothing;
+    rest = rest ? rest : strchr(word, 0);
     if (strcmp(word, "garbage") == 0)
         return decode_garbage(rec, rest, *due);
     if (strcmp(word, "holder") == 0 && good_place(rest))
@@ -192,20 +183,21 @@ static enum status decode_work_line(struct record *rec, char *rest, uint64_t *du
     if (strcmp(word, "maybe") == 0 && good_place(rest))
         return record_add_maybe(rec, rest);
     if (strcmp(word, "due") == 0) {
-        good = parse_number(rest, due);
+        good = decimal_parse(rest, due);
     } else if (strcmp(word, "tombstone") == 0) {
-        rec->has_tombstone = good = parse_number(rest, &rec->tombstone);
+        rec->has_tombstone = good = decimal_parse(rest, &rec->tombstone);
     } else if (strcmp(word, "few") == 0) {
-        rec->few_copies = good = !*rest || (parse_number(rest, &left) && left <= RECORD_COPIES_MAX);
+        rec->few_copies = good =
+            !*rest || (decimal_parse(rest, &left) && left <= RECORD_COPIES_MAX);
         rec->few_left = (unsigned)left;
     } else if (strcmp(word, "suspect") == 0) {
         rec->suspect = good = !*rest;
     } else if (strcmp(word, "missing") == 0) {
-        good = parse_number(rest, &rec->bad.missing);
+        good = decimal_parse(rest, &rec->bad.missing);
     } else if (strcmp(word, "corrupt") == 0) {
-        good = parse_number(rest, &rec->bad.corrupt);
+        good = decimal_parse(rest, &rec->bad.corrupt);
     } else if (strcmp(word, "since") == 0) {
-        good = parse_number(rest, &rec->since);
+        good = decimal_parse(rest, &rec->since);
     }
     return good ? ST_OK : ST_CORRUPT;
 }

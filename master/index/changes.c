@@ -188,8 +188,7 @@ static void wake(struct changes *changes, const struct changes_item *item)
         if (item && !wants(at, item))
             continue;
         stop_waiting(changes, at);
-        at->message.fn = at->wake;
-        at->message.arg = at->arg;
+        at->message = (struct loop_message){.fn = at->wake, .arg = at->arg};
         loop_post(at->loop, &at->message);
     }
 }

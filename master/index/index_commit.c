@@ -58,6 +58,21 @@ static void add_op(struct index_change *change, const char *prefix, const struct
     buf_clear(value);
 }
 
+/* Adds an operation that sets an internal entry to `text`, or removes it if `text` is NULL. */
+static void add_text(struct index_change *change, const char *prefix, const char *name,
+                     const char *text)
+{
+    entry_add_op(&change->ops, prefix, name, strlen(name), text, text ? strlen(text) : 0);
+}
+
+static void add_number(struct index_change *change, const char *prefix, const char *name,
+                       uint64_t number)
+{
+    char text[24];
+    (void)snprintf(text, sizeof text, "%" PRIu64, number);
+    add_text(change, prefix, name, text);
+}
+
 void index_change_record(struct index_change *change, const struct key *key,
                          const struct record *rec)
 {
@@ -83,7 +98,7 @@ void index_change_meta(struct index_change *change, const struct key *key, const
 
 void index_change_volume(struct index_change *change, const char *name, const char *value)
 {
-    entry_add_op(&change->ops, INDEX_VOLUME, name, strlen(name), value, strlen(value));
+    add_text(change, INDEX_VOLUME, name, value);
 }
 
 void index_change_event(struct index_change *change, enum changes_event event,
@@ -97,29 +112,46 @@ void index_change_event(struct index_change *change, enum changes_event event,
 
 void index_change_restored(struct index_change *change, bool restored)
 {
-    entry_add_op(&change->ops, INDEX_RESTORED, "", 0, restored ? INDEX_OUTDATED : NULL,
-                 strlen(INDEX_OUTDATED));
+    add_text(change, INDEX_RESTORED, "", restored ? INDEX_OUTDATED : NULL);
 }
 
 void index_change_reconciling(struct index_change *change)
 {
-    static const char value[] = "{\"requested\":true}";
-    entry_add_op(&change->ops, INDEX_RESTORED, "", 0, value, sizeof value - 1);
+    add_text(change, INDEX_RESTORED, "", "{\"requested\":true}");
 }
 
 void index_change_shards(struct index_change *change, const char *map)
 {
-    entry_add_op(&change->ops, SHARD_MAP_ENTRY, "", 0, map, strlen(map));
-    entry_add_op(&change->ops, INDEX_LAST, "", 0, "", 0);
+    add_text(change, SHARD_MAP_ENTRY, "", map);
+    add_text(change, INDEX_LAST, "", "");
 }
 
 void index_change_store(struct index_change *change, const char *store, uint64_t owning_ms)
 {
-    char time[24];
-    size_t len = (size_t)snprintf(time, sizeof time, "%" PRIu64, owning_ms);
     entry_add_op(&change->ops, INDEX_STORE, "", 0, store, IDENTITY_SIZE);
-    entry_add_op(&change->ops, INDEX_BORN, "", 0, time, len);
-    entry_add_op(&change->ops, INDEX_OWNING, "", 0, time, len);
+    add_number(change, INDEX_BORN, "", owning_ms);
+    add_number(change, INDEX_OWNING, "", owning_ms);
+}
+
+/* In a cluster, epochs go through the log so that every master has all of them. */
+void index_change_epoch(struct index *index, struct index_change *change,
+                        const char id[IDENTITY_SIZE + 1])
+{
+    (void)pthread_mutex_lock(&index->lock);
+    if (index->turn[0])
+        add_number(change, INDEX_EPOCHS, index->turn, index->sequence);
+    else
+        add_number(change, INDEX_OWNING, "", loop_wall_ms());
+    (void)pthread_mutex_unlock(&index->lock);
+    entry_add_op(&change->ops, INDEX_EPOCH, "", 0, id, IDENTITY_SIZE);
+}
+
+void index_change_known_epoch(struct index *index, struct index_change *change,
+                              const struct epoch *turn)
+{
+    uint64_t last;
+    if (index_epoch_last(index, turn->id, &last) != ST_OK || last < turn->number)
+        add_number(change, INDEX_EPOCHS, turn->id, turn->number);
 }
 
 void index_change_free(struct index_change *change)

@@ -32,11 +32,8 @@ void index_cursor_begin(struct index_cursor *cursor, struct index *index, const 
 {
     *cursor = (struct index_cursor){.index = index, .entries = ENTRIES_FIRST};
     buf_add(&cursor->prefix, prefix, prefix_len);
-    size_t len = start ? start->len : 0;
-    int order = memcmp(buf_text(start ? start : &cursor->next), prefix,
-                       len < prefix_len ? len : prefix_len);
-    if (order > 0 || (order == 0 && len > prefix_len))
-        buf_add(&cursor->next, start->data, len);
+    if (start && key_order(buf_text(start), start->len, prefix, prefix_len) > 0)
+        buf_add(&cursor->next, start->data, start->len);
     else
         buf_add(&cursor->next, prefix, prefix_len);
 }

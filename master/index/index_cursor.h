@@ -22,14 +22,10 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/status.h"
+#include "common/format/index_keys.h"
 
 struct index;
 struct index_snapshot;
-
-#define INDEX_WORK   "!w"      /* … KEY: what is still to be done for a key */
-#define INDEX_VOLUME "!v"      /* … NAME: the JSON of a volume */
-#define INDEX_META   "!i"      /* … KEY: what lists tell of its value (meta.h) */
-#define INDEX_DISKS  "!mdisks" /* … NAME: what this master has seen of a volume's disks */
 
 struct index_cursor {
     /* The entry, until the next call. The value may be written to, and a NUL is behind it. */

@@ -18,7 +18,6 @@
 
 #include "common/base/json.h"
 #include "common/base/log.h"
-#include "common/format/entry.h"
 #include "common/format/placement.h"
 #include "master/index/index_state.h"
 
@@ -192,21 +191,6 @@ void index_note_end(struct index *index)
 
 /* --- turns --- */
 
-/* For several masters: through the log, so that all know all turns. */
-void index_change_epoch(struct index *index, struct index_change *change,
-                        const char id[IDENTITY_SIZE + 1])
-{
-    char number[NUMBER];
-    char key[EPOCH_KEY];
-    (void)pthread_mutex_lock(&index->lock);
-    bool had = index->turn[0] != '\0';
-    const char *what = had ? turn_key(key, index->turn) : INDEX_OWNING;
-    int len = snprintf(number, sizeof number, "%" PRIu64, had ? index->sequence : loop_wall_ms());
-    (void)pthread_mutex_unlock(&index->lock);
-    entry_add_op(&change->ops, "", what, strlen(what), number, (size_t)len);
-    entry_add_op(&change->ops, "", INDEX_EPOCH, strlen(INDEX_EPOCH), id, IDENTITY_SIZE);
-}
-
 void index_hold_epoch(struct index *index, const char *id, uint64_t term)
 {
     (void)pthread_mutex_lock(&index->lock);
@@ -249,17 +233,6 @@ bool index_knows_epoch(struct index *index, const struct epoch *turn)
     uint64_t last = index->sequence;
     (void)pthread_mutex_unlock(&index->lock);
     return (current || index_epoch_last(index, turn->id, &last) == ST_OK) && last >= turn->number;
-}
-
-void index_change_known_epoch(struct index *index, struct index_change *change,
-                              const struct epoch *turn)
-{
-    char number[NUMBER];
-    uint64_t last;
-    if (index_epoch_last(index, turn->id, &last) == ST_OK && last >= turn->number)
-        return;
-    int len = snprintf(number, sizeof number, "%" PRIu64, turn->number);
-    entry_add_op(&change->ops, INDEX_EPOCHS, turn->id, strlen(turn->id), number, (size_t)len);
 }
 
 /* An index that has keys at its first start here; any other has none to remember, for ever. */

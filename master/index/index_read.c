@@ -159,22 +159,23 @@ static void begin_keys(struct index_cursor *at, struct index *index, const struc
 
 /* Only records that hold `text` are looked at; NULL: all are. */
 static enum status
-scan(struct index_cursor *at, const char *text,
+scan(struct index *index, const struct buf *prefix, const struct buf *start, const char *text,
      bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec), void *arg)
 {
     enum status st = ST_OK;
     size_t text_len = text ? strlen(text) : 0;
-    for (bool more = true; more && index_cursor_next(at);) {
+    struct index_cursor at;
+    begin_keys(&at, index, prefix, start);
+    for (bool more = true; more && index_cursor_next(&at);) {
         struct record rec;
-        if (text && !memmem(at->value, at->value_len, text, text_len))
+        if (text && !memmem(at.value, at.value_len, text, text_len))
             continue;
         record_init(&rec);
-        st = judge(at->index, record_decode(&rec, at->value, at->value_len, NULL, 0), at->key,
-                   at->key_len);
-        more = !st && fn(arg, at->key, at->key_len, &rec);
+        st = judge(index, record_decode(&rec, at.value, at.value_len, NULL, 0), at.key, at.key_len);
+        more = !st && fn(arg, at.key, at.key_len, &rec);
         record_free(&rec);
     }
-    enum status end = index_cursor_end(at);
+    enum status end = index_cursor_end(&at);
     return end ? end : st;
 }
 
@@ -182,9 +183,7 @@ enum status index_scan(struct index *index, const struct buf *prefix, const stru
                        bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec),
                        void *arg)
 {
-    struct index_cursor at;
-    begin_keys(&at, index, prefix, start);
-    return scan(&at, NULL, fn, arg);
+    return scan(index, prefix, start, NULL, fn, arg);
 }
 
 enum status index_scan_naming(struct index *index, const char *text,
@@ -192,9 +191,7 @@ enum status index_scan_naming(struct index *index, const char *text,
                                          const struct record *rec),
                               void *arg)
 {
-    struct index_cursor at;
-    begin_keys(&at, index, NULL, NULL);
-    return scan(&at, text, fn, arg);
+    return scan(index, NULL, NULL, text, fn, arg);
 }
 
 enum status index_scan_states(
@@ -272,7 +269,7 @@ static bool digest_entry(void *arg, const char *key, size_t key_len, const char 
     const struct digest *digest = arg;
     char lengths[48]; /* so that nothing can move from one to the other */
     *digest->keys += key_len && key[0] == '/';
-    if (key_len >= 2 && memcmp(key, "!m", 2) == 0)
+    if (key_len >= strlen(INDEX_LOCAL) && memcmp(key, INDEX_LOCAL, strlen(INDEX_LOCAL)) == 0)
         return true;
     int len = snprintf(lengths, sizeof lengths, "%zu,%zu:", key_len, value_len);
     md5_update(digest->md5, lengths, (size_t)len);

@@ -11,24 +11,6 @@
 #include "master/index/key_filter.h"
 #include "master/index/record_cache.h"
 
-/* Prefixes of LevelDB's keys that are no keys of clients', which begin with '/'. */
-#define INDEX_SEQUENCE "!msequence" /* number of the last batch */
-#define INDEX_CLOSED   "!mclosed"   /* the same: it was closed after that, and all is on the disk */
-#define INDEX_ID       "!mid"       /* identity of this index */
-#define INDEX_BORN     "!mborn"     /* unix milliseconds */
-#define INDEX_SYNCED   "!msynced"   /* of several masters: up to here all is on the disk */
-#define INDEX_CLUSTER  "!mcluster"  /* … it has followed the log without a break */
-#define INDEX_RESTORED "!mrestored" /* there: it was made of a backup, see index_restored() */
-#define INDEX_OUTDATED "{}"         /* its value if a master found the index to be an older copy */
-#define INDEX_EPOCH    "!mturn"     /* the turn that runs, or ran last */
-#define INDEX_EPOCHS   "!t"         /* … TURN: the number of the last change in an earlier one */
-#define INDEX_STORE    "!mstore"    /* identity of the store, where it is not that of this index */
-#define INDEX_LISTED   "!mlisted" /* … of its --volumes, where the index had keys: they are ours */
-#define INDEX_OWNING   "!mowning" /* unix milliseconds of the first turn */
-#define INDEX_LAST                                                                                 \
-    "!z" /* empty: ends scans of INDEX_WORK before keys that a shard has given away */
-#define INDEX_EVENT "!e" /* … KEY: in changes only; told to watchers, and not stored */
-
 enum { INDEX_DAMAGE_TOLD = 64 };
 
 enum { INDEX_SUSPECT_WORDS = 1024 };

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/table.h"
+
 enum { SLOTS = 2 * (INTERN_MAX + 1) }; /* a power of two; half of them at most are in use */
 
 struct intern {
@@ -40,15 +42,6 @@ void intern_free(struct intern *intern)
     free(intern);
 }
 
-/* FNV-1a (Fowler, Noll, Vo). The texts are those of the operator's volumes, not of strangers. */
-static size_t first_slot(const char *text)
-{
-    uint32_t hash = 0x811c9dc5;
-    for (; *text; text++)
-        hash = (hash ^ (unsigned char)*text) * 0x01000193;
-    return (hash ^ hash >> 16) % SLOTS;
-}
-
 /* With the lock held. `slot` is the empty one where the search has ended. */
 static uint16_t add(struct intern *intern, size_t slot, const char *text)
 {
@@ -62,7 +55,7 @@ static uint16_t add(struct intern *intern, size_t slot, const char *text)
 
 uint16_t intern_number(struct intern *intern, const char *text)
 {
-    size_t slot = first_slot(text);
+    size_t slot = hash_bytes(0, text, strlen(text)) % SLOTS;
     (void)pthread_mutex_lock(&intern->lock);
     uint16_t number;
     while ((number = intern->slots[slot]) && strcmp(intern->texts[number], text) != 0)

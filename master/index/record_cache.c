@@ -128,11 +128,6 @@ static struct spot lock_and_find(struct record_cache *cache, const char *key, si
     return spot;
 }
 
-static void unlock(struct shard *shard)
-{
-    (void)pthread_mutex_unlock(&shard->lock);
-}
-
 /* Its bytes stay until the gap comes by. */
 static void drop(struct shard *shard, uint32_t *link)
 {
@@ -264,7 +259,7 @@ bool record_cache_find(struct record_cache *cache, const struct key *key, struct
     } else {
         spot.shard->misses++;
     }
-    unlock(spot.shard);
+    (void)pthread_mutex_unlock(&spot.shard->lock);
     return ticket->known;
 }
 
@@ -281,7 +276,7 @@ void record_cache_keep(struct record_cache *cache, const struct key *key,
         else
             insert(cache, &spot, &draft);
     }
-    unlock(spot.shard);
+    (void)pthread_mutex_unlock(&spot.shard->lock);
 }
 
 /* --- changes --- */
@@ -302,7 +297,7 @@ void record_cache_changing(struct record_cache *cache, const char *key, size_t l
     }
     if (*spot.link)
         drop(spot.shard, spot.link);
-    unlock(spot.shard);
+    (void)pthread_mutex_unlock(&spot.shard->lock);
 }
 
 void record_cache_changed(struct record_cache *cache)
@@ -312,7 +307,7 @@ void record_cache_changed(struct record_cache *cache)
         (void)pthread_mutex_lock(&shard->lock);
         shard->changing = false;
         note_change(cache, shard);
-        unlock(shard);
+        (void)pthread_mutex_unlock(&shard->lock);
     }
 }
 
@@ -333,7 +328,7 @@ void record_cache_forget(struct record_cache *cache)
         (void)pthread_mutex_lock(&shard->lock);
         empty(cache, shard);
         note_change(cache, shard);
-        unlock(shard);
+        (void)pthread_mutex_unlock(&shard->lock);
     }
 }
 
@@ -347,7 +342,7 @@ void record_cache_counters(struct record_cache *cache, uint64_t *hits, uint64_t 
         *hits += shard->hits;
         *misses += shard->misses;
         *keys += shard->keys;
-        unlock(shard);
+        (void)pthread_mutex_unlock(&shard->lock);
     }
 }
 

@@ -33,6 +33,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/checkpoint/checkpoint_load.h"
+#include "common/format/index_keys.h"
 #include "common/format/key.h"
 #include "common/format/ldb.h"
 #include "common/format/owner.h"
@@ -41,11 +42,6 @@
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
-
-/* Of keys of an index (master/index/index_state.h): a volume, work to do, a turn. */
-#define VOLUME_PREFIX "!v"
-#define WORK_PREFIX   "!w"
-#define EPOCH_PREFIX  "!t"
 
 struct newindex {
     char *dir;       /* without '/' at its end */
@@ -297,8 +293,8 @@ static enum status read_volumes(struct ldb_iter *iter, void *to)
     enum status st = ST_OK;
     const char *key;
     size_t key_len, len;
-    ldb_iter_seek(iter, VOLUME_PREFIX, strlen(VOLUME_PREFIX));
-    for (; !st && (key = entry_with(iter, VOLUME_PREFIX, &key_len)); ldb_iter_next(iter)) {
+    ldb_iter_seek(iter, INDEX_VOLUME, strlen(INDEX_VOLUME));
+    for (; !st && (key = entry_with(iter, INDEX_VOLUME, &key_len)); ldb_iter_next(iter)) {
         char name[VOLUME_NAME_MAX + 1];
         (void)snprintf(name, sizeof name, "%.*s", (int)key_len, key);
         const char *value = ldb_iter_value(iter, &len);
@@ -322,8 +318,8 @@ static enum status read_any_key(struct ldb_iter *iter, void *to)
     size_t len;
     ldb_iter_seek(iter, "/", 1);
     *any = entry_with(iter, "/", &len);
-    ldb_iter_seek(iter, WORK_PREFIX, strlen(WORK_PREFIX));
-    *any = *any || entry_with(iter, WORK_PREFIX, &len);
+    ldb_iter_seek(iter, INDEX_WORK, strlen(INDEX_WORK));
+    *any = *any || entry_with(iter, INDEX_WORK, &len);
     return ST_OK;
 }
 
@@ -436,11 +432,9 @@ static enum status put_text(struct newindex *index, const char *prefix, const ch
 static enum status put_number(struct newindex *index, const char *prefix, const char *name,
                               uint64_t number)
 {
-    struct buf value = BUF_INIT;
-    buf_addf(&value, "%llu", (unsigned long long)number);
-    enum status st = put(index, prefix, name, strlen(name), &value);
-    buf_free(&value);
-    return st;
+    char text[24];
+    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)number);
+    return put_text(index, prefix, name, text);
 }
 
 /* A record and its mark of work are two entries, as the master writes them; the janitor looks for
@@ -453,7 +447,7 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
         st = put(index, "", key->bytes, key->len, &value);
     buf_clear(&value);
     if (!st && record_encode_work(record, &value))
-        st = put(index, WORK_PREFIX, key->bytes, key->len, &value);
+        st = put(index, INDEX_WORK, key->bytes, key->len, &value);
     buf_free(&value);
     return st;
 }
@@ -467,7 +461,7 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
     if (strcmp(address, name) != 0)
         buf_addf(&value, ",\"address\":\"%s\"", address);
     buf_addc(&value, '}');
-    enum status st = put(index, VOLUME_PREFIX, name, strlen(name), &value);
+    enum status st = put(index, INDEX_VOLUME, name, strlen(name), &value);
     buf_free(&value);
     return st;
 }
@@ -475,9 +469,9 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
 enum status newindex_add_owners(struct newindex *index, const char *store,
                                 const struct epoch *turns, size_t count)
 {
-    enum status st = store[0] ? put_text(index, "!mstore", "", store) : ST_OK;
+    enum status st = store[0] ? put_text(index, INDEX_STORE, "", store) : ST_OK;
     for (size_t i = 0; i < count && !st; i++)
-        st = put_number(index, EPOCH_PREFIX, turns[i].id, turns[i].number);
+        st = put_number(index, INDEX_EPOCHS, turns[i].id, turns[i].number);
     return st;
 }
 
@@ -487,7 +481,7 @@ enum status newindex_add_volume_list(struct newindex *index, const struct json *
     for (size_t i = 0; i < json_count(volumes) && !st; i++) {
         const char *name = json_text(json_item(json_item(volumes, i), 0));
         const char *facts = json_text(json_item(json_item(volumes, i), 1));
-        st = name && facts ? put_text(index, VOLUME_PREFIX, name, facts) : ST_INTERNAL;
+        st = name && facts ? put_text(index, INDEX_VOLUME, name, facts) : ST_INTERNAL;
     }
     return st;
 }
@@ -498,7 +492,8 @@ enum status newindex_add_map(struct newindex *index, const struct shard_map *map
     shard_map_write(map, &value);
     enum status st = put(index, SHARD_MAP_ENTRY, "", 0, &value);
     buf_free(&value);
-    return st || map->standing == SHARD_WHOLE ? st : put_text(index, "!mrestored", "", "{}");
+    return st || map->standing == SHARD_WHOLE ? st
+                                              : put_text(index, INDEX_RESTORED, "", INDEX_OUTDATED);
 }
 
 const char *newindex_id(const struct newindex *index)
@@ -558,8 +553,8 @@ static enum status swap(struct newindex *index, char **old)
  * gets both from checkpoint_load. */
 static enum status add_own(struct newindex *index)
 {
-    enum status st = put_text(index, "!mid", "", index->id);
-    return st ? st : put_number(index, "!msequence", "", index->now_ms * 1000 + 1);
+    enum status st = put_text(index, INDEX_ID, "", index->id);
+    return st ? st : put_number(index, INDEX_SEQUENCE, "", index->now_ms * 1000 + 1);
 }
 
 /* The last look for a signal is before the swap: from there on the index is in place, and to say
