@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/log.h"
 
 /* A move that the table does not allow is an error in larder, not in its data: going on would write
  * it into the index. A state may become itself: a version is replaced, or only the work of the key
@@ -303,4 +304,52 @@ uint64_t record_next_generation(const struct record *rec, uint64_t now_ms)
         if (rec->garbage.list[i].generation > known)
             known = rec->garbage.list[i].generation;
     return known + 1 > now_ms ? known + 1 : now_ms;
+}
+
+/* --- Invariants, which are numbered in record.h --- */
+
+static bool lists_current_replica_as_garbage(const struct record *rec, const struct key *key)
+{
+    for (size_t i = 0; i < rec->place_count; i++) {
+        const struct copy *copy = find_garbage(rec, rec->generation, rec->places[i]);
+        if (copy && (copy->naming == rec->naming || (!rec->generation && name_same(key))))
+            return true;
+    }
+    return false;
+}
+
+unsigned record_violations(const struct record *rec, const struct key *key)
+{
+    if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
+        return rec->place_count ? 1U << 2 : 0;
+    unsigned violations = 0;
+    if (rec->place_count == 0 || rec->place_count > RECORD_COPIES_MAX)
+        violations |= 1U << 1;
+    if (lists_current_replica_as_garbage(rec, key))
+        violations |= 1U << 3;
+    if (rec->has_tombstone && rec->tombstone >= rec->generation)
+        violations |= 1U << 4;
+    return violations;
+}
+
+bool record_check(const struct record *rec, const struct key *key)
+{
+    static const char *const errors[RECORD_INVARIANTS + 1] = {
+        [1] = "the object has no replicas, or too many",
+        [2] = "the key has replicas but no object",
+        [3] = "a replica of the current version is on the garbage list",
+        [4] = "a tombstone covers the current version"};
+    unsigned violations = record_violations(rec, key) & ~rec->inherited;
+    if (!violations)
+        return true;
+    struct buf text = BUF_INIT;
+    key_encode(&text, key->bytes, key->len);
+    for (unsigned n = 1; n <= RECORD_INVARIANTS; n++)
+        if (violations >> n & 1)
+            log_event(LOG_ERROR, "index",
+                      "event=invariant-violated key=\"%s\" invariant=%u error=\"%s\" advice=\"The "
+                      "change was refused. This is a bug in larder; please report it\"",
+                      buf_text(&text), n, errors[n]);
+    buf_free(&text);
+    return false;
 }

@@ -32,6 +32,23 @@ enum { RECORD_COPIES_MAX = 64 }; /* places of one version; more in the index is 
  * there. */
 enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
 
+/*
+ * The invariants of a record. "Current" refers to the version of a LIVE or UNLINKED record.
+ *
+ * 1. A LIVE or UNLINKED record has between 1 and RECORD_COPIES_MAX replicas. Otherwise its text
+ *    could not be parsed again.
+ * 2. A record in any other state has no replicas. They would not be stored, so their files would
+ *    never be removed.
+ * 3. No file of a current replica is on the garbage list, where the janitor would remove it. The
+ *    list may have the current generation at another location, or under another file name.
+ * 4. No tombstone covers the current generation. A rebuild would treat the object as deleted.
+ *
+ * index_change_record() refuses a change that introduces a violation. A stored record can still
+ * violate 3 or 4, because minikeyvalue replaces a key's version without updating its work. Such a
+ * violation is tolerated (see `inherited`), so that the key can be overwritten and repaired.
+ */
+enum { RECORD_INVARIANTS = 4 };
+
 /* Where one copy of one version stands, or may stand: enough to name its file. */
 struct copy {
     uint64_t generation;
@@ -75,6 +92,8 @@ struct record {
     uint64_t since;    /* when it became few or suspect (unix milliseconds), 0: not known */
     uint64_t term;     /* of several masters, the writer's term in which it was read from the index
                           (larder-design(7)); not part of its text */
+    /* The record_violations() of the record when it was read from the index. Not stored. */
+    unsigned inherited;
 };
 
 /* An empty record, KEY_ABSENT. Owns nothing yet. */
@@ -113,6 +132,14 @@ bool record_encode(const struct record *rec, const struct key *key, struct buf *
 /* Appends the value under "!w" KEY; false where there is nothing to do for the key, so that it is
  * to be removed from there. */
 bool record_encode_work(const struct record *rec, struct buf *out) MUST_CHECK;
+
+/* Returns the invariants that the record violates, with bit N set for invariant N, or 0 if they all
+ * hold. Does not allocate. */
+unsigned record_violations(const struct record *rec, const struct key *key) MUST_CHECK;
+
+/* Returns true if the record may be stored, which means that it has no violations other than
+ * inherited ones. Otherwise logs an error for each new violation and returns false. */
+bool record_check(const struct record *rec, const struct key *key) MUST_CHECK;
 
 /* Moves it to another state; asserts that the table in record.c allows it. */
 void record_move(struct record *rec, enum key_state to);

@@ -109,6 +109,7 @@ struct index_change {
      * then be called on the thread of `loop`. */
     bool at_end_of_pass;
     /* the index's own: */
+    bool refused; /* One of the records violates an invariant. */
     enum status st;
     struct loop_later wake;
     struct loop_message message;

@@ -40,7 +40,7 @@ void index_change_begin(struct index_change *change, struct loop *loop,
                         void (*committed)(void *arg, enum status st), void *arg)
 {
     buf_clear(&change->ops);
-    change->lazy = change->at_end_of_pass = false;
+    change->lazy = change->at_end_of_pass = change->refused = false;
     change->loop = loop;
     change->committed = committed;
     change->arg = arg;
@@ -78,6 +78,7 @@ void index_change_record(struct index_change *change, const struct key *key,
 {
     struct buf value = BUF_INIT;
     change->term = rec->term;
+    change->refused |= !record_check(rec, key);
     bool there = record_encode(rec, key, &value);
     add_op(change, "", key, &value, there);
     bool work = record_encode_work(rec, &value);
@@ -444,8 +445,8 @@ static void wake_committer(void *arg)
 
 void index_commit(struct index *index, struct index_change *change)
 {
-    if (!buf_ok(&change->ops)) {
-        loop_post(change->loop, result_of(change, ST_NO_MEMORY));
+    if (change->refused || !buf_ok(&change->ops)) {
+        loop_post(change->loop, result_of(change, change->refused ? ST_INTERNAL : ST_NO_MEMORY));
         return;
     }
     bool deferred = change->at_end_of_pass;

@@ -106,6 +106,7 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
                                  work_st ? NULL : buf_text(&work), work.len),
                    key->bytes, key->len);
     rec->term = term;
+    rec->inherited = record_violations(rec, key);
     buf_free(&value);
     buf_free(&work);
     return st;

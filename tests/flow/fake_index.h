@@ -99,10 +99,11 @@ void index_keep(struct index *index UNUSED, const struct key *key UNUSED,
     fake_index.kept++;
 }
 
-enum status index_get_all(struct index *index UNUSED, const struct key *key UNUSED,
-                          struct record *rec)
+enum status index_get_all(struct index *index UNUSED, const struct key *key, struct record *rec)
 {
-    return read_index(rec, true);
+    enum status st = read_index(rec, true);
+    rec->inherited = record_violations(rec, key);
+    return st;
 }
 
 void index_change_begin(struct index_change *change, struct loop *loop UNUSED,
@@ -116,10 +117,13 @@ void index_change_begin(struct index_change *change, struct loop *loop UNUSED,
     change->arg = arg;
 }
 
-/* Both parts, with a NUL behind each. */
+/* Stores both parts, each followed by a NUL. A record that the real index would refuse fails the
+ * test. */
 void index_change_record(struct index_change *change, const struct key *key,
                          const struct record *rec)
 {
+    ck_assert_msg(record_check(rec, key), "the record violates invariants (bits %#x)",
+                  record_violations(rec, key));
     bool there = record_encode(rec, key, &change->ops);
     buf_addc(&change->ops, 0);
     there = record_encode_work(rec, &change->ops) || there;
