@@ -23,10 +23,9 @@
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/config.h"
-#include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/index/index.h"
-#include "master/index/keylock.h"
+#include "master/repair/locked_record.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
@@ -52,7 +51,7 @@ struct orphans {
     struct json *listing;
     size_t next; /* entry of it */
     /* The file at hand: */
-    struct key key;
+    struct locked_record file;
     uint64_t generation;
     enum naming naming;
     char place[VOLUME_NAME_MAX + 16];
@@ -75,7 +74,7 @@ static bool find_key(struct orphans *orphans, const char *file)
     size_t sub = strncmp(below, "/sv", 3) == 0 ? 1 + strcspn(below + 1, "/") : 0;
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&path))
-        st = name_parse(below + sub, path.len - sub, &orphans->key, &orphans->generation,
+        st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->generation,
                         &orphans->naming);
     if (st && st != ST_NOT_FOUND)
         orphans->counts.whole = false;
@@ -130,35 +129,29 @@ static bool is_kept(const struct orphans *orphans, const struct record *rec)
 static void removed(void *arg, const struct fanout_answer *answers UNUSED, size_t count UNUSED)
 {
     struct orphans *orphans = arg;
-    keylock_release(orphans->worker->master->locks, &orphans->key);
+    locked_record_close(&orphans->file);
     next_entry(orphans);
 }
 
 /* True where it is being removed: removed() follows, and lets the key go. */
 static bool remove_orphan(struct orphans *orphans)
 {
-    struct master *master = orphans->worker->master;
     const struct fanout_item item = {
         .place = orphans->place, .generation = orphans->generation, .naming = orphans->naming};
     /* A walk takes hours: by now the volume may be another one, or out of the store. */
-    if (!volume_erasable(volumes_state(master->volumes, orphans->place)))
+    if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->place)))
         return false;
     /* A write of the key under way may be about to put it into the record. */
-    if (!keylock_try_quietly(master->locks, &orphans->key))
-        return false;
-    struct record rec;
-    record_init(&rec);
-    bool removing = index_get_all(master->index, &orphans->key, &rec) == ST_OK &&
-                    !is_kept(orphans, &rec) &&
-                    fanout_start(orphans->worker, "audit", "DELETE", &orphans->key, &item, 1,
+    bool removing = locked_record_open(&orphans->file) == ST_OK &&
+                    !is_kept(orphans, &orphans->file.rec) &&
+                    fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1,
                                  DELETE_MS, removed, orphans) == ST_OK;
-    record_free(&rec);
     if (removing) {
         orphans->counts.orphans++;
         log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64, orphans->place,
                   orphans->generation);
     } else {
-        keylock_release(master->locks, &orphans->key);
+        locked_record_close(&orphans->file);
     }
     return removing;
 }
@@ -193,7 +186,8 @@ static bool look_at(struct orphans *orphans, const struct json *entry)
         push(orphans, name);
         return false;
     }
-    if (!find_key(orphans, name) || !shards_is_here(orphans->worker->master->shards, &orphans->key))
+    if (!find_key(orphans, name) ||
+        !shards_is_here(orphans->worker->master->shards, &orphans->file.key))
         return false;
     orphans->counts.files++;
     return may_be_orphan(orphans, entry) && remove_orphan(orphans);
@@ -298,15 +292,6 @@ static bool pop(struct orphans *orphans)
 
 /* --- begin and end --- */
 
-static void orphans_free(struct orphans *orphans)
-{
-    buf_free(&orphans->stack);
-    buf_free(&orphans->path);
-    buf_free(&orphans->text);
-    loop_timer_free(orphans->timer);
-    free(orphans);
-}
-
 /* A timer's function, so that the stack does not grow with the directories. */
 static void next_directory(void *arg)
 {
@@ -315,7 +300,11 @@ static void next_directory(void *arg)
     if (orphans->stopped || !pop(orphans)) {
         orphans->counts.whole = orphans->counts.whole && !orphans->stopped;
         orphans->ended(orphans->arg, &orphans->counts);
-        orphans_free(orphans);
+        buf_free(&orphans->stack);
+        buf_free(&orphans->path);
+        buf_free(&orphans->text);
+        loop_timer_free(orphans->timer);
+        free(orphans);
     } else if (!list_directory(orphans)) {
         leave_out(orphans);
         pause_walk(orphans);
@@ -327,18 +316,15 @@ struct orphans *orphans_start(struct worker *worker, const uint64_t *pause_ms,
                               void *arg)
 {
     struct orphans *orphans = calloc(1, sizeof *orphans);
-    if (!orphans)
+    if (!orphans || !(orphans->timer = loop_timer_new(worker->loop, next_directory, orphans))) {
+        free(orphans);
         return NULL;
-    orphans->worker = worker;
+    }
+    orphans->worker = orphans->file.worker = worker;
     orphans->pause_ms = pause_ms;
     orphans->counts.whole = true;
     orphans->ended = ended;
     orphans->arg = arg;
-    orphans->timer = loop_timer_new(worker->loop, next_directory, orphans);
-    if (!orphans->timer) {
-        free(orphans);
-        return NULL;
-    }
     pause_walk(orphans);
     return orphans;
 }

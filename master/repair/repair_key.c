@@ -18,14 +18,12 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
-#include "common/base/loop.h"
 #include "common/format/record.h"
-#include "master/context.h"
 #include "master/copies/place_copies.h"
 #include "master/copies/purge.h"
 #include "master/index/index.h"
-#include "master/index/keylock.h"
 #include "master/repair/census.h"
+#include "master/repair/locked_record.h"
 
 /* A key that clients overwrite all the time is free for moments only. While it has little garbage,
  * the next round does as well. */
@@ -34,20 +32,14 @@ enum { MUCH_GARBAGE = 200, TRIES = 200, PAUSE_MS = 5 };
 /* Owns itself. It goes from the janitor's loop to the worker's and back; only one of them has it at
  * a time. */
 struct repair {
-    struct worker *worker;
+    struct locked_record entry;
     struct loop *home; /* the janitor's */
     struct loop_message message;
-    struct key key;
     bool copies;
-    struct record rec;
     struct buf before; /* as it was read, so that what has not changed is not written again */
     struct bad_replicas bad_before;
-    bool locked;
     bool places; /* its copies were looked at, and may have changed */
     bool futile; /* … and it is no better than before */
-    struct index_change change;
-    unsigned tries;           /* that found the key locked */
-    struct loop_timer *pause; /* between two; NULL: none was needed */
     enum repair_key_end end;
     void (*done)(void *arg, enum repair_key_end end);
     void *arg;
@@ -72,14 +64,10 @@ static void told(void *arg)
 static void finish(struct repair *repair, enum repair_key_end end)
 {
     if (end == REPAIR_KEY_LATER && repair->copies &&
-        place_copies_is_hopeless(repair->worker, &repair->rec))
+        place_copies_is_hopeless(repair->entry.worker, &repair->entry.rec))
         end = REPAIR_KEY_HOPELESS;
-    if (repair->locked)
-        keylock_release(repair->worker->master->locks, &repair->key);
-    loop_timer_free(repair->pause);
-    index_change_free(&repair->change);
+    locked_record_close(&repair->entry);
     buf_free(&repair->before);
-    record_free(&repair->rec);
     repair->end = end;
     repair->message.fn = told;
     loop_post(repair->home, &repair->message);
@@ -88,51 +76,43 @@ static void finish(struct repair *repair, enum repair_key_end end)
 /* The record as the index keeps it, appended to `out`; false where there is no work in it. */
 static bool write_down(const struct repair *repair, struct buf *out)
 {
-    if (record_encode(&repair->rec, &repair->key, out))
+    if (record_encode(&repair->entry.rec, &repair->entry.key, out))
         buf_addc(out, '\n');
-    return record_encode_work(&repair->rec, out);
+    return record_encode_work(&repair->entry.rec, out);
 }
 
-/* True where locked() follows soon. */
-static bool try_again(struct repair *repair)
+/* Reads the record without its lock, which is good enough for deciding whether to wait. */
+static bool has_much_garbage(const struct locked_record *entry)
 {
-    if (repair->tries == 0) {
-        struct record rec;
-        record_init(&rec);
-        if (index_get_all(repair->worker->master->index, &repair->key, &rec) == ST_OK &&
-            rec.garbage.count > MUCH_GARBAGE)
-            repair->pause = loop_timer_new(repair->worker->loop, repair->message.fn, repair);
-        record_free(&rec);
-    }
-    if (!repair->pause || ++repair->tries > TRIES)
-        return false;
-    loop_timer_set(repair->pause, PAUSE_MS);
-    return true;
+    struct record rec = {0};
+    bool much = index_get_all(entry->worker->master->index, &entry->key, &rec) == ST_OK &&
+                rec.garbage.count > MUCH_GARBAGE;
+    record_free(&rec);
+    return much;
 }
 
 static void locked(void *arg)
 {
     struct repair *repair = arg;
-    struct master *master = repair->worker->master;
-    repair->locked = keylock_try_quietly(master->locks, &repair->key);
-    if (!repair->locked) {
-        if (!try_again(repair))
+    struct locked_record *entry = &repair->entry;
+    enum status st = locked_record_open(entry);
+    if (!entry->locked) {
+        bool waits = entry->retries || has_much_garbage(entry);
+        if (!waits || !locked_record_retry(entry, &repair->message, TRIES, PAUSE_MS))
             finish(repair, REPAIR_KEY_BUSY);
         return;
     }
-    enum status st = index_get_all(master->index, &repair->key, &repair->rec);
-    repair->bad_before = repair->rec.bad;
+    repair->bad_before = repair->entry.rec.bad;
     bool has_work = write_down(repair, &repair->before);
     /* After a failed write what the index says may be another thing soon: nothing is erased by it.
      */
-    if (st || !buf_ok(&repair->before) || index_health(master->index))
+    if (st || !buf_ok(&repair->before) || index_health(entry->worker->master->index))
         finish(repair, REPAIR_KEY_LATER);
     else if (!has_work)
         finish(repair, REPAIR_KEY_DONE);
-    else if (!record_has_due(&repair->rec, loop_wall_ms()))
+    else if (!record_has_due(&repair->entry.rec, loop_wall_ms()))
         cleared(repair);
-    else if (purge_start(repair->worker, request, &repair->key, &repair->rec, true, cleared,
-                         repair))
+    else if (purge_start(entry->worker, request, &entry->key, &entry->rec, true, cleared, repair))
         finish(repair, REPAIR_KEY_LATER);
 }
 
@@ -142,9 +122,9 @@ bool repair_key_start(struct worker *worker, struct loop *home, const struct key
     struct repair *repair = calloc(1, sizeof *repair);
     if (!repair)
         return false;
-    repair->worker = worker;
+    repair->entry.worker = worker;
+    repair->entry.key = *key;
     repair->home = home;
-    repair->key = *key;
     repair->copies = copies;
     repair->done = done;
     repair->arg = arg;
@@ -153,28 +133,21 @@ bool repair_key_start(struct worker *worker, struct loop *home, const struct key
     return true;
 }
 
-/* It is not proven yet that it can be done. */
-static bool wants_copies(const struct repair *repair)
-{
-    const struct record *rec = &repair->rec;
-    bool visible = rec->state == KEY_LIVE || rec->state == KEY_UNLINKED;
-    return repair->copies && visible &&
-           (rec->suspect ||
-            (rec->few_copies && place_copies_would_help(repair->worker, &repair->key, rec)));
-}
-
 static void cleared(void *arg)
 {
     struct repair *repair = arg;
+    struct worker *worker = repair->entry.worker;
+    struct record *rec = &repair->entry.rec;
     enum status st = ST_OK;
-    if (repair->copies && record_bad_bits(&repair->rec) && !repair->rec.suspect) {
-        repair->rec.suspect = true;
-        repair->rec.since = repair->rec.since ? repair->rec.since : loop_wall_ms();
+    if (repair->copies && record_bad_bits(rec) && !rec->suspect) {
+        rec->suspect = true;
+        rec->since = rec->since ? rec->since : loop_wall_ms();
     }
-    repair->places = wants_copies(repair);
+    repair->places = repair->copies && (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
+                     (rec->suspect || (rec->few_copies &&
+                                       place_copies_would_help(worker, &repair->entry.key, rec)));
     if (repair->places)
-        st =
-            place_copies_start(repair->worker, request, &repair->key, &repair->rec, placed, repair);
+        st = place_copies_start(worker, request, &repair->entry.key, rec, placed, repair);
     if (!repair->places || st)
         placed(repair, st, 0);
 }
@@ -195,7 +168,7 @@ static bool has_changed(const struct repair *repair)
 static void placed(void *arg, enum status st, uint64_t moved)
 {
     struct repair *repair = arg;
-    struct record *rec = &repair->rec;
+    struct record *rec = &repair->entry.rec;
     if (moved)
         log_event(LOG_INFO, "janitor", "event=copied bytes=%llu copies=%zu",
                   (unsigned long long)moved, rec->place_count);
@@ -204,25 +177,23 @@ static void placed(void *arg, enum status st, uint64_t moved)
         record_move(rec, KEY_ABSENT);
     /* Looking did not help: volumes are away, or no copy is good. */
     repair->futile = repair->places && (st || (!moved && (rec->suspect || rec->few_copies)));
-    if (!has_changed(repair)) {
+    /* If only garbage was removed, the commit can be lazy: should it be lost, the next round finds
+     * that the files are already gone. A copy that failed halfway has changed only the intent,
+     * which is already in the index. */
+    if (has_changed(repair))
+        locked_record_commit(&repair->entry, !repair->places, committed, repair);
+    else
         finish(repair, REPAIR_KEY_LATER);
-        return;
-    }
-    /* Copying that failed half-way has changed nothing but the intent, which is in the index. */
-    index_change_begin(&repair->change, repair->worker->loop, committed, repair);
-    repair->change.lazy = !repair->places; /* what was removed is found gone again */
-    index_change_record(&repair->change, &repair->key, rec);
-    index_commit(repair->worker->master->index, &repair->change);
 }
 
 static void committed(void *arg, enum status st)
 {
     struct repair *repair = arg;
     struct buf work = BUF_INIT;
-    bool more = record_encode_work(&repair->rec, &work);
+    bool more = record_encode_work(&repair->entry.rec, &work);
     buf_free(&work);
-    if (!bad_replicas_equal(repair->bad_before, repair->rec.bad))
-        census_outdate(repair->worker->master->census);
+    if (!bad_replicas_equal(repair->bad_before, repair->entry.rec.bad))
+        census_outdate(repair->entry.worker->master->census);
     if (st || (more && repair->futile))
         finish(repair, REPAIR_KEY_LATER);
     else

@@ -6,7 +6,6 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
-#include "common/base/status.h"
 #include "common/format/key.h"
 
 struct loop;
