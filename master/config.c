@@ -184,15 +184,9 @@ static bool read_join(struct config *config)
 }
 
 /* Removes the scheme and trailing slashes. An empty option counts as not given. */
-static bool read_advertise(struct config *config)
+static bool read_advertise(char *text)
 {
     struct address address;
-    char *text = config->advertise;
-    if (!*text) {
-        free(text);
-        config->advertise = NULL;
-        return true;
-    }
     if (!check_address("advertise", text, address_parse(&address, text, strlen(text), ADDRESS_PATH),
                        "HOST:PORT"))
         return false;
@@ -252,19 +246,24 @@ static bool read_origin(char *text)
 }
 
 /* Reduces --s3-domain to a plain domain name. An empty option counts as not given. */
-static bool read_s3_domain(struct config *config)
+static bool read_s3_domain(char *text)
 {
-    char domain[ORIGIN_SIZE], *text = config->s3_domain;
-    if (!*text) {
-        free(text);
-        config->s3_domain = NULL;
-        return true;
-    }
+    char domain[ORIGIN_SIZE];
     if (!check_address("s3-domain", text, origin_domain(text, domain),
                        "one domain name, such as s3.example for the host BUCKET.s3.example"))
         return false;
     (void)snprintf(text, strlen(text) + 1, "%s", domain);
     return true;
+}
+
+/* Treats an empty text option as not given. Returns the option, which may now be NULL. */
+static char *drop_if_empty(char **option)
+{
+    if (*option && !**option) {
+        free(*option);
+        *option = NULL;
+    }
+    return *option;
 }
 
 static bool complete_settings(struct config *config)
@@ -285,11 +284,10 @@ static bool complete(struct config *config)
         return complain("--db DIR is required: where the index lives");
     if (!complete_settings(config))
         return false;
-    if (!config->listen && !(config->listen = strdup("127.0.0.1")))
+    if ((!config->listen && !(config->listen = strdup("127.0.0.1"))) ||
+        (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder"))))
         return complain("out of memory");
     address_trim_host(config->listen);
-    if (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder")))
-        return complain("out of memory");
     if (config->s3 && !read_s3_address(config))
         return false;
     for (size_t i = 0; i < config->cluster.count; i++)
@@ -298,7 +296,7 @@ static bool complete(struct config *config)
     for (size_t i = 0; i < config->cors.count; i++)
         if (!read_origin(config->cors.items[i]))
             return false;
-    if (config->s3_domain && !read_s3_domain(config))
+    if (drop_if_empty(&config->s3_domain) && !read_s3_domain(config->s3_domain))
         return false;
     char fault[SECRET_WHY];
     if (!secret_setup(config->secret, fault))
@@ -306,7 +304,8 @@ static bool complete(struct config *config)
     char why[HTTP_TLS_WHY];
     if (!http_tls_setup(&config->tls, why))
         return complain(why);
-    return (!config->advertise || read_advertise(config)) && (!config->join || read_join(config));
+    return (!drop_if_empty(&config->advertise) || read_advertise(config->advertise)) &&
+           (!config->join || read_join(config));
 }
 
 enum options_result config_read(struct config *config, int argc, char **argv, int *rest)

@@ -202,12 +202,8 @@ static int serve(struct config *config, const char *self, bool rebalance)
     if (getenv("NOTIFY_SOCKET"))
         server_wait_ready(server, READY_MS);
     notify_manager("READY=1");
-    pid_t child = -1;
-    int result = EXIT_FAILURE;
-    if (rebalance)
-        child = fork_rebalance(config, self, server_port(server));
-    if (!rebalance || child > 0)
-        result = wait_for_end(server, &wanted, child);
+    pid_t child = rebalance ? fork_rebalance(config, self, server_port(server)) : 0;
+    int result = child < 0 ? EXIT_FAILURE : wait_for_end(server, &wanted, child);
     notify_manager("STOPPING=1");
     if (!server_stop(server)) {
         log_finish();
@@ -233,12 +229,10 @@ int main(int argc, char **argv)
             (void)setenv("LARDER_TLS_CA", config.tls.ca, 1);
         if (config.secret)
             (void)setenv("LARDER_SECRET_FILE", config.secret, 1);
-        if (strcmp(command, "server") == 0)
-            result = serve(&config, argv[0], false);
-        else if (strcmp(command, "rebalance") == 0)
-            result = serve(&config, argv[0], true);
-        else if (strcmp(command, "rebuild") == 0)
+        if (strcmp(command, "rebuild") == 0)
             result = exec_rebuild(&config, argv[0]);
+        else if (is_command(command))
+            result = serve(&config, argv[0], strcmp(command, "rebalance") == 0);
         else
             (void)fprintf(stderr,
                           "larder-master: '%s' is no command: server, rebuild or rebalance\n",

@@ -68,8 +68,9 @@ struct snapshots *snapshots_new(struct worker *worker)
     return snapshots;
 }
 
-void snapshots_stop(struct snapshots *snapshots)
+void snapshots_stop(void *job)
 {
+    struct snapshots *snapshots = job;
     atomic_store(&snapshots->stopped, true);
     loop_timer_clear(snapshots->timer);
 }
@@ -79,8 +80,9 @@ bool snapshots_stopped(const struct snapshots *snapshots)
     return atomic_load(&snapshots->stopped);
 }
 
-void snapshots_free(struct snapshots *snapshots)
+void snapshots_free(void *job)
 {
+    struct snapshots *snapshots = job;
     if (!snapshots)
         return;
     for (size_t i = 0; i < SNAPSHOTS_MAX; i++)

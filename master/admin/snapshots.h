@@ -35,10 +35,10 @@ struct snapshot {
 /* Those that are due are looked for on `worker`'s loop. NULL: no memory. */
 struct snapshots *snapshots_new(struct worker *worker) MUST_CHECK;
 /* On the worker's loop: readers are to break off at their next step, and no more is looked for. */
-void snapshots_stop(struct snapshots *snapshots);
+void snapshots_stop(void *job);
 bool snapshots_stopped(const struct snapshots *snapshots);
 /* Before the index is closed, when nobody reads any more. */
-void snapshots_free(struct snapshots *snapshots);
+void snapshots_free(void *job);
 
 /* Takes one of the moment; blocks on the disk. ST_BUSY: as many as may be are being read;
  * ST_NO_MEMORY, ST_IO. */

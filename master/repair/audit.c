@@ -120,11 +120,6 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
     return st == ST_OK;
 }
 
-static unsigned take_all(void *arg UNUSED, const struct index_cursor *at UNUSED)
-{
-    return KEY_WALK_FIRST;
-}
-
 /* --- the round --- */
 
 static void round_over(struct audit *audit, bool whole)
@@ -172,8 +167,8 @@ static void set_pace(struct audit *audit, bool demanded)
 static void begin_round(void *arg)
 {
     struct audit *audit = arg;
-    if (!master_may_write(
-            audit->worker->master)) { /* who writes does it, and has all of the index */
+    /* Only the leader audits, because only its index is known to be up to date. */
+    if (!master_may_write(audit->worker->master)) {
         loop_timer_set(audit->timer, ROUND_MS);
         return;
     }
@@ -213,7 +208,6 @@ struct audit *audit_new(struct worker *worker)
     audit->worker = worker;
     audit->walk = (struct key_walk){.worker = worker,
                                     .prefix = "/",
-                                    .judge = take_all,
                                     .begin = begin_key,
                                     .ended = look_for_orphans,
                                     .arg = audit};

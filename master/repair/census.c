@@ -73,37 +73,29 @@ static bool find(struct census *census, struct index_cursor *cursor, const char 
            memcmp(cursor->key, key->data, key->len) == 0;
 }
 
-static bool find_meta(struct census *census, const struct index_cursor *at,
-                      const struct record_view *view, struct meta *meta)
-{
-    return find(census, &census->metas, INDEX_META, at) &&
-           meta_look(meta, census->metas.value, view->generation, view->md5);
-}
-
-/* What the index knows about the replicas of a key. */
-struct tally {
-    size_t copies;           /* are available and known to exist */
-    bool doubtful, reported; /* see struct census_count */
-};
-
-/* The janitor cannot replace a corrupt replica of an object that has no MD5. */
-static struct tally count_copies(struct census *census, const struct index_cursor *at,
-                                 const struct record_view *view)
+/* Adds a live key to `count`. */
+static void count_live(struct census *census, struct census_count *count,
+                       const struct index_cursor *at, const struct record_view *view)
 {
     struct volumes *volumes = census->worker->master->volumes;
-    struct tally tally = {0};
-    struct record work;
-    record_init(&work);
+    struct record work = {0};
+    struct meta meta;
     if (find(census, &census->work, INDEX_WORK, at))
         (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
     struct replica_tally replicas = tally_replicas(volumes, view->places, view->place_count, &work);
-    uint64_t bad = record_bad_bits(&work);
-    tally.copies = replicas.intact;
-    tally.doubtful = replicas.intact < replicas.reachable;
-    tally.reported =
-        (bad && !work.suspect && !work.few_copies) || (work.bad.corrupt && !view->md5[0]);
+    bool queued = work.suspect || work.few_copies;
+    bool sized = find(census, &census->metas, INDEX_META, at) &&
+                 meta_look(&meta, census->metas.value, view->generation, view->md5);
+    (void)pthread_mutex_lock(&census->lock);
+    count->keys++;
+    count->doubtful += replicas.intact < replicas.reachable;
+    /* The janitor cannot replace a corrupt replica of an object that has no MD5. */
+    count->reported += (record_bad_bits(&work) && !queued) || (work.bad.corrupt && !view->md5[0]);
+    count->sized += sized;
+    count->bytes += sized ? meta.size : 0;
+    count->copies[replicas.intact < CENSUS_COPIES ? replicas.intact : CENSUS_COPIES]++;
+    (void)pthread_mutex_unlock(&census->lock);
     record_free(&work);
-    return tally;
 }
 
 /* On the pool. */
@@ -116,24 +108,15 @@ static unsigned count_key(void *arg, const struct index_cursor *at)
     census->rechecked = true;
     if (record_view_decode(&view, at->value, at->value_len))
         return KEY_WALK_DAMAGED;
-    struct tally tally =
-        view.state == KEY_LIVE ? count_copies(census, at, &view) : (struct tally){0};
-    struct meta meta;
-    bool sized = view.state == KEY_LIVE && find_meta(census, at, &view, &meta);
     struct census_count *count =
         key_is_internal(at->key, at->key_len) ? &census->own_now : &census->now;
-    (void)pthread_mutex_lock(&census->lock);
     if (view.state == KEY_LIVE) {
-        count->keys++;
-        count->doubtful += tally.doubtful;
-        count->reported += tally.reported;
-        count->sized += sized;
-        count->bytes += sized ? meta.size : 0;
-        count->copies[tally.copies < CENSUS_COPIES ? tally.copies : CENSUS_COPIES]++;
+        count_live(census, count, at, &view);
     } else {
+        (void)pthread_mutex_lock(&census->lock);
         count->unlinked++;
+        (void)pthread_mutex_unlock(&census->lock);
     }
-    (void)pthread_mutex_unlock(&census->lock);
     return KEY_WALK_PASS;
 }
 
@@ -141,8 +124,7 @@ static unsigned count_key(void *arg, const struct index_cursor *at)
  * the other after it. */
 static uint64_t state_of(struct index *index)
 {
-    uint64_t changes;
-    uint64_t writes;
+    uint64_t changes, writes;
     index_counters(index, &changes, &writes);
     return index_sequence(index) + changes;
 }
@@ -159,12 +141,13 @@ static struct sharding sharding_of(struct shards *shards)
 
 static void begin(struct census *census, uint64_t reach, uint64_t list)
 {
+    struct index *index = census->worker->master->index;
     bool moved = reach != census->reach || list != census->list;
     census->walk.rest = list != census->list && census->began_ms ? REST_MOVED : REST;
     census->began_ms = loop_now_ms();
     census->rechecked = false;
     census->findings_now = atomic_load(&census->findings);
-    census->state = state_of(census->worker->master->index);
+    census->state = state_of(index);
     (void)pthread_mutex_lock(&census->lock);
     census->reach = reach;
     census->list = list;
@@ -173,10 +156,8 @@ static void begin(struct census *census, uint64_t reach, uint64_t list)
     if (!census->report.whole)
         census->told_ms = census->began_ms;
     (void)pthread_mutex_unlock(&census->lock);
-    index_cursor_begin(&census->metas, census->worker->master->index, INDEX_META,
-                       strlen(INDEX_META), NULL);
-    index_cursor_begin(&census->work, census->worker->master->index, INDEX_WORK, strlen(INDEX_WORK),
-                       NULL);
+    index_cursor_begin(&census->metas, index, INDEX_META, strlen(INDEX_META), NULL);
+    index_cursor_begin(&census->work, index, INDEX_WORK, strlen(INDEX_WORK), NULL);
     key_walk_start(&census->walk);
 }
 
@@ -259,19 +240,22 @@ struct census *census_new(struct worker *worker)
     return census;
 }
 
-void census_stop(struct census *census)
+void census_stop(void *job)
 {
+    struct census *census = job;
     loop_timer_clear(census->timer);
     key_walk_stop(&census->walk);
 }
 
-bool census_idle(const struct census *census)
+bool census_idle(const void *job)
 {
+    const struct census *census = job;
     return !census->walk.running;
 }
 
-void census_free(struct census *census)
+void census_free(void *job)
 {
+    struct census *census = job;
     if (!census)
         return;
     loop_timer_free(census->timer);

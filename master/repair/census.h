@@ -40,11 +40,11 @@ struct census_report {
 /* On `worker`'s loop, and the pool. NULL: no memory. */
 struct census *census_new(struct worker *worker) MUST_CHECK;
 /* On the worker's loop: no further page is read. */
-void census_stop(struct census *census);
+void census_stop(void *job);
 /* True where nothing is under way (after census_stop). */
-bool census_idle(const struct census *census);
+bool census_idle(const void *job);
 /* When the pool has ended, before the loop is freed. NULL is fine. */
-void census_free(struct census *census);
+void census_free(void *job);
 
 /* Counts faster until the number of under-replicated keys stops changing. Any thread. */
 void census_hurry(struct census *census);

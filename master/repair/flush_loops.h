@@ -10,11 +10,8 @@
 
 /* The struct is its owner's, who keeps it while `under_way`; all zero before its first use. */
 struct flush_loops {
-    bool under_way;
     struct loop_visit visit;
     struct index_change change; /* empty: its place in the order of changes is all that counts */
-    void (*settled)(void *arg, enum status st);
-    void *arg;
 };
 
 /* Calls `settled` once, on `home`, when every change is visible that was handed to the index in

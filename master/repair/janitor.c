@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
@@ -98,11 +99,6 @@ struct janitor {
     _Atomic bool takes_reports; /* for the next round */
 };
 
-static uint64_t lesser(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* --- the queue, on the pool --- */
 
 /* The pass in which a key's turn is. */
@@ -118,8 +114,7 @@ static unsigned judge_key(void *arg, const struct index_cursor *at)
 {
     struct janitor *janitor = arg;
     struct round *round = &janitor->round;
-    struct record work;
-    record_init(&work);
+    struct record work = {0};
     if (record_decode(&work, NULL, 0, at->value, at->value_len))
         return KEY_WALK_DAMAGED;
     unsigned reason = KEY_WALK_PASS;
@@ -251,12 +246,8 @@ static void begin_round(void *arg)
 static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t in_vain_ms)
 {
     const struct tally *repaired = &janitor->round.repaired;
-    if (repaired->done || !repaired->failed)
-        janitor->repair_pause_ms = 0;
-    else if (janitor->repair_pause_ms)
-        janitor->repair_pause_ms = lesser(2 * janitor->repair_pause_ms, REPAIR_MAX_MS);
-    else
-        janitor->repair_pause_ms = REPAIR_MS;
+    uint64_t longer_ms = MIN(2 * janitor->repair_pause_ms, REPAIR_MAX_MS);
+    janitor->repair_pause_ms = repaired->failed && !repaired->done ? MAX(longer_ms, REPAIR_MS) : 0;
     janitor->repair_due_ms = now + (repaired->done ? in_vain_ms : janitor->repair_pause_ms);
 }
 
@@ -269,19 +260,19 @@ static void plan_pause(struct janitor *janitor, uint64_t now)
     uint64_t done = round->cleared.done + round->repaired.done;
     uint64_t failed = round->cleared.failed + round->repaired.failed;
     uint64_t in_vain_ms =
-        failed ? lesser((now - round->began_ms) * failed / (done + failed), REPAIR_MAX_MS) : 0;
+        failed ? MIN((now - round->began_ms) * failed / (done + failed), REPAIR_MAX_MS) : 0;
     uint64_t least_ms = PAUSE_MIN_MS + round->reading_ms;
     if (round->repairs)
         plan_repairs(janitor, now, in_vain_ms);
     janitor->soonest_ms = now + least_ms + in_vain_ms;
-    janitor->pause_ms = failed && !done ? lesser(2 * janitor->pause_ms, PAUSE_MAX_MS) : PAUSE_MS;
+    janitor->pause_ms = failed && !done ? MIN(2 * janitor->pause_ms, PAUSE_MAX_MS) : PAUSE_MS;
     uint64_t pause = janitor->pause_ms;
     if (done && round->keys > round->settled)
-        pause = lesser(in_vain_ms, PAUSE_MAX_MS);
+        pause = MIN(in_vain_ms, PAUSE_MAX_MS);
     if (!done && !round->to_repair)
         least_ms = PAUSE_MIN_MS + READING_IN_VAIN * round->reading_ms;
     if (pause < least_ms)
-        pause = lesser(least_ms, PAUSE_MAX_MS);
+        pause = MIN(least_ms, PAUSE_MAX_MS);
     loop_timer_set(janitor->timer, pause);
 }
 
@@ -343,25 +334,14 @@ void janitor_wake(struct janitor *janitor)
         loop_post(janitor->worker->loop, &janitor->wakeup);
 }
 
-static void watch_clients(struct janitor *janitor)
-{
-    const struct master *master = janitor->worker->master;
-    uint64_t requests = master_requests(master);
-    bool busy = (requests - janitor->requests) * 1000 >= (uint64_t)BUSY_RATE * WATCH_MS;
-    janitor->requests = requests;
-    janitor->walk.at_once =
-        busy ? AT_ONCE_BUSY : lesser(AT_ONCE * master->worker_count, AT_ONCE_MAX);
-    key_walk_hurry(&janitor->walk);
-}
-
 static void watched(void *arg)
 {
     struct janitor *janitor = arg;
-    struct volumes *volumes = janitor->worker->master->volumes;
+    struct master *master = janitor->worker->master;
     size_t writable, checked, full;
     uint64_t now = loop_now_ms();
-    uint64_t loss_count = volumes_loss_count(volumes);
-    volumes_tally(volumes, &writable, &checked, &full);
+    uint64_t loss_count = volumes_loss_count(master->volumes);
+    volumes_tally(master->volumes, &writable, &checked, &full);
     bool changed = loss_count != janitor->loss_count || writable != janitor->writable;
     bool settled = janitor->settled_at_ms && now >= janitor->settled_at_ms;
     if (changed || settled) {
@@ -370,7 +350,12 @@ static void watched(void *arg)
     }
     janitor->loss_count = loss_count;
     janitor->writable = writable;
-    watch_clients(janitor);
+    uint64_t requests = master_requests(master);
+    master->client_rate = (requests - janitor->requests) * 1000 / WATCH_MS;
+    janitor->requests = requests;
+    bool busy = master->client_rate >= BUSY_RATE;
+    janitor->walk.at_once = busy ? AT_ONCE_BUSY : MIN(AT_ONCE * master->worker_count, AT_ONCE_MAX);
+    key_walk_hurry(&janitor->walk);
     loop_timer_set(janitor->watch, WATCH_MS);
 }
 
@@ -406,8 +391,9 @@ struct janitor *janitor_new(struct worker *worker)
     return janitor;
 }
 
-void janitor_stop(struct janitor *janitor)
+void janitor_stop(void *job)
 {
+    struct janitor *janitor = job;
     janitor->stopped = true;
     loop_timer_clear(janitor->timer);
     loop_timer_clear(janitor->watch);
@@ -416,14 +402,16 @@ void janitor_stop(struct janitor *janitor)
     audit_stop(janitor->audit);
 }
 
-bool janitor_idle(const struct janitor *janitor)
+bool janitor_idle(const void *job)
 {
+    const struct janitor *janitor = job;
     return !janitor->walk.running && !janitor->probing && sweep_idle(janitor->sweep) &&
            audit_idle(janitor->audit);
 }
 
-void janitor_free(struct janitor *janitor)
+void janitor_free(void *job)
 {
+    struct janitor *janitor = job;
     if (!janitor)
         return;
     sweep_free(janitor->sweep);

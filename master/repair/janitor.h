@@ -18,10 +18,10 @@ struct worker;
 
 struct janitor *janitor_new(struct worker *worker) MUST_CHECK;
 /* Begins no more; janitor_idle() tells when what is under way has ended. */
-void janitor_stop(struct janitor *janitor);
-bool janitor_idle(const struct janitor *janitor);
+void janitor_stop(void *job);
+bool janitor_idle(const void *job);
 /* When nobody wakes it any more, and its loop has delivered what was posted. NULL is fine. */
-void janitor_free(struct janitor *janitor);
+void janitor_free(void *job);
 
 /* There is something to do: ends the pause between two rounds. Any thread; no-op for NULL. */
 void janitor_wake(struct janitor *janitor);

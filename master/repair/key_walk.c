@@ -26,12 +26,10 @@ struct key_walk_key {
     unsigned reason;
 };
 
-static void go_on(void *arg);
-
 bool key_walk_init(struct key_walk *walk)
 {
     walk->page = calloc(KEYS, sizeof *walk->page);
-    walk->timer = loop_timer_new(walk->worker->loop, go_on, walk);
+    walk->timer = loop_timer_new(walk->worker->loop, key_walk_hurry, walk);
     return walk->page && walk->timer;
 }
 
@@ -50,12 +48,11 @@ static void take_key(struct key_walk *walk)
     const struct index_cursor *at = &walk->cursor;
     size_t before = strlen(walk->prefix) - 1; /* the prefix ends with the key's '/' */
     struct key_walk_key *to = &walk->page[walk->count];
-    unsigned reason = walk->judge(walk->arg, at);
+    unsigned reason = walk->judge ? walk->judge(walk->arg, at) : KEY_WALK_FIRST;
     if (reason == KEY_WALK_PASS || key_from_bytes(&to->key, at->key + before, at->key_len - before))
         return;
     if (reason == KEY_WALK_DAMAGED) {
-        struct record rec;
-        record_init(&rec);
+        struct record rec = {0};
         (void)!index_get_all(walk->worker->master->index, &to->key, &rec);
         record_free(&rec);
         return;
@@ -86,7 +83,7 @@ static void page_read(void *arg)
     if (walk->rest && !walk->stopped)
         loop_timer_set(walk->timer, walk->rest * walk->page_ms + 1);
     else
-        go_on(walk);
+        key_walk_hurry(walk);
 }
 
 static void next_page(struct key_walk *walk)
@@ -100,7 +97,7 @@ static void next_page(struct key_walk *walk)
 }
 
 /* Whenever something has changed: a page has come, a key is done, a pause is over. */
-static void go_on(void *arg)
+void key_walk_hurry(void *arg)
 {
     struct key_walk *walk = arg;
     if (walk->reading || !walk->running)
@@ -136,16 +133,11 @@ void key_walk_done(struct key_walk *walk)
     if (walk->pause_ms && !walk->stopped)
         loop_timer_set(walk->timer, walk->pause_ms);
     else
-        go_on(walk);
-}
-
-void key_walk_hurry(struct key_walk *walk)
-{
-    go_on(walk);
+        key_walk_hurry(walk);
 }
 
 void key_walk_stop(struct key_walk *walk)
 {
     walk->stopped = true;
-    go_on(walk);
+    key_walk_hurry(walk);
 }

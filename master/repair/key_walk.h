@@ -63,7 +63,7 @@ void key_walk_free(struct key_walk *walk);
 void key_walk_start(struct key_walk *walk);
 void key_walk_done(struct key_walk *walk);
 /* More may be under way, or the pause has become shorter. */
-void key_walk_hurry(struct key_walk *walk);
+void key_walk_hurry(void *arg);
 /* Ends it early: begins no more, and what is under way comes to its end. */
 void key_walk_stop(struct key_walk *walk);
 

@@ -299,7 +299,7 @@ void sweep_stop(struct sweep *sweep)
 
 bool sweep_idle(const struct sweep *sweep)
 {
-    return !sweep->settle.under_way && !sweep->walk.running && !sweep->retrying;
+    return !atomic_load(&sweep->running) && !sweep->retrying;
 }
 
 void sweep_free(struct sweep *sweep)

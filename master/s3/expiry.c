@@ -199,23 +199,22 @@ void expiry_upload_ended(struct expiry *expiry, const struct key *upload)
     (void)pthread_mutex_unlock(&expiry->lock);
 }
 
-void expiry_stop(struct expiry *expiry)
+void expiry_stop(void *job)
 {
-    if (!expiry)
-        return;
+    struct expiry *expiry = job;
     expiry->stopped = true;
     loop_timer_clear(expiry->timer);
 }
 
-bool expiry_idle(const struct expiry *expiry)
+bool expiry_idle(const void *job)
 {
-    return !expiry || !expiry->running;
+    const struct expiry *expiry = job;
+    return !expiry->running;
 }
 
-void expiry_free(struct expiry *expiry)
+void expiry_free(void *job)
 {
-    if (!expiry)
-        return;
+    struct expiry *expiry = job;
     loop_timer_free(expiry->timer);
     catalog_free(&expiry->page);
     buf_free(&expiry->ended);

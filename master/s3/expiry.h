@@ -15,8 +15,8 @@ struct expiry *expiry_new(struct worker *worker) MUST_CHECK;
 /* Has the parts of this upload removed soon, provided that its marker is gone. Any thread. */
 void expiry_upload_ended(struct expiry *expiry, const struct key *upload);
 /* On its loop; NULL is fine. */
-void expiry_stop(struct expiry *expiry);
-bool expiry_idle(const struct expiry *expiry);
-void expiry_free(struct expiry *expiry);
+void expiry_stop(void *job);
+bool expiry_idle(const void *job);
+void expiry_free(void *job);
 
 #endif

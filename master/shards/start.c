@@ -173,14 +173,16 @@ enum status shards_start(struct shards *shards)
     return shards->giver && shards->greeter ? ST_OK : ST_NO_MEMORY;
 }
 
-void shards_stop(struct shards *shards)
+void shards_stop(void *job)
 {
+    struct shards *shards = job;
     heartbeat_stop(shards->greeter);
     key_sender_stop(shards->giver);
 }
 
-bool shards_idle(const struct shards *shards)
+bool shards_idle(const void *job)
 {
+    const struct shards *shards = job;
     return heartbeat_idle(shards->greeter) && key_sender_idle(shards->giver);
 }
 

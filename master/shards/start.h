@@ -18,8 +18,8 @@ enum status shards_open(struct shards *shards, struct config *config) MUST_CHECK
 enum status shards_start(struct shards *shards) MUST_CHECK;
 
 /* On the first loop. */
-void shards_stop(struct shards *shards);
-bool shards_idle(const struct shards *shards) MUST_CHECK;
+void shards_stop(void *job);
+bool shards_idle(const void *job) MUST_CHECK;
 
 /* When the loops have ended, and the index is closed. NULL is fine. */
 void shards_free(struct shards *shards);

@@ -122,15 +122,6 @@ static void note(struct check *check, const char *name,
     registry_submit(check->health->worker->master->registry, &check->note);
 }
 
-/* So that another volume at this address is noticed after a restart, too. */
-static void note_identity(struct check *check, const char *name, const char *id)
-{
-    if (check->noting)
-        return;
-    memcpy(check->id, id, sizeof check->id);
-    note(check, name, decide_identity);
-}
-
 /* Stores what has changed about the volume's disks. `facts` is a copy, and is changed. */
 static void note_disks(struct check *check, const char *name, struct volume_facts *facts)
 {
@@ -203,16 +194,15 @@ static void restored_noted(void *arg, enum status st)
  * what to say where they are the reason. */
 static void count_as_restored(struct health_check *health, const char *shards)
 {
-    struct index *index = health->worker->master->index;
-    if (health->worker->master->vouched || health->worker->master->noting_restored ||
-        index_restored(index))
+    struct master *master = health->worker->master;
+    if (master->vouched || master->noting_restored || index_restored(master->index))
         return;
     if (shards)
         log_event(LOG_ERROR, "health", "event=unknown-shards error=\"%s\"", shards);
-    health->worker->master->noting_restored = true;
+    master->noting_restored = true;
     index_change_begin(&health->restored, health->worker->loop, restored_noted, health);
     index_change_restored(&health->restored, true);
-    index_commit(index, &health->restored);
+    index_commit(master->index, &health->restored);
 }
 
 /* --- asking --- */
@@ -260,15 +250,17 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
         master->vouched = true;
     sharing_free(&sharing);
     note_if_open(check, name, &report);
-    if (volumes_checked(volumes, check->volume, &report))
-        check->unnoted = true;
+    check->unnoted |= volumes_checked(volumes, check->volume, &report);
     struct volume_facts facts;
-    if (volumes_facts(volumes, name, &facts) && facts.fresh)
-        check->unnoted = true;
+    check->unnoted |= volumes_facts(volumes, name, &facts) && facts.fresh;
     /* Of several masters the one that writes notes it, if need be when it becomes that. */
     if (check->unnoted && ours && id[0] && master_may_write(master)) {
         check->unnoted = false;
-        note_identity(check, name, id);
+        /* With the ID in the index, a replaced volume is detected even after a restart. */
+        if (!check->noting) {
+            memcpy(check->id, id, sizeof check->id);
+            note(check, name, decide_identity);
+        }
     }
     note_disks(check, name, &facts);
     free(report.owners);
@@ -309,11 +301,11 @@ static void claims_settled(void *arg)
 static void turn_begun(void *arg, enum status st)
 {
     struct health_check *health = arg;
-    if (!st)
+    if (!st) {
         index_hold_epoch(health->worker->master->index, health->epoch_id, health->epoch_term);
-    health->epoch_term = 0;
-    if (!st)
         loop_timer_set(health->timer, 0); /* disks are claimed at once */
+    }
+    health->epoch_term = 0;
 }
 
 /* One master has a turn from its start on. */
@@ -370,17 +362,17 @@ static void period_over(void *arg)
     bool all = health->periods++ % UP_PERIODS == 0;
     struct volumes *volumes = health->worker->master->volumes;
     for (size_t i = 0; i < health->count; i++) {
+        struct check *check = health->checks[i];
         bool up = volumes_state(volumes, volumes_name(volumes, i)) == VOLUME_UP;
         bool removed = volumes_is_removed(volumes, volumes_name(volumes, i));
-        if (!removed && claims_owns(health->checks[i]->claims))
+        if (!removed && claims_owns(check->claims))
             member_list_send(health->members, i);
-        if (removed && health->checks[i]->call) /* it may be writing an owner */
+        if (check->call) /* For a removed volume, this request may still be writing an owner. */
             continue;
         if (removed) /* does nothing where none of its disks is ours */
-            claims_end(health->checks[i]->claims);
-        else if (!health->checks[i]->call && (all || !up) &&
-                 plain_owner_is_due(health->checks[i]->plain))
-            ask(health->checks[i]);
+            claims_end(check->claims);
+        else if ((all || !up) && plain_owner_is_due(check->plain))
+            ask(check);
     }
     loop_timer_set(health->timer, PERIOD_MS);
 }
@@ -404,8 +396,9 @@ struct health_check *health_check_new(struct worker *worker)
 
 /* After all loops have ended: only then a note may be freed that is still under way (registry.h).
  */
-void health_check_free(struct health_check *health)
+void health_check_free(void *job)
 {
+    struct health_check *health = job;
     if (!health)
         return;
     loop_timer_free(health->timer);
@@ -442,8 +435,9 @@ void health_check_release_disks(struct health_check *health)
     }
 }
 
-bool health_check_idle(const struct health_check *health)
+bool health_check_idle(const void *job)
 {
+    const struct health_check *health = job;
     for (size_t i = 0; i < health->count; i++)
         if (!claims_idle(health->checks[i]->claims))
             return false;

@@ -11,12 +11,12 @@ struct health_check;
 struct worker;
 
 struct health_check *health_check_new(struct worker *worker) MUST_CHECK;
-void health_check_free(struct health_check *health);
+void health_check_free(void *job);
 
 /* The master stops, and nothing is under way any more: lets go of all disks, so that the next one
  * need not wait, nor others who know of no owners. health_check_idle(): it is done, or cannot be.
  * On its loop. */
 void health_check_release_disks(struct health_check *health);
-bool health_check_idle(const struct health_check *health) MUST_CHECK;
+bool health_check_idle(const void *job) MUST_CHECK;
 
 #endif
