@@ -2,36 +2,26 @@
 
 #include <inttypes.h>
 #include <limits.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
-
-/* One that is too large is the largest, which no shard has come to. */
-static bool take_number(const char **text, uint64_t *number)
-{
-    char *end;
-    bool sound = **text >= '0' && **text <= '9';
-    *number = strtoull(*text, &end, 10);
-    *text = end;
-    return sound;
-}
+#include "common/base/text.h"
 
 bool watch_id_parse(struct watch_id *id, const char *text)
 {
     if (!strchr(text, '.')) {
         id->count = id->last = id->places[0].shard = 1;
-        return take_number(&text, &id->places[0].seen) && !*text;
+        return decimal_parse(text, &id->places[0].seen);
     }
     id->count = id->last = 0;
     do {
         uint64_t shard, seen;
-        if (!take_number(&text, &shard) || shard <= id->last || shard > UINT_MAX || *text++ != '.')
+        if (!decimal_next(&text, &shard) || shard <= id->last || shard > UINT_MAX || *text++ != '.')
             return false;
         id->last = (unsigned)shard;
         if (!strcmp(text, "left"))
             return true;
-        if (id->count == SHARDS_MAX || !take_number(&text, &seen))
+        if (id->count == SHARDS_MAX || !decimal_next(&text, &seen))
             return false;
         id->places[id->count++] = (struct watch_place){id->last, seen};
     } while (*text++ == '-');

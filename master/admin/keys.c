@@ -9,8 +9,6 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
-#include "common/base/pool.h"
 #include "common/format/key.h"
 #include "common/format/record.h"
 #include "common/http/http_server.h"
@@ -21,7 +19,7 @@
 #include "master/http/input.h"
 #include "master/index/index.h"
 #include "master/repair/tally.h"
-#include "master/shards/merge.h"
+#include "master/shards/pager.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
@@ -29,11 +27,9 @@ enum { LIMIT = 1000, LIMIT_MAX = 10000 }; /* records of a page; it is held in me
 
 /* One request; the pool's from pool_submit() to keys_page_read(). */
 struct keys {
-    struct worker *worker;
     struct http_request *req;
-    struct pool_job job;
-    struct merge merge;
-    bool own, rows; /* of this shard alone; for the merge of another master */
+    struct pager pager;
+    bool rows; /* of this shard alone; for the merge of another master */
     bool only_work;
     uint64_t limit;
     uint64_t count;   /* of names */
@@ -41,7 +37,6 @@ struct keys {
     struct buf start; /* where the page begins */
     struct buf next;  /* where the next one begins; empty: there is none */
     struct buf text;  /* the records, with commas between them, or as rows */
-    enum status st;
 };
 
 static void keys_send(void *arg, enum status st, const char *why);
@@ -65,12 +60,11 @@ static void add_strings(struct buf *out, const char *name, char *const *list, si
 }
 
 /* Where placement would have the copies now: the tools compare it with where they are. */
-static void add_wanted(struct worker *worker, struct buf *out, const struct key *key)
+static void add_wanted(const struct master *master, struct buf *out, const struct key *key)
 {
     struct ranked *ranked;
     size_t count;
-    if (volumes_wanted(worker->master->volumes, key, worker->master->config->replicas, &ranked,
-                       &count)) {
+    if (volumes_wanted(master->volumes, key, master->config->replicas, &ranked, &count)) {
         out->failed = true; /* no answer is better than one without it */
         return;
     }
@@ -118,7 +112,7 @@ static void add_available(const struct master *master, struct buf *out, const st
 
 /* Members that say nothing are left out, but for those that every record has (larder-protocol(7)).
  */
-static void add_record(struct worker *worker, struct buf *out, const struct key *key,
+static void add_record(const struct master *master, struct buf *out, const struct key *key,
                        const struct record *rec)
 {
     buf_adds(out, "{\"key\":");
@@ -127,8 +121,8 @@ static void add_record(struct worker *worker, struct buf *out, const struct key 
              key_state_text(rec->state), rec->generation,
              rec->naming == NAMING_MKV ? "mkv" : "larder", rec->md5);
     add_strings(out, "volumes", rec->places, rec->place_count);
-    add_wanted(worker, out, key);
-    add_available(worker->master, out, rec);
+    add_wanted(master, out, key);
+    add_available(master, out, rec);
     if (rec->few_copies)
         buf_adds(out, ",\"few\":true");
     if (rec->suspect)
@@ -194,9 +188,8 @@ static bool take_row(void *arg, const struct entry_op *row)
     return fits;
 }
 
-static enum status add_records(struct keys *keys)
+static enum status add_records(struct keys *keys, const struct master *master)
 {
-    struct index *index = keys->worker->master->index;
     const char *end = buf_text(&keys->names) + keys->names.len;
     struct buf json = BUF_INIT;
     enum status st = ST_OK;
@@ -204,11 +197,11 @@ static enum status add_records(struct keys *keys)
         struct key key;
         struct record rec;
         st = key_from_bytes(&key, at, strlen(at));
-        if (st || (st = index_get_all(index, &key, &rec)))
+        if (st || (st = index_get_all(master->index, &key, &rec)))
             continue;
         if (rec.state != KEY_ABSENT) { /* it may have gone meanwhile */
             buf_clear(&json);
-            add_record(keys->worker, &json, &key, &rec);
+            add_record(master, &json, &key, &rec);
             add_row(keys, &(struct entry_op){key.bytes, key.len, buf_text(&json), json.len});
             st = buf_ok(&json) ? ST_OK : ST_NO_MEMORY;
         }
@@ -220,42 +213,27 @@ static enum status add_records(struct keys *keys)
 
 /* Two passes, the scan for the keys and then a read for each: the scan holds the index's lock,
  * which is not to be taken twice. A record may change in between; it is whole all the same. */
-static void keys_read(void *arg)
+static enum status keys_read(void *arg)
 {
     struct keys *keys = arg;
-    struct index *index = keys->worker->master->index;
+    const struct master *master = keys->pager.merge.worker->master;
     struct buf all = BUF_INIT;
-    keys->st = keys->only_work ? index_scan_work(index, &keys->start, take_work, keys)
-                               : index_scan(index, &all, &keys->start, take_key, keys);
-    if (!keys->st)
-        keys->st = buf_ok(&keys->names) ? add_records(keys) : ST_NO_MEMORY;
+    enum status st = keys->only_work
+                         ? index_scan_work(master->index, &keys->start, take_work, keys)
+                         : index_scan(master->index, &all, &keys->start, take_key, keys);
+    if (!st)
+        st = buf_ok(&keys->names) ? add_records(keys, master) : ST_NO_MEMORY;
+    return st;
 }
 
-/* False where this index alone answers. */
-static bool keys_merge(struct keys *keys)
+static void prepare_merge(void *arg, struct buf *path)
 {
-    struct buf path = BUF_INIT;
-    if (keys->own || !shards_active(keys->worker->master->shards))
-        return false;
-    buf_adds(&path, keys->only_work ? "/admin/keys?work" : "/admin/keys?all");
+    struct keys *keys = arg;
+    buf_adds(path, keys->only_work ? "/admin/keys?work" : "/admin/keys?all");
     buf_clear(&keys->text);
     buf_clear(&keys->next);
     keys->count = 0;
-    keys->merge = (struct merge){.start = &keys->start,
-                                 .expected = keys->limit,
-                                 .take = take_row,
-                                 .done = keys_send,
-                                 .arg = keys};
-    merge_start(&keys->merge, keys->worker, &path);
-    return true;
-}
-
-/* The store may have got its second shard meanwhile. */
-static void keys_page_read(void *arg)
-{
-    struct keys *keys = arg;
-    if (!keys_merge(keys))
-        keys_send(keys, keys->st, NULL);
+    keys->pager.merge.expected = keys->limit;
 }
 
 /* An empty ?start= is the beginning; one with a broken escape is refused, as it could skip keys. */
@@ -263,8 +241,8 @@ static enum status parse(struct keys *keys)
 {
     keys->limit = LIMIT;
     keys->only_work = http_request_has(keys->req, "work");
-    keys->own = http_request_has(keys->req, "own");
-    keys->rows = keys->own && http_request_has(keys->req, "rows");
+    keys->pager.local = http_request_has(keys->req, "own");
+    keys->rows = keys->pager.local && http_request_has(keys->req, "rows");
     if (!input_number(keys->req, "limit", &keys->limit) || keys->limit < 1 ||
         keys->limit > LIMIT_MAX)
         return ST_BAD_REQUEST;
@@ -278,18 +256,23 @@ void keys_start(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    keys->worker = worker;
     keys->req = req;
-    keys->job = (struct pool_job){
-        .run = keys_read, .done = keys_page_read, .arg = keys, .loop = worker->loop};
+    keys->pager = (struct pager){.merge = {.worker = worker,
+                                           .start = &keys->start,
+                                           .take = take_row,
+                                           .done = keys_send,
+                                           .arg = keys},
+                                 .incomplete_ok = true,
+                                 .read = keys_read,
+                                 .prepare_merge = prepare_merge};
     enum status st = parse(keys);
-    bool as_it_is = keys->own && http_request_has(req, "restored"); /* it is read to be repaired */
-    if (!st && as_it_is && !pool_submit(worker->master->pool, &keys->job))
-        st = ST_BUSY;
     if (st)
         keys_send(keys, st, NULL);
-    else if (!as_it_is && !keys_merge(keys))
-        shards_submit(worker, &keys->job, keys_send);
+    else if (!keys->pager.local || !http_request_has(req, "restored"))
+        pager_start(&keys->pager);
+    /* A restored index is read in order to repair it, so it need not be trusted. */
+    else if (!pool_submit(worker->master->pool, pager_job(&keys->pager)))
+        keys_send(keys, ST_BUSY, NULL);
 }
 
 static void keys_send(void *arg, enum status st, const char *why)
@@ -329,14 +312,13 @@ void keys_record(struct worker *worker, struct http_request *req, const struct k
     }
     if (!st && rec.state == KEY_ABSENT)
         st = ST_NOT_FOUND;
-    if (!st) {
-        add_record(worker, &text, key, &rec);
-        buf_addc(&text, '\n');
-    }
-    if (st)
+    if (st) {
         http_reply_status(req, st, NULL);
-    else
+    } else {
+        add_record(worker->master, &text, key, &rec);
+        buf_addc(&text, '\n');
         http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
+    }
     buf_free(&text);
     record_free(&rec);
 }

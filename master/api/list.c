@@ -13,14 +13,13 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/base/pool.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "master/api/flows.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
-#include "master/shards/merge.h"
+#include "master/shards/pager.h"
 
 enum {
     PIECE = 64 * 1024,
@@ -30,11 +29,9 @@ enum {
 };
 
 struct list {
-    struct worker *worker;
     struct http_request *req;
-    struct pool_job job;
-    struct merge merge;
-    bool own, rows; /* of this shard alone; for the merge of another master */
+    struct pager pager;
+    bool rows; /* of this shard alone; for the merge of another master */
     enum key_state wanted;
     uint64_t limit; /* keys of a page; 0: all, in pieces */
     uint64_t count; /* so far */
@@ -44,12 +41,11 @@ struct list {
     struct buf keys;  /* of the piece: JSON strings with commas between them, or rows */
     struct buf next;  /* where the next one begins; empty: there is none */
     bool started;     /* the answer has begun */
-    enum status st;
 };
 
-static void list_read(void *arg);
-static void list_piece_read(void *arg);
-static void list_merge(struct list *list);
+static enum status list_read(void *arg);
+static void prepare_merge(void *arg, struct buf *path);
+static bool take_row(void *arg, const struct entry_op *row);
 static void list_send(void *arg, enum status st, const char *why);
 static void list_piece_sent(void *arg, bool alive);
 static void list_end(struct list *list);
@@ -62,14 +58,10 @@ static enum status parse(struct list *list)
     if (!st && !input_number(list->req, "limit", &list->limit))
         st = ST_BAD_REQUEST;
     list->wanted = http_request_has(list->req, "unlinked") ? KEY_UNLINKED : KEY_LIVE;
-    list->own = http_request_has(list->req, "own");
-    list->rows = list->own && list->limit && http_request_has(list->req, "rows");
+    list->pager.local = http_request_has(list->req, "own");
+    list->pager.merge.expected = list->limit ? list->limit : MERGED_PIECE;
+    list->rows = list->pager.local && list->limit && http_request_has(list->req, "rows");
     return !st && list->limit > LIMIT_MAX ? ST_TOO_LARGE : st;
-}
-
-static bool is_merged(const struct list *list)
-{
-    return !list->own && shards_active(list->worker->master->shards);
 }
 
 void list_start(struct worker *worker, struct http_request *req)
@@ -79,19 +71,21 @@ void list_start(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    list->worker = worker;
     list->req = req;
-    list->job = (struct pool_job){
-        .run = list_read, .done = list_piece_read, .arg = list, .loop = worker->loop};
+    list->pager = (struct pager){.merge = {.worker = worker,
+                                           .start = &list->start,
+                                           .take = take_row,
+                                           .done = list_send,
+                                           .arg = list},
+                                 .read = list_read,
+                                 .prepare_merge = prepare_merge};
     enum status st = parse(list);
     if (st)
         list_send(list, st,
                   st == ST_TOO_LARGE ? "limit may be 1000000 at most; leave it out for all keys"
                                      : NULL);
-    else if (is_merged(list))
-        list_merge(list);
     else
-        shards_submit_list(worker, &list->job, list_send);
+        pager_start(&list->pager);
 }
 
 /* --- on the pool --- */
@@ -124,91 +118,69 @@ static bool take_row(void *arg, const struct entry_op *row)
     return add_key(list, row->key, row->key_len, list->count - list->sent == MERGED_PIECE);
 }
 
-static void list_read(void *arg)
+static enum status list_read(void *arg)
 {
     struct list *list = arg;
-    list->st = index_scan_states(list->worker->master->index, &list->prefix, &list->start,
-                                 list->limit, take_key, list);
+    return index_scan_states(list->pager.merge.worker->master->index, &list->prefix, &list->start,
+                             list->limit, take_key, list);
 }
 
 /* --- on the loop --- */
 
-static void list_merge(struct list *list)
+static void prepare_merge(void *arg, struct buf *path)
 {
-    struct buf path = BUF_INIT;
-    key_encode(&path, buf_text(&list->prefix), list->prefix.len);
-    if (!strncmp(buf_text(&path), "/admin/", strlen("/admin/"))) { /* that would be a page */
-        buf_clear(&path);
-        buf_adds(&path, "/%61");
-        key_encode(&path, list->prefix.data + 2, list->prefix.len - 2);
-    }
-    buf_adds(&path, list->wanted == KEY_LIVE ? "?list" : "?unlinked");
+    struct list *list = arg;
+    /* Encode the 'a' of "/admin/", so that the shard does not treat the path as an admin route. */
+    size_t skip = key_is_admin(buf_text(&list->prefix), list->prefix.len) ? strlen("/a") : 0;
+    buf_adds(path, skip ? "/%61" : "");
+    key_encode(path, buf_text(&list->prefix) + skip, list->prefix.len - skip);
+    buf_adds(path, list->wanted == KEY_LIVE ? "?list" : "?unlinked");
     buf_clear(&list->keys);
     buf_clear(&list->next);
     list->count = list->sent;
-    list->merge = (struct merge){.start = &list->start,
-                                 .expected = list->limit ? list->limit : MERGED_PIECE,
-                                 .take = take_row,
-                                 .done = list_send,
-                                 .arg = list};
-    merge_start(&list->merge, list->worker, &path);
 }
 
-/* Where the store has got its second shard meanwhile, keys may have left under the scan. */
-static void list_piece_read(void *arg)
+static void add_json(const struct list *list, struct buf *text)
 {
-    struct list *list = arg;
-    if (is_merged(list))
-        list_merge(list);
-    else
-        list_send(list, list->st, NULL);
-}
-
-/* The client of an answer that breaks off sees that. */
-static void break_off(struct list *list, enum status st, const char *why)
-{
-    if (list->started)
-        http_reply_end(list->req, false);
-    else
-        http_reply_status(list->req, st, why);
-    list_end(list);
+    if (!list->started) {
+        buf_adds(text, "{\"next\":");
+        json_add_string(text, buf_text(&list->next), list->limit ? list->next.len : 0);
+        buf_adds(text, ",\"keys\":[");
+    }
+    buf_add(text, buf_text(&list->keys), list->keys.len);
+    if (list->limit || !list->next.len)
+        buf_adds(text, "]}");
 }
 
 static void list_send(void *arg, enum status st, const char *why)
 {
     struct list *list = arg;
     struct buf text = BUF_INIT;
-    if (st || !buf_ok(&list->keys) || !buf_ok(&list->next)) {
-        break_off(list, st ? st : ST_NO_MEMORY, why);
-        return;
-    }
-    if (list->rows) {
-        merge_end_rows(&list->keys, &list->next);
-        http_text_reply(list->req, 200, MERGE_ROWS, &list->keys);
-        list_end(list);
-        return;
-    }
-    if (!list->started) {
-        buf_adds(&text, "{\"next\":");
-        json_add_string(&text, buf_text(&list->next), list->limit ? list->next.len : 0);
-        buf_adds(&text, ",\"keys\":[");
-    }
-    buf_add(&text, buf_text(&list->keys), list->keys.len);
-    if (list->limit || !list->next.len)
-        buf_adds(&text, "]}");
-    if (!buf_ok(&text)) {
-        break_off(list, ST_NO_MEMORY, NULL);
-    } else if (list->limit) {
-        http_text_reply(list->req, 200, HTTP_TEXT_JSON, &text);
-        list_end(list);
-    } else {
+    if (!st && !list->rows)
+        add_json(list, &text);
+    if (!st && (!buf_ok(&list->keys) || !buf_ok(&list->next) || !buf_ok(&text)))
+        st = ST_NO_MEMORY;
+
+    bool streams = !st && !list->limit;
+    if (streams) {
         if (!list->started) {
             http_reply_header(list->req, "Content-Type", HTTP_TEXT_JSON);
             http_reply_start(list->req, 200);
             list->started = true;
         }
         http_reply_piece(list->req, text.data, text.len, list_piece_sent, list);
+    } else if (list->started) {
+        http_reply_end(list->req, false); /* The client can detect that the list is incomplete. */
+    } else if (st) {
+        http_reply_status(list->req, st, why);
+    } else if (list->rows) {
+        merge_end_rows(&list->keys, &list->next);
+        http_text_reply(list->req, 200, MERGE_ROWS, &list->keys);
+    } else {
+        http_text_reply(list->req, 200, HTTP_TEXT_JSON, &text);
     }
+    if (!streams)
+        list_end(list);
     buf_free(&text);
 }
 
@@ -226,10 +198,8 @@ static void list_piece_sent(void *arg, bool alive)
     buf_clear(&list->next);
     buf_clear(&list->keys);
     list->sent = list->count;
-    if (is_merged(list))
-        list_merge(list);
-    else
-        pool_continue(list->worker->master->pool, &list->job);
+    if (!pager_merge(&list->pager))
+        pool_continue(list->pager.merge.worker->master->pool, pager_job(&list->pager));
 }
 
 /* It was answered. */

@@ -85,8 +85,7 @@ static enum status parse(struct watch *watch, struct watch_id *since)
  * `sequence` on. */
 static void add_range(const struct watch *watch, struct buf *out)
 {
-    uint64_t oldest;
-    uint64_t newest;
+    uint64_t oldest, newest;
     changes_range(watch->worker->master->changes, &oldest, &newest);
     buf_addf(out, "{\"oldest\":%" PRIu64 ",\"sequence\":%" PRIu64 "}", oldest, newest);
 }
@@ -134,25 +133,19 @@ static bool admit(struct master *master, enum watch_kind kind)
 static void start(struct worker *worker, struct http_request *req, enum watch_kind kind)
 {
     struct watch_id since = {.last = 0};
-    struct changes *changes = worker->master->changes;
-    uint64_t oldest;
-    uint64_t newest;
+    uint64_t oldest, newest;
     struct watch *watch = calloc(1, sizeof *watch);
-    if (watch)
-        watch->timer = loop_timer_new(worker->loop, watch_tick, watch);
-    if (!watch || !watch->timer) {
+    if (!watch || !(watch->timer = loop_timer_new(worker->loop, watch_tick, watch))) {
         free(watch);
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    changes_range(changes, &oldest, &newest);
+    changes_range(worker->master->changes, &oldest, &newest);
     watch->worker = worker;
     watch->req = req;
     watch->kind = kind;
-    watch->watcher.seen = newest;
-    watch->watcher.wake = watch_woken;
-    watch->watcher.arg = watch;
-    watch->watcher.loop = worker->loop;
+    watch->watcher = (struct changes_watcher){
+        .seen = newest, .wake = watch_woken, .arg = watch, .loop = worker->loop};
     enum status st = parse(watch, &since);
     bool of_shards = is_of_shards(watch);
     if (!st && !of_shards && since.last && (since.last > 1 || !since.count))
@@ -160,18 +153,14 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
     if (st) {
         const char *form = of_shards ? "since= is the id of an event" : "since= is a number";
         http_reply_status(req, st, st == ST_BAD_REQUEST ? form : NULL);
-        watch_free(watch);
     } else if (!of_shards && (watch->watcher.seen < oldest || watch->watcher.seen > newest)) {
         add_range(watch, &watch->text);
         buf_addc(&watch->text, '\n');
         http_text_reply(req, 410, HTTP_TEXT_JSON, &watch->text);
-        watch_free(watch);
     } else if (!admit(worker->master, kind)) {
         http_reply_status(req, ST_BUSY, "as many watches as may be are open");
-        watch_free(watch);
     } else if (of_shards) {
         follow_start(worker, req, &watch->prefix, since.last ? &since : NULL, false);
-        watch_free(watch);
     } else {
         http_reply_header(req, "Content-Type",
                           kind == WATCH_FEED ? MERGE_ROWS : "text/event-stream");
@@ -181,7 +170,9 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
         add_comment(watch, "watching");
         watch->last = http_request_method(req) == HTTP_HEAD;
         send_text(watch);
+        return;
     }
+    watch_free(watch);
 }
 
 void watch_start(struct worker *worker, struct http_request *req)

@@ -12,8 +12,6 @@
 
 #include "master/context.h"
 #include "master/index/index_cursor.h"
-#include "master/objects/stored.h"
-#include "master/shards/map/shards.h"
 
 enum { ASKED_AT_ONCE = 32 };
 
@@ -24,16 +22,6 @@ static void describe(struct catalog_entry *entry, const struct meta *meta, const
     entry->time_ms = meta->time_ms;
     memcpy(entry->md5, md5, strlen(md5) + 1);
     meta_etag(meta, md5, entry->etag);
-}
-
-/* When `names` grows no more. */
-static void name_entries(struct catalog *page)
-{
-    const char *name = page->names.data;
-    if (!buf_ok(&page->names) || !buf_ok(&page->next))
-        page->st = ST_NO_MEMORY;
-    for (size_t i = 0; i < page->count && !page->st; name += page->entries[i++].len + 1)
-        page->entries[i].key = name;
 }
 
 /* NULL: the page is full, and the next one begins there. */
@@ -53,8 +41,7 @@ static struct catalog_entry *add_entry(struct catalog *page, const char *key, si
 
 static void clear(struct catalog *page)
 {
-    page->count = page->asked = 0;
-    page->st = ST_OK;
+    page->count = 0;
     buf_clear(&page->names);
     buf_clear(&page->next);
     buf_clear(&page->why);
@@ -66,6 +53,7 @@ struct scan {
     struct catalog *page;
     struct index_cursor keys, metas;
     struct buf sought;
+    enum status st;
 };
 
 /* The two have the same keys, as a rule: so the next one is tried before any is sought. */
@@ -116,7 +104,7 @@ static bool take(struct scan *scan)
     struct record_view view;
     if (key_is_internal(at->key, at->key_len) && !page->own)
         return pass_over(scan, strlen(KEY_INTERNAL));
-    if ((page->st = record_view_decode(&view, at->value, at->value_len)))
+    if ((scan->st = record_view_decode(&view, at->value, at->value_len)))
         return false;
     if (view.state != KEY_LIVE || at->key_len < page->prefix.len + page->tail)
         return index_cursor_next(at);
@@ -131,10 +119,10 @@ static bool take(struct scan *scan)
     return folder ? pass_over(scan, folder) : index_cursor_next(at);
 }
 
-static void read_page(void *arg)
+static enum status read_page(void *arg)
 {
     struct catalog *page = arg;
-    struct index *index = page->worker->master->index;
+    struct index *index = page->pager.merge.worker->master->index;
     struct scan scan = {.page = page};
     buf_addf(&scan.sought, INDEX_META "%s", buf_text(&page->prefix));
     index_cursor_begin(&scan.keys, index, buf_text(&page->prefix), page->prefix.len, &page->start);
@@ -147,11 +135,11 @@ static void read_page(void *arg)
         more = take(&scan);
     enum status keys = index_cursor_end(&scan.keys), metas = index_cursor_end(&scan.metas);
     if (keys || metas)
-        page->st = keys ? keys : metas;
+        scan.st = keys ? keys : metas;
     if (!buf_ok(&scan.sought))
-        page->st = ST_NO_MEMORY;
+        scan.st = ST_NO_MEMORY;
     buf_free(&scan.sought);
-    name_entries(page);
+    return scan.st;
 }
 
 /* --- of all shards: a row has "SIZE TIME MD5,ETAG" of a value, "/" of a folder, or nothing --- */
@@ -185,116 +173,105 @@ static bool take_row(void *arg, const struct entry_op *row)
     return entry != NULL;
 }
 
-static void finish(void *arg, enum status st, const char *why)
+static void prepare_merge(void *arg, struct buf *path)
 {
     struct catalog *page = arg;
-    page->st = st;
-    if (why)
-        buf_adds(&page->why, why);
-    name_entries(page);
-    page->done(page->arg, page->st);
-}
-
-/* False where this index alone answers. */
-static bool merge_pages(struct catalog *page)
-{
-    struct buf path = BUF_INIT;
-    if (page->here || !shards_active(page->worker->master->shards))
-        return false;
-    buf_addf(&path, "/admin/catalog?tail=%zu%s%s", page->tail, page->names_only ? "&names" : "",
+    buf_addf(path, "/admin/catalog?tail=%zu%s%s", page->tail, page->names_only ? "&names" : "",
              page->own ? "&hidden" : "");
-    merge_add_key(&path, "prefix", &page->prefix);
-    if (page->prefix.len + page->delimiter.len <= KEY_CAPACITY) /* else it is in no key */
-        merge_add_key(&path, "delimiter", &page->delimiter);
+    merge_add_key(path, "prefix", &page->prefix);
+    /* A longer delimiter cannot occur in any key. */
+    if (page->prefix.len + page->delimiter.len <= KEY_CAPACITY)
+        merge_add_key(path, "delimiter", &page->delimiter);
     clear(page);
-    page->merge = (struct merge){.start = &page->start,
-                                 .expected = page->limit,
-                                 .take = take_row,
-                                 .done = finish,
-                                 .arg = page};
-    merge_start(&page->merge, page->worker, &path);
-    return true;
 }
 
-/* --- on the loop --- */
+/* --- On the event loop --- */
 
-struct question {
-    struct catalog *page;
-    struct catalog_entry *entry;
-    struct stored value;
-};
-
-static void complete(void *arg);
-
-static void answered(void *arg, enum status st)
+/* Looks up an entry whose metadata is not in the index. An index from minikeyvalue may contain
+ * invalid keys. Those are skipped, because no client can request them. */
+static bool find_object(void *arg, size_t i)
 {
-    struct question *question = arg;
-    struct catalog *page = question->page;
-    if (!st) {
-        describe(question->entry, &question->value.meta, question->value.rec.md5);
-    } else if (st == ST_LAGGING && !page->st) {
+    struct catalog *page = arg;
+    const struct catalog_entry *entry = &page->entries[i];
+    struct key key;
+    return entry->kind == CATALOG_NAME && !key_from_bytes(&key, entry->key, entry->len) &&
+           window_find(&page->lookups, i, &key);
+}
+
+static void object_found(void *arg, size_t i, const struct stored *object)
+{
+    struct catalog *page = arg;
+    describe(&page->entries[i], &object->meta, object->rec.md5);
+}
+
+static void lookups_done(void *arg, enum status st)
+{
+    struct catalog *page = arg;
+    if (pager_merge(&page->pager)) /* A second shard may have joined during the lookups. */
+        return;
+    if (st == ST_LAGGING) {
         char text[SHARDS_WHY];
-        const char *why = shards_why_untrusted(page->worker->master->shards, text);
-        page->st = st;
+        const char *why = shards_why_untrusted(page->lookups.worker->master->shards, text);
         buf_adds(&page->why, why ? why : status_text(st));
-    } else if (st != ST_NOT_FOUND && !page->st) {
-        page->st = st;
+    } else if (st && st != ST_NO_MEMORY) {
+        const struct catalog_entry *entry = &page->entries[page->lookups.failed];
         buf_adds(&page->why, "only its volumes know the size of ");
-        key_encode(&page->why, question->entry->key, question->entry->len);
+        key_encode(&page->why, entry->key, entry->len);
         buf_adds(&page->why, ", and none tells it: see 'larder status', or delete the key");
     }
-    stored_free(&question->value);
-    free(question);
-    page->asking--;
-    loop_later(page->worker->loop, &page->turn);
+    page->done(page->arg, st);
 }
 
-static void complete(void *arg)
+static void page_read(void *arg, enum status st, const char *why)
 {
     struct catalog *page = arg;
-    while (!page->names_only && !page->st && page->asked < page->count &&
-           page->asking < ASKED_AT_ONCE) {
-        struct catalog_entry *entry = &page->entries[page->asked++];
-        if (entry->kind != CATALOG_NAME)
-            continue;
-        struct question *question = calloc(1, sizeof *question);
-        if (!question) {
-            page->st = ST_NO_MEMORY;
-            break;
-        }
-        question->page = page;
-        question->entry = entry;
-        page->asking++;
-        if (key_from_bytes(&question->value.key, entry->key, entry->len))
-            answered(question,
-                     ST_NOT_FOUND); /* minikeyvalue's, and none that a client could name */
-        else
-            stored_find(page->worker, &question->value, answered, question);
-    }
-    if (page->asking)
-        return;
-    loop_later_clear(page->worker->loop, &page->turn);
-    if (!merge_pages(page)) /* the store may have got its second shard meanwhile */
-        page->done(page->arg, page->st);
+    if (why)
+        buf_adds(&page->why, why);
+    if (!buf_ok(&page->names) || !buf_ok(&page->next))
+        st = ST_NO_MEMORY;
+    /* `names` no longer grows, so the entries can now point into it. */
+    const char *name = page->names.data;
+    for (size_t i = 0; i < page->count && !st; name += page->entries[i++].len + 1)
+        page->entries[i].key = name;
+
+    /* If there is nothing to look up, an empty window delivers the result through the loop. */
+    struct worker *worker = page->pager.merge.worker;
+    if (st || page->names_only || page->pager.merged)
+        page->lookups =
+            (struct window){.worker = worker, .done = page->done, .arg = page->arg, .st = st};
+    else
+        page->lookups = (struct window){.worker = worker,
+                                        .count = page->count,
+                                        .width = ASKED_AT_ONCE,
+                                        .start = find_object,
+                                        .found = object_found,
+                                        .done = lookups_done,
+                                        .arg = page};
+    window_start(&page->lookups);
 }
 
 void catalog_start(struct catalog *page, struct worker *worker,
                    void (*done)(void *arg, enum status st), void *arg)
 {
-    page->worker = worker;
     page->done = done;
     page->arg = arg;
-    page->job =
-        (struct pool_job){.run = read_page, .done = complete, .arg = page, .loop = worker->loop};
-    page->turn = (struct loop_later){.fn = complete, .arg = page};
+    page->pager = (struct pager){.merge = {.worker = worker,
+                                           .start = &page->start,
+                                           .expected = page->limit,
+                                           .take = take_row,
+                                           .done = page_read,
+                                           .arg = page},
+                                 .local = page->here,
+                                 .read = read_page,
+                                 .prepare_merge = prepare_merge};
     clear(page);
     free(page->entries);
     page->entries = malloc((page->limit + 1) * sizeof *page->entries);
     if (!page->entries || !buf_ok(&page->prefix) || !buf_ok(&page->start) ||
         !buf_ok(&page->delimiter))
-        done(arg, ST_NO_MEMORY);
-    else if (!merge_pages(page))
-        shards_submit_list(worker, &page->job, finish);
+        page_read(page, ST_NO_MEMORY, NULL);
+    else
+        pager_start(&page->pager);
 }
 
 void catalog_free(struct catalog *page)

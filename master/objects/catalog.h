@@ -8,11 +8,9 @@
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
-#include "common/base/pool.h"
 #include "common/format/meta.h"
-#include "master/shards/merge.h"
-
-struct worker;
+#include "master/objects/window.h"
+#include "master/shards/pager.h"
 
 enum catalog_kind {
     CATALOG_VALUE,
@@ -44,13 +42,10 @@ struct catalog {
     size_t count;
     struct buf next; /* the start of the next page; empty: there is none */
     /* Its own: */
-    struct worker *worker;
-    struct pool_job job;
-    struct merge merge;
-    struct loop_later turn;
-    struct buf names, why;
-    size_t asked, asking;
-    enum status st;
+    struct pager pager;
+    struct window lookups;
+    struct buf names; /* The keys of the entries, each followed by a NUL. */
+    struct buf why;   /* The text that catalog_why() returns. */
     void (*done)(void *arg, enum status st);
     void *arg;
 };

@@ -27,19 +27,19 @@
 #include "master/http/input.h"
 #include "master/objects/put.h"
 #include "master/objects/reader.h"
-#include "master/objects/stored.h"
+#include "master/objects/window.h"
 #include "master/s3/buckets.h"
 #include "master/s3/checksums.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
-#include "master/s3/part_fetch.h"
 #include "master/s3/part_sizes.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
 
 enum {
+    LOOKUPS_AT_ONCE = 16,
     PART_MIN = 5 * 1024 * 1024,
     BYTES_MAX = PARTS_MAX * 400 /* of the document; an indented part with a SHA-256 has about 250 */
 };
@@ -67,7 +67,7 @@ struct complete {
     bool has_size;
     uint64_t size;                  /* x-amz-mp-object-size */
     struct checksum_value checksum; /* of the object */
-    struct part_fetch fetch;
+    struct window lookups;
     struct buf records; /* that were fetched, each with a NUL */
     size_t checked;     /* parts whose checksums are settled */
     struct pool_job job;
@@ -410,9 +410,12 @@ static void check_parts(void *arg, enum status st)
     pool_continue(worker->master->pool, &complete->job);
 }
 
-static unsigned part_number(void *arg, size_t i)
+static bool find_part(void *arg, size_t i)
 {
-    return part_at(arg, i)->number;
+    struct complete *complete = arg;
+    struct key key;
+    names_part(&key, &complete->upload.key, part_at(complete, i)->number);
+    return window_find(&complete->lookups, i, &key);
 }
 
 static void part_found(void *arg, size_t i, const struct stored *found)
@@ -498,19 +501,19 @@ static void upload_found(void *arg, enum status st)
 {
     struct complete *complete = arg;
     const char *why = st ? NULL : choose_checksum(complete);
-    complete->fetch = (struct part_fetch){.worker = complete->s3->worker,
-                                          .upload = &complete->upload.key,
-                                          .count = part_count(complete),
-                                          .number = part_number,
-                                          .found = part_found,
-                                          .done = parts_fetched,
-                                          .arg = complete};
+    complete->lookups = (struct window){.worker = complete->s3->worker,
+                                        .width = LOOKUPS_AT_ONCE,
+                                        .count = part_count(complete),
+                                        .start = find_part,
+                                        .found = part_found,
+                                        .done = parts_fetched,
+                                        .arg = complete};
     if (st)
         refuse(complete, st == ST_NOT_FOUND ? S3_NoSuchUpload : s3_error_of(st), NULL);
     else if (why)
         refuse(complete, S3_InvalidRequest, why);
     else
-        part_fetch_start(&complete->fetch);
+        window_start(&complete->lookups);
 }
 
 /* The MD5 of the parts' MD5s, and their number. */

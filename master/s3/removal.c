@@ -13,8 +13,6 @@ struct item {
     bool conditional;
 };
 
-static void go_on(struct removal *removal);
-
 static void tell(struct removal *removal, const char *key, enum status st, const char *why)
 {
     if (removal->each)
@@ -27,42 +25,39 @@ static void deleted(void *arg, enum status st, const char *why, const char *md5 
     struct removal *removal = item->removal;
     tell(removal, item->key, st == ST_NOT_FOUND && !item->conditional ? ST_OK : st, why);
     free(item);
-    removal->under_way--;
-    go_on(removal);
+    window_finish(&removal->window);
 }
 
-static enum status begin(struct removal *removal, const char *text, const char *match)
+static bool delete_next(void *arg, size_t i UNUSED)
 {
+    struct removal *removal = arg;
+    const char *name = removal->list.data + removal->offset;
+    const char *match = name + strlen(name) + 1;
+    removal->offset += strlen(name) + strlen(match) + 2;
+
     struct key key;
     struct item *item = malloc(sizeof *item);
-    if (!item)
-        return ST_NO_MEMORY;
-    *item = (struct item){removal, text, *match != 0};
-    const struct edit_operation order = {
-        .request = removal->request, .match = *match ? match : NULL, .done = deleted, .arg = item};
-    enum status st = key_from_bytes(&key, text, strlen(text));
-    if (st || (st = shard_edit_submit(removal->worker, &key, &order)))
+    enum status st = item ? key_from_bytes(&key, name, strlen(name)) : ST_NO_MEMORY;
+    if (!st) {
+        *item = (struct item){removal, name, *match != 0};
+        const struct edit_operation order = {.request = removal->request,
+                                             .match = *match ? match : NULL,
+                                             .done = deleted,
+                                             .arg = item};
+        st = shard_edit_submit(removal->worker, &key, &order);
+    }
+    if (st) {
         free(item);
-    return st;
+        tell(removal, name, st, NULL);
+    }
+    return !st;
 }
 
-static void go_on(struct removal *removal)
+static void all_deleted(void *arg, enum status st)
 {
-    struct buf *list = &removal->list;
-    while (removal->under_way < AT_ONCE && buf_ok(list) && removal->next < list->len) {
-        const char *key = list->data + removal->next;
-        const char *match = key + strlen(key) + 1;
-        removal->next += strlen(key) + strlen(match) + 2;
-        enum status st = begin(removal, key, match);
-        if (st)
-            tell(removal, key, st, NULL);
-        else
-            removal->under_way++;
-    }
-    if (removal->under_way)
-        return;
-    enum status st = buf_ok(list) ? ST_OK : ST_NO_MEMORY;
-    buf_free(list);
+    struct removal *removal = arg;
+    buf_free(&removal->list);
+    removal->count = removal->offset = 0;
     removal->done(removal->arg, st);
 }
 
@@ -70,10 +65,17 @@ void removal_add(struct removal *removal, const char *key, const char *match)
 {
     buf_add(&removal->list, key, strlen(key) + 1);
     buf_add(&removal->list, match, strlen(match) + 1);
+    removal->count++;
 }
 
 void removal_start(struct removal *removal)
 {
-    removal->next = 0;
-    go_on(removal);
+    removal->window = (struct window){.worker = removal->worker,
+                                      .count = removal->count,
+                                      .width = AT_ONCE,
+                                      .start = delete_next,
+                                      .done = all_deleted,
+                                      .arg = removal,
+                                      .st = buf_ok(&removal->list) ? ST_OK : ST_NO_MEMORY};
+    window_start(&removal->window);
 }

@@ -2,10 +2,8 @@
 #ifndef LARDER_MASTER_S3_REMOVAL_H
 #define LARDER_MASTER_S3_REMOVAL_H
 
-#include <stddef.h>
-
 #include "common/base/buf.h"
-#include "common/base/status.h"
+#include "master/objects/window.h"
 
 /* The caller's. */
 struct removal {
@@ -16,7 +14,9 @@ struct removal {
     void (*done)(void *arg, enum status st);
     void *arg;
     struct buf list; /* what was added; freed before `done` */
-    size_t next, under_way;
+    size_t count;    /* The number of keys in `list`. */
+    size_t offset;   /* The position in `list` of the next key to delete. */
+    struct window window;
 };
 
 /* `match`: the entity tag that it must have, or "". */

@@ -5,15 +5,14 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
-#include "master/objects/stored.h"
+#include "master/objects/window.h"
 #include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
-#include "master/s3/part_fetch.h"
 #include "master/s3/s3.h"
 
-enum { LISTED_MAX = 1000 };
+enum { LISTED_MAX = 1000, LOOKUPS_AT_ONCE = 16 };
 
 bool s3_name_upload(const struct s3 *s3, struct key *upload)
 {
@@ -95,9 +94,9 @@ struct parts {
     struct s3 *s3;
     struct stored upload;
     struct catalog page;
-    struct part_fetch fetch;
+    struct window lookups;
     struct listed_part *listed; /* one for each entry of the page */
-    uint64_t after, most;
+    uint64_t after;
 };
 
 static void parts_clear(void *state)
@@ -108,10 +107,17 @@ static void parts_clear(void *state)
     free(parts->listed);
 }
 
-static unsigned part_number(void *arg, size_t i)
+static unsigned part_number(const struct parts *parts, size_t i)
 {
-    const struct parts *parts = arg;
     return names_number(parts->page.entries[i].key, parts->page.entries[i].len);
+}
+
+static bool find_part(void *arg, size_t i)
+{
+    struct parts *parts = arg;
+    struct key key;
+    names_part(&key, &parts->upload.key, part_number(parts, i));
+    return window_find(&parts->lookups, i, &key);
 }
 
 static void part_found(void *arg, size_t i, const struct stored *part)
@@ -171,17 +177,17 @@ static void answer_parts(void *arg, enum status st)
 static void parts_listed(void *arg, enum status st)
 {
     struct parts *parts = arg;
-    parts->fetch = (struct part_fetch){.worker = parts->s3->worker,
-                                       .upload = &parts->upload.key,
-                                       .count = parts->page.count,
-                                       .number = part_number,
-                                       .found = part_found,
-                                       .done = answer_parts,
-                                       .arg = parts};
-    if (st || !(parts->listed = calloc(parts->page.count + 1, sizeof *parts->listed)))
-        answer_parts(parts, st ? st : ST_NO_MEMORY);
-    else
-        part_fetch_start(&parts->fetch);
+    if (!st && !(parts->listed = calloc(parts->page.count + 1, sizeof *parts->listed)))
+        st = ST_NO_MEMORY;
+    parts->lookups = (struct window){.worker = parts->s3->worker,
+                                     .count = parts->page.count,
+                                     .width = LOOKUPS_AT_ONCE,
+                                     .start = find_part,
+                                     .found = part_found,
+                                     .done = answer_parts,
+                                     .arg = parts,
+                                     .st = st};
+    window_start(&parts->lookups);
 }
 
 static void upload_found(void *arg, enum status st)
@@ -190,14 +196,14 @@ static void upload_found(void *arg, enum status st)
     struct s3 *s3 = parts->s3;
     if (!s3_is_open(s3, st))
         return;
-    parts->most = LISTED_MAX;
+    uint64_t limit = LISTED_MAX;
     if (!input_number(s3->req, "part-number-marker", &parts->after) ||
-        !input_number(s3->req, "max-parts", &parts->most)) {
+        !input_number(s3->req, "max-parts", &limit)) {
         s3_refuse(s3, S3_InvalidArgument, NULL);
         return;
     }
     want_parts(&parts->page, &parts->upload.key, parts->after);
-    parts->page.limit = parts->most < LISTED_MAX ? (size_t)parts->most : LISTED_MAX;
+    parts->page.limit = limit < LISTED_MAX ? (size_t)limit : LISTED_MAX;
     catalog_start(&parts->page, s3->worker, parts_listed, parts);
 }
 

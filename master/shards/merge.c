@@ -39,9 +39,8 @@ struct answer {
 
 struct scan {
     struct merge *merge;
-    struct worker *worker;
     struct shards *shards;
-    struct buf path, start;
+    struct buf start;
     struct loop_timer *timer;
     struct pool_job job;
     uint64_t later, later_ms; /* the number of a list that is waited for; until when */
@@ -78,7 +77,7 @@ static void finish(struct scan *scan, enum status st, const char *why)
 {
     end_round(scan);
     loop_timer_free(scan->timer);
-    buf_free(&scan->path);
+    buf_free(&scan->merge->path);
     buf_free(&scan->start);
     scan->merge->done(scan->merge->arg, st, why);
     free(scan);
@@ -196,7 +195,7 @@ static void go_on(struct scan *scan)
         return;
     loop_timer_clear(scan->timer);
     if (scan->second)
-        pool_continue(scan->worker->master->pool, &scan->job);
+        pool_continue(scan->merge->worker->master->pool, &scan->job);
     else
         ask(scan, true);
 }
@@ -247,8 +246,8 @@ static void ask(struct scan *scan, bool second)
 {
     struct buf url = BUF_INIT;
     unsigned shard = 0;
-    buf_addf(&url, "%s&own&rows%s&limit=%" PRIu64, buf_text(&scan->path), buf_text(&scan->start),
-             share_of(scan));
+    buf_addf(&url, "%s&own&rows%s&limit=%" PRIu64, buf_text(&scan->merge->path),
+             buf_text(&scan->start), share_of(scan));
     enum status st = buf_ok(&url) ? ST_OK : ST_NO_MEMORY;
     scan->second = second;
     for (struct answer *at = scan->answers; at < scan->answers + scan->count && !st; at++) {
@@ -262,7 +261,7 @@ static void ask(struct scan *scan, bool second)
                                             .timeout_ms = ANSWER_MS};
         shard = at->shard;
         (void)!shards_address(scan->shards, shard, at->address);
-        at->call = shards_call(scan->worker, shard, &spec, &st);
+        at->call = shards_call(scan->merge->worker, shard, &spec, &st);
         scan->unanswered++;
     }
     buf_free(&url);
@@ -293,28 +292,33 @@ static void look(void *arg)
         begin_round(scan);
 }
 
-void merge_start(struct merge *merge, struct worker *worker, struct buf *path)
+static void begin_scan(void *arg)
 {
+    struct merge *merge = arg;
+    struct worker *worker = merge->worker;
     struct scan *scan = malloc(sizeof *scan);
     if (!scan) {
-        buf_free(path);
+        buf_free(&merge->path);
         merge->done(merge->arg, ST_NO_MEMORY, NULL);
         return;
     }
     *scan =
         (struct scan){.merge = merge,
-                      .worker = worker,
                       .shards = worker->master->shards,
-                      .path = *path,
                       .timer = loop_timer_new(worker->loop, look, scan),
                       .job = {.run = merge_rows, .done = merged, .arg = scan, .loop = worker->loop},
                       .later = 1,
                       .later_ms = loop_now_ms() + SHARDS_WAIT_MS};
-    *path = (struct buf)BUF_INIT;
     if (merge->start)
         merge_add_key(&scan->start, "start", merge->start);
-    if (scan->timer && buf_ok(&scan->path) && buf_ok(&scan->start))
+    if (scan->timer && buf_ok(&merge->path) && buf_ok(&scan->start))
         begin_round(scan);
     else
         finish(scan, ST_NO_MEMORY, NULL);
+}
+
+void merge_start(struct merge *merge)
+{
+    merge->message = (struct loop_message){.fn = begin_scan, .arg = merge};
+    loop_post(merge->worker->loop, &merge->message);
 }

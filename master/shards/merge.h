@@ -9,6 +9,7 @@
 #define LARDER_MASTER_MERGE_H
 
 #include "common/base/buf.h"
+#include "common/base/loop.h"
 #include "common/format/entry.h"
 #include "master/shards/map/shards.h"
 
@@ -16,6 +17,8 @@
 
 /* The caller's; untouched by it from merge_start() to `done`. */
 struct merge {
+    struct worker *worker;
+    struct buf path; /* The path and query to request from each shard. Freed before `done`. */
     const struct buf *start; /* NULL: the beginning */
     uint64_t expected;       /* rows that `take` will want */
     bool takers_first;       /* else those who give keys are asked first, and no key is missed */
@@ -25,10 +28,11 @@ struct merge {
     void (*done)(void *arg, enum status st, const char *why);
     void *arg;
     unsigned last, leaves; /* are set: of the map by which the shards were asked */
+    struct loop_message message;
 };
 
 /* `path` has a query; it is taken over, and empty afterwards. */
-void merge_start(struct merge *merge, struct worker *worker, struct buf *path);
+void merge_start(struct merge *merge);
 
 /* Appends &NAME=BYTES to a path, without what no key is long enough to tell apart. */
 void merge_add_key(struct buf *path, const char *name, const struct buf *bytes);

@@ -269,13 +269,15 @@ static void ranged(void *arg, enum status st, const char *why)
 
 static void ask_ranges(struct follow *follow)
 {
-    struct buf path = BUF_INIT;
     stop_feeds(follow);
-    buf_adds(&path, "/admin/events?range");
     follow->oldest.count = follow->newest.count = 0;
-    follow->merge =
-        (struct merge){.takers_first = true, .take = take_range, .done = ranged, .arg = follow};
-    merge_start(&follow->merge, follow->worker, &path);
+    follow->merge = (struct merge){.worker = follow->worker,
+                                   .takers_first = true,
+                                   .take = take_range,
+                                   .done = ranged,
+                                   .arg = follow};
+    buf_adds(&follow->merge.path, "/admin/events?range");
+    merge_start(&follow->merge);
 }
 
 /* --- feeds --- */

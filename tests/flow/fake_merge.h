@@ -8,7 +8,7 @@
 #include "master/shards/merged_watch.h"
 #include "tests/flow/fake_route.h"
 
-void merge_start(struct merge *merge UNUSED, struct worker *worker UNUSED, struct buf *path UNUSED)
+void merge_start(struct merge *merge UNUSED)
 {
     ck_abort();
 }

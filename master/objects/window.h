@@ -1,0 +1,40 @@
+/*
+ * Runs an operation on each of many objects, with a limited number of operations in progress at
+ * a time. The operation is either a lookup (window_find()) or one that the caller provides.
+ */
+#ifndef LARDER_MASTER_WINDOW_H
+#define LARDER_MASTER_WINDOW_H
+
+#include "common/base/loop.h"
+#include "master/objects/stored.h"
+
+/* The caller owns this struct, and sets the members up to `st`. The others must start as zero. */
+struct window {
+    struct worker *worker;
+    size_t count; /* The number of objects. */
+    size_t width; /* The maximum number of operations in progress. */
+    /* Starts the operation on object `i`, which must end with a call to window_finish(). Returns
+     * false if no operation was started. Objects are passed in ascending order. */
+    bool (*start)(void *arg, size_t i);
+    /* Receives each object that window_find() finds, in any order. `object` is valid only during
+     * the call. */
+    void (*found)(void *arg, size_t i, const struct stored *object);
+    /* Called once, after all operations have ended. It may free or restart the window. */
+    void (*done)(void *arg, enum status st);
+    void *arg;
+    enum status st; /* The first error. No operation is started once it is set. */
+
+    size_t failed;  /* The object whose lookup caused `st`. */
+    size_t next;    /* The next object to pass to `start`. */
+    size_t pending; /* The number of operations in progress. */
+    struct loop_later later;
+};
+
+void window_start(struct window *window);
+/* Reports that one operation has ended. May be called from within `start`. */
+void window_finish(struct window *window);
+/* Looks up object `i` by its key, on any shard, and then calls window_finish(). A missing object is
+ * not an error. Call this function from `start`, and return its result. */
+bool window_find(struct window *window, size_t i, const struct key *key) MUST_CHECK;
+
+#endif
