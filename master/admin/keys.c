@@ -89,7 +89,8 @@ static void add_garbage(struct buf *out, const struct copies *garbage)
 }
 
 /* Lists the places whose bits are set, if there are any. */
-static void add_bad(struct buf *out, const char *name, const struct record *rec, uint64_t bits)
+static void add_bad_replicas(struct buf *out, const char *name, const struct record *rec,
+                             uint64_t bits)
 {
     char *places[RECORD_COPIES_MAX];
     size_t count = 0;
@@ -127,8 +128,8 @@ static void add_record(const struct master *master, struct buf *out, const struc
         buf_adds(out, ",\"few\":true");
     if (rec->suspect)
         buf_adds(out, ",\"suspect\":true");
-    add_bad(out, "missing", rec, rec->bad.missing);
-    add_bad(out, "corrupt", rec, rec->bad.corrupt);
+    add_bad_replicas(out, "missing", rec, rec->bad.missing);
+    add_bad_replicas(out, "corrupt", rec, rec->bad.corrupt);
     if (rec->has_tombstone)
         buf_addf(out, ",\"tombstone\":%" PRIu64, rec->tombstone);
     if (rec->garbage.count)
@@ -143,7 +144,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
 /* --- a page --- */
 
 /* The key behind the page's last one is where the next page begins, so no key comes twice. */
-static bool take_key(void *arg, const char *bytes, size_t len, const struct record *rec UNUSED)
+static bool collect_key(void *arg, const char *bytes, size_t len, const struct record *rec UNUSED)
 {
     struct keys *keys = arg;
     struct key key;
@@ -159,12 +160,12 @@ static bool take_key(void *arg, const char *bytes, size_t len, const struct reco
 }
 
 /* A report from `larder verify` is not work: it stays until somebody requests a repair. */
-static bool take_work(void *arg, const char *bytes, size_t len, const struct record *rec)
+static bool collect_work(void *arg, const char *bytes, size_t len, const struct record *rec)
 {
     bool only_report = record_bad_bits(rec) && !rec->few_copies && !rec->suspect &&
                        !rec->has_tombstone && !rec->garbage.count && !rec->holder_count &&
                        !rec->maybe_count;
-    return only_report || take_key(arg, bytes, len, rec);
+    return only_report || collect_key(arg, bytes, len, rec);
 }
 
 static void add_row(struct keys *keys, const struct entry_op *row)
@@ -177,7 +178,7 @@ static void add_row(struct keys *keys, const struct entry_op *row)
     }
 }
 
-static bool take_row(void *arg, const struct entry_op *row)
+static bool add_merged_row(void *arg, const struct entry_op *row)
 {
     struct keys *keys = arg;
     bool fits = keys->count++ < keys->limit;
@@ -193,10 +194,10 @@ static enum status add_records(struct keys *keys, const struct master *master)
     const char *end = buf_text(&keys->names) + keys->names.len;
     struct buf json = BUF_INIT;
     enum status st = ST_OK;
-    for (const char *at = buf_text(&keys->names); at < end && !st; at += strlen(at) + 1) {
+    for (const char *name = buf_text(&keys->names); name < end && !st; name += strlen(name) + 1) {
         struct key key;
         struct record rec;
-        st = key_from_bytes(&key, at, strlen(at));
+        st = key_from_bytes(&key, name, strlen(name));
         if (st || (st = index_get_all(master->index, &key, &rec)))
             continue;
         if (rec.state != KEY_ABSENT) { /* it may have gone meanwhile */
@@ -219,8 +220,8 @@ static enum status keys_read(void *arg)
     const struct master *master = keys->pager.merge.worker->master;
     struct buf all = BUF_INIT;
     enum status st = keys->only_work
-                         ? index_scan_work(master->index, &keys->start, take_work, keys)
-                         : index_scan(master->index, &all, &keys->start, take_key, keys);
+                         ? index_scan_work(master->index, &keys->start, collect_work, keys)
+                         : index_scan(master->index, &all, &keys->start, collect_key, keys);
     if (!st)
         st = buf_ok(&keys->names) ? add_records(keys, master) : ST_NO_MEMORY;
     return st;
@@ -259,7 +260,7 @@ void keys_start(struct worker *worker, struct http_request *req)
     keys->req = req;
     keys->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &keys->start,
-                                           .take = take_row,
+                                           .take = add_merged_row,
                                            .done = keys_send,
                                            .arg = keys},
                                  .incomplete_ok = true,

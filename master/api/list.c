@@ -45,10 +45,10 @@ struct list {
 
 static enum status list_read(void *arg);
 static void prepare_merge(void *arg, struct buf *path);
-static bool take_row(void *arg, const struct entry_op *row);
+static bool add_merged_key(void *arg, const struct entry_op *row);
 static void list_send(void *arg, enum status st, const char *why);
 static void list_piece_sent(void *arg, bool alive);
-static void list_end(struct list *list);
+static void list_free(struct list *list);
 
 static enum status parse(struct list *list)
 {
@@ -74,7 +74,7 @@ void list_start(struct worker *worker, struct http_request *req)
     list->req = req;
     list->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &list->start,
-                                           .take = take_row,
+                                           .take = add_merged_key,
                                            .done = list_send,
                                            .arg = list},
                                  .read = list_read,
@@ -105,14 +105,14 @@ static bool add_key(struct list *list, const char *key, size_t len, bool piece_i
     return true;
 }
 
-static bool take_key(void *arg, const char *key, size_t len, enum key_state state)
+static bool add_local_key(void *arg, const char *key, size_t len, enum key_state state)
 {
     struct list *list = arg;
     return state != list->wanted || key_is_internal(key, len) ||
            add_key(list, key, len, list->keys.len >= PIECE);
 }
 
-static bool take_row(void *arg, const struct entry_op *row)
+static bool add_merged_key(void *arg, const struct entry_op *row)
 {
     struct list *list = arg;
     return add_key(list, row->key, row->key_len, list->count - list->sent == MERGED_PIECE);
@@ -122,7 +122,7 @@ static enum status list_read(void *arg)
 {
     struct list *list = arg;
     return index_scan_states(list->pager.merge.worker->master->index, &list->prefix, &list->start,
-                             list->limit, take_key, list);
+                             list->limit, add_local_key, list);
 }
 
 /* --- on the loop --- */
@@ -180,7 +180,7 @@ static void list_send(void *arg, enum status st, const char *why)
         http_text_reply(list->req, 200, HTTP_TEXT_JSON, &text);
     }
     if (!streams)
-        list_end(list);
+        list_free(list);
     buf_free(&text);
 }
 
@@ -189,7 +189,7 @@ static void list_piece_sent(void *arg, bool alive)
     struct list *list = arg;
     if (!alive || !list->next.len) {
         http_reply_end(list->req, alive);
-        list_end(list);
+        list_free(list);
         return;
     }
     struct buf start = list->next;
@@ -203,7 +203,7 @@ static void list_piece_sent(void *arg, bool alive)
 }
 
 /* It was answered. */
-static void list_end(struct list *list)
+static void list_free(struct list *list)
 {
     buf_free(&list->prefix);
     buf_free(&list->start);

@@ -23,21 +23,22 @@ struct list {
 static void add_entries(struct buf *out, const struct catalog *page, enum catalog_kind kind)
 {
     const char *comma = "";
-    for (const struct catalog_entry *at = page->entries; at < page->entries + page->count; at++) {
-        if (at->kind != kind)
+    for (const struct catalog_entry *entry = page->entries; entry < page->entries + page->count;
+         entry++) {
+        if (entry->kind != kind)
             continue;
         buf_adds(out, comma);
         buf_adds(out, kind == CATALOG_VALUE ? "{\"key\":\"" : "\"");
-        key_encode(out, at->key, at->len);
+        key_encode(out, entry->key, entry->len);
         buf_addc(out, '"');
         if (kind == CATALOG_VALUE)
-            buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64 ",\"md5\":\"%s\"}", at->size,
-                     at->time_ms, at->md5);
+            buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64 ",\"md5\":\"%s\"}", entry->size,
+                     entry->time_ms, entry->md5);
         comma = ",";
     }
 }
 
-static void listed(void *arg, enum status st)
+static void send_page(void *arg, enum status st)
 {
     struct list *list = arg;
     struct buf text = BUF_INIT;
@@ -62,7 +63,7 @@ static void listed(void *arg, enum status st)
 }
 
 /* What no client may choose. */
-static enum status parse_part(const struct http_request *req, struct catalog *page)
+static enum status parse_shard_query(const struct http_request *req, struct catalog *page)
 {
     uint64_t tail = 0;
     enum status st = input_text(req, "prefix", &page->prefix);
@@ -77,7 +78,7 @@ static enum status parse_part(const struct http_request *req, struct catalog *pa
 static void start(struct worker *worker, struct http_request *req, bool rows)
 {
     struct list *list = calloc(1, sizeof *list);
-    uint64_t limit = 0, most = rows ? ROWS_MAX : LIMIT_MAX;
+    uint64_t limit = 0, max = rows ? ROWS_MAX : LIMIT_MAX;
     if (!list) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
@@ -85,18 +86,19 @@ static void start(struct worker *worker, struct http_request *req, bool rows)
     list->req = req;
     list->rows = rows;
     list->page.here = rows || http_request_has(req, "own");
-    enum status st = rows ? parse_part(req, &list->page) : input_prefix(req, &list->page.prefix);
+    enum status st =
+        rows ? parse_shard_query(req, &list->page) : input_prefix(req, &list->page.prefix);
     if (!input_number(req, "limit", &limit))
         st = ST_BAD_REQUEST;
     if (!st)
         st = input_text(req, "start", &list->page.start);
     if (!st)
         st = input_text(req, "delimiter", &list->page.delimiter);
-    list->page.limit = (size_t)(limit && limit < most ? limit : most);
+    list->page.limit = (size_t)(limit && limit < max ? limit : max);
     if (st)
-        listed(list, st);
+        send_page(list, st);
     else
-        catalog_start(&list->page, worker, listed, list);
+        catalog_start(&list->page, worker, send_page, list);
 }
 
 void list_sizes_start(struct worker *worker, struct http_request *req)

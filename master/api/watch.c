@@ -35,7 +35,7 @@
 
 enum watch_kind {
     WATCH_STORE,
-    WATCH_OWN,
+    WATCH_LOCAL,
     WATCH_FEED /* is counted apart: the watch that it is for counts at its master */
 };
 
@@ -56,7 +56,7 @@ static void watch_pump(struct watch *watch);
 static void watch_piece_sent(void *arg, bool alive);
 static void watch_woken(void *arg);
 static void watch_tick(void *arg);
-static void watch_finish(struct watch *watch, bool whole);
+static void watch_finish(struct watch *watch, bool complete);
 static void watch_free(struct watch *watch);
 
 /* --- where to begin --- */
@@ -115,7 +115,7 @@ static void add_comment(struct watch *watch, const char *text)
         buf_addf(&watch->text, ": %s\nid: %" PRIu64 "\n\n", text, watch->watcher.seen);
 }
 
-static bool is_of_shards(const struct watch *watch)
+static bool needs_merge(const struct watch *watch)
 {
     return watch->kind == WATCH_STORE && shards_active(watch->worker->master->shards);
 }
@@ -147,19 +147,19 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
     watch->watcher = (struct changes_watcher){
         .seen = newest, .wake = watch_woken, .arg = watch, .loop = worker->loop};
     enum status st = parse(watch, &since);
-    bool of_shards = is_of_shards(watch);
-    if (!st && !of_shards && since.last && (since.last > 1 || !since.count))
+    bool merged = needs_merge(watch);
+    if (!st && !merged && since.last && (since.last > 1 || !since.count))
         st = ST_BAD_REQUEST;
     if (st) {
-        const char *form = of_shards ? "since= is the id of an event" : "since= is a number";
-        http_reply_status(req, st, st == ST_BAD_REQUEST ? form : NULL);
-    } else if (!of_shards && (watch->watcher.seen < oldest || watch->watcher.seen > newest)) {
+        const char *expected = merged ? "since= is the id of an event" : "since= is a number";
+        http_reply_status(req, st, st == ST_BAD_REQUEST ? expected : NULL);
+    } else if (!merged && (watch->watcher.seen < oldest || watch->watcher.seen > newest)) {
         add_range(watch, &watch->text);
         buf_addc(&watch->text, '\n');
         http_text_reply(req, 410, HTTP_TEXT_JSON, &watch->text);
     } else if (!admit(worker->master, kind)) {
         http_reply_status(req, ST_BUSY, "as many watches as may be are open");
-    } else if (of_shards) {
+    } else if (merged) {
         follow_start(worker, req, &watch->prefix, since.last ? &since : NULL, false);
     } else {
         http_reply_header(req, "Content-Type",
@@ -177,7 +177,7 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
 
 void watch_start(struct worker *worker, struct http_request *req)
 {
-    start(worker, req, http_request_has(req, "own") ? WATCH_OWN : WATCH_STORE);
+    start(worker, req, http_request_has(req, "own") ? WATCH_LOCAL : WATCH_STORE);
 }
 
 void watch_feed(struct worker *worker, struct http_request *req)
@@ -240,7 +240,7 @@ static void watch_pump(struct watch *watch)
     bool feeds = watch->kind == WATCH_FEED;
     bool left = feeds && has_left(watch->worker->master->shards); /* then the ring has all */
     enum status st = changes_read(changes, &watch->watcher, add_item, watch, &more);
-    if (is_of_shards(watch)) { /* asked after the reading, which may have passed marks */
+    if (needs_merge(watch)) { /* asked after the reading, which may have passed marks */
         const struct watch_id since = {.last = 1, .count = 1, .places = {{1, seen}}};
         follow_start(watch->worker, watch->req, &watch->prefix, &since, true);
         watch_free(watch);
@@ -296,9 +296,9 @@ static void watch_tick(void *arg)
     send_text(watch);
 }
 
-static void watch_finish(struct watch *watch, bool whole)
+static void watch_finish(struct watch *watch, bool complete)
 {
-    http_reply_end(watch->req, whole);
+    http_reply_end(watch->req, complete);
     if (watch->kind == WATCH_FEED)
         atomic_fetch_sub(&watch->worker->master->feeds, 1);
     else

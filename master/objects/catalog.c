@@ -13,7 +13,7 @@
 #include "master/context.h"
 #include "master/index/index_cursor.h"
 
-enum { ASKED_AT_ONCE = 32 };
+enum { LOOKUPS_AT_ONCE = 32 };
 
 static void describe(struct catalog_entry *entry, const struct meta *meta, const char *md5)
 {
@@ -52,71 +52,74 @@ static void clear(struct catalog *page)
 struct scan {
     struct catalog *page;
     struct index_cursor keys, metas;
-    struct buf sought;
+    struct buf seek_key;
     enum status st;
 };
 
 /* The two have the same keys, as a rule: so the next one is tried before any is sought. */
-static void look_up(struct scan *scan, struct catalog_entry *entry, const struct record_view *view)
+static void read_metadata(struct scan *scan, struct catalog_entry *entry,
+                          const struct record_view *view)
 {
-    struct index_cursor *at = &scan->metas;
-    struct buf *key = &scan->sought;
+    struct index_cursor *cursor = &scan->metas;
+    struct buf *key = &scan->seek_key;
     struct meta meta;
     buf_truncate(key, 0);
     buf_adds(key, INDEX_META);
     buf_add(key, scan->keys.key, scan->keys.key_len);
-    if (!index_cursor_seek(at, key) || at->key_len != key->len ||
-        memcmp(at->key, key->data, key->len) != 0)
+    if (!index_cursor_seek(cursor, key) || cursor->key_len != key->len ||
+        memcmp(cursor->key, key->data, key->len) != 0)
         return;
-    if (meta_look(&meta, at->value, view->generation, view->md5))
+    if (meta_look(&meta, cursor->value, view->generation, view->md5))
         describe(entry, &meta, view->md5);
-    (void)!index_cursor_next(at);
+    (void)!index_cursor_next(cursor);
 }
 
 /* To the first key that does not begin as the present one does, with `len` bytes. */
-static bool pass_over(struct scan *scan, size_t len)
+static bool skip_prefix(struct scan *scan, size_t len)
 {
     const char *key = scan->keys.key;
     while ((unsigned char)key[len - 1] == 0xff)
         len--;
-    buf_truncate(&scan->sought, 0);
-    buf_add(&scan->sought, key, len - 1);
-    buf_addc(&scan->sought, (char)((unsigned char)key[len - 1] + 1));
-    return buf_ok(&scan->sought) && index_cursor_seek(&scan->keys, &scan->sought);
+    buf_truncate(&scan->seek_key, 0);
+    buf_add(&scan->seek_key, key, len - 1);
+    buf_addc(&scan->seek_key, (char)((unsigned char)key[len - 1] + 1));
+    return buf_ok(&scan->seek_key) && index_cursor_seek(&scan->keys, &scan->seek_key);
 }
 
 /* The length of the folder that the key is in; 0: none. */
-static size_t folder_of(const struct catalog *page, const char *key, size_t len)
+static size_t folder_length(const struct catalog *page, const char *key, size_t len)
 {
-    const struct buf *mark = &page->delimiter;
+    const struct buf *delimiter = &page->delimiter;
     size_t skipped = page->prefix.len + page->tail;
-    const char *at = mark->len && len > skipped
-                         ? memmem(key + page->prefix.len, len - skipped, mark->data, mark->len)
-                         : NULL;
-    return at ? (size_t)(at - key) + mark->len : 0;
+    const char *found =
+        delimiter->len && len > skipped
+            ? memmem(key + page->prefix.len, len - skipped, delimiter->data, delimiter->len)
+            : NULL;
+    return found ? (size_t)(found - key) + delimiter->len : 0;
 }
 
 /* Takes the key where the cursor is, and moves on. False: the page ends. */
-static bool take(struct scan *scan)
+static bool scan_key(struct scan *scan)
 {
     struct catalog *page = scan->page;
-    struct index_cursor *at = &scan->keys;
+    struct index_cursor *cursor = &scan->keys;
     struct record_view view;
-    if (key_is_internal(at->key, at->key_len) && !page->own)
-        return pass_over(scan, strlen(KEY_INTERNAL));
-    if ((scan->st = record_view_decode(&view, at->value, at->value_len)))
+    if (key_is_internal(cursor->key, cursor->key_len) && !page->own)
+        return skip_prefix(scan, strlen(KEY_INTERNAL));
+    if ((scan->st = record_view_decode(&view, cursor->value, cursor->value_len)))
         return false;
-    if (view.state != KEY_LIVE || at->key_len < page->prefix.len + page->tail)
-        return index_cursor_next(at);
-    size_t folder = folder_of(page, at->key, at->key_len);
-    if (folder && page->start.len > folder && !memcmp(page->start.data, at->key, folder))
-        return pass_over(scan, folder); /* it is before the start, though this key is not */
-    struct catalog_entry *entry = add_entry(page, at->key, folder ? folder : at->key_len, folder);
+    if (view.state != KEY_LIVE || cursor->key_len < page->prefix.len + page->tail)
+        return index_cursor_next(cursor);
+    size_t folder = folder_length(page, cursor->key, cursor->key_len);
+    if (folder && page->start.len > folder && !memcmp(page->start.data, cursor->key, folder))
+        return skip_prefix(scan, folder); /* it is before the start, though this key is not */
+    struct catalog_entry *entry =
+        add_entry(page, cursor->key, folder ? folder : cursor->key_len, folder);
     if (!entry)
         return false;
     if (!folder && !page->names_only)
-        look_up(scan, entry, &view);
-    return folder ? pass_over(scan, folder) : index_cursor_next(at);
+        read_metadata(scan, entry, &view);
+    return folder ? skip_prefix(scan, folder) : index_cursor_next(cursor);
 }
 
 static enum status read_page(void *arg)
@@ -124,21 +127,21 @@ static enum status read_page(void *arg)
     struct catalog *page = arg;
     struct index *index = page->pager.merge.worker->master->index;
     struct scan scan = {.page = page};
-    buf_addf(&scan.sought, INDEX_META "%s", buf_text(&page->prefix));
+    buf_addf(&scan.seek_key, INDEX_META "%s", buf_text(&page->prefix));
     index_cursor_begin(&scan.keys, index, buf_text(&page->prefix), page->prefix.len, &page->start);
-    index_cursor_begin(&scan.metas, index, buf_text(&scan.sought), scan.sought.len, NULL);
+    index_cursor_begin(&scan.metas, index, buf_text(&scan.seek_key), scan.seek_key.len, NULL);
     if (!page->delimiter.len) {
         index_cursor_expect(&scan.keys, page->limit);
         index_cursor_expect(&scan.metas, page->limit);
     }
     for (bool more = index_cursor_next(&scan.keys); more;)
-        more = take(&scan);
+        more = scan_key(&scan);
     enum status keys = index_cursor_end(&scan.keys), metas = index_cursor_end(&scan.metas);
     if (keys || metas)
         scan.st = keys ? keys : metas;
-    if (!buf_ok(&scan.sought))
+    if (!buf_ok(&scan.seek_key))
         scan.st = ST_NO_MEMORY;
-    buf_free(&scan.sought);
+    buf_free(&scan.seek_key);
     return scan.st;
 }
 
@@ -148,17 +151,18 @@ enum { ROW_MAX = 48 + MD5_HEX + META_ETAG };
 
 void catalog_add_rows(const struct catalog *page, struct buf *rows)
 {
-    for (const struct catalog_entry *at = page->entries; at < page->entries + page->count; at++) {
-        char text[ROW_MAX] = {at->kind == CATALOG_FOLDER ? '/' : 0};
-        if (at->kind == CATALOG_VALUE)
-            (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %s,%s", at->size,
-                           at->time_ms, at->md5, at->etag);
-        entry_add_op(rows, "", at->key, at->len, text, strlen(text));
+    for (const struct catalog_entry *entry = page->entries; entry < page->entries + page->count;
+         entry++) {
+        char text[ROW_MAX] = {entry->kind == CATALOG_FOLDER ? '/' : 0};
+        if (entry->kind == CATALOG_VALUE)
+            (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %s,%s", entry->size,
+                           entry->time_ms, entry->md5, entry->etag);
+        entry_add_op(rows, "", entry->key, entry->len, text, strlen(text));
     }
     merge_end_rows(rows, &page->next);
 }
 
-static bool take_row(void *arg, const struct entry_op *row)
+static bool add_merged_row(void *arg, const struct entry_op *row)
 {
     char text[ROW_MAX];
     (void)snprintf(text, sizeof text, "%.*s", (int)row->value_len, row->value);
@@ -242,7 +246,7 @@ static void page_read(void *arg, enum status st, const char *why)
     else
         page->lookups = (struct window){.worker = worker,
                                         .count = page->count,
-                                        .width = ASKED_AT_ONCE,
+                                        .width = LOOKUPS_AT_ONCE,
                                         .start = find_object,
                                         .found = object_found,
                                         .done = lookups_done,
@@ -258,7 +262,7 @@ void catalog_start(struct catalog *page, struct worker *worker,
     page->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &page->start,
                                            .expected = page->limit,
-                                           .take = take_row,
+                                           .take = add_merged_row,
                                            .done = page_read,
                                            .arg = page},
                                  .local = page->here,

@@ -49,21 +49,21 @@ struct part {
     char md5[MD5_HEX + 1];
     bool exists, has_size; /* with that MD5; the client has named a size */
     uint64_t size;
-    struct checksum_value named; /* by the client */
-    bool verified;               /* `named` is right */
+    struct checksum_value expected; /* by the client */
+    bool verified;                  /* `named` is right */
     struct checksum_value actual;
     size_t record; /* where it begins in `records`; only with shards */
 };
 
 struct complete {
     struct s3 *s3;
-    struct buf parts;  /* of struct part, as the client names them */
-    struct part named; /* the one that he is naming */
-    bool disordered;
-    char joined[META_ETAG + UPLOAD_ID]; /* how the value's STORED_MULTIPART begins */
+    struct buf parts;    /* of struct part, as the client names them */
+    struct part parsing; /* the one that he is naming */
+    bool out_of_order;
+    char identity[META_ETAG + UPLOAD_ID]; /* how the value's STORED_MULTIPART begins */
     struct stored upload;
     struct checksum_request request; /* with the upload's algorithm and type once it is found */
-    bool type_is_open;               /* the client's checksum may be of either type */
+    bool type_unknown;               /* the client's checksum may be of either type */
     bool has_size;
     uint64_t size;                  /* x-amz-mp-object-size */
     struct checksum_value checksum; /* of the object */
@@ -73,11 +73,11 @@ struct complete {
     struct pool_job job;
     enum status st;              /* of fetching, and of the job */
     struct buf list;             /* of the parts, for volumes */
-    struct record at;            /* the places that have them all */
+    struct record locations;     /* the places that have them all */
     struct stored part;          /* that is being looked at, or read */
     size_t next;                 /* of the parts, to be read */
     enum reader_failure failure; /* of the part that was read last */
-    struct buf kept, fields;
+    struct buf upload_headers, headers;
     struct put_operation put;
 };
 
@@ -87,12 +87,12 @@ static void complete_clear(void *state)
     reader_free(complete->put.source);
     stored_free(&complete->upload);
     stored_free(&complete->part);
-    record_free(&complete->at);
+    record_free(&complete->locations);
     buf_free(&complete->parts);
     buf_free(&complete->records);
     buf_free(&complete->list);
-    buf_free(&complete->kept);
-    buf_free(&complete->fields);
+    buf_free(&complete->upload_headers);
+    buf_free(&complete->headers);
 }
 
 static size_t part_count(const struct complete *complete)
@@ -108,7 +108,8 @@ static struct part *part_at(const struct complete *complete, size_t i)
 /* --- the end --- */
 
 /* Where the mark could not be deleted it expires. */
-static void closed(void *arg, enum status st UNUSED, const char *why UNUSED, const char *md5 UNUSED)
+static void marker_deleted(void *arg, enum status st UNUSED, const char *why UNUSED,
+                           const char *md5 UNUSED)
 {
     const struct complete *complete = arg;
     struct s3 *s3 = complete->s3;
@@ -121,8 +122,8 @@ static void closed(void *arg, enum status st UNUSED, const char *why UNUSED, con
     s3_xml(s3, "Location", buf_text(&url));
     s3_xml_bucket(s3, "Bucket");
     s3_xml(s3, "Key", s3->key.bytes + s3->bucket_len);
-    buf_addf(&s3->xml, "<ETag>\"%.*s\"</ETag>", (int)strcspn(complete->joined, " "),
-             complete->joined);
+    buf_addf(&s3->xml, "<ETag>\"%.*s\"</ETag>", (int)strcspn(complete->identity, " "),
+             complete->identity);
     s3_xml_checksum(s3, &complete->checksum);
     s3_xml_checksum_type(s3, &complete->checksum);
     buf_free(&url);
@@ -133,39 +134,40 @@ static void closed(void *arg, enum status st UNUSED, const char *why UNUSED, con
 #define WRONG_CHECKSUM      "the object made of these parts does not match the request's checksum"
 #define WRONG_PART_CHECKSUM "a part does not match the checksum that the request names for it"
 
-static bool has_named_checksum(const struct complete *complete)
+static bool matches_request_checksum(const struct complete *complete)
 {
-    const struct checksum_value *named = &complete->request.value;
-    return !named->base64[0] || checksum_matches(named, &complete->checksum);
+    const struct checksum_value *expected = &complete->request.value;
+    return !expected->base64[0] || checksum_matches(expected, &complete->checksum);
 }
 
 /* The parts may be gone by now, so only the checksums that the object has kept are compared. */
-static bool kept_parts_match(const struct complete *complete, struct stored_checksum kept)
+static bool stored_parts_match(const struct complete *complete, struct stored_checksum saved)
 {
     struct checksum_value actual;
-    for (size_t i = 0; i < part_count(complete) && stored_checksum_next_part(&kept, &actual); i++) {
-        const struct checksum_value *named = &part_at(complete, i)->named;
-        if (named->algorithm == actual.algorithm && !checksum_matches(named, &actual))
+    for (size_t i = 0; i < part_count(complete) && stored_checksum_next_part(&saved, &actual);
+         i++) {
+        const struct checksum_value *expected = &part_at(complete, i)->expected;
+        if (expected->algorithm == actual.algorithm && !checksum_matches(expected, &actual))
             return false;
     }
     return true;
 }
 
 /* A repeated request is checked against the object that the first one stored. */
-static void answer_again(struct complete *complete, const struct meta *meta)
+static void respond_to_retry(struct complete *complete, const struct meta *meta)
 {
-    const struct stored_checksum kept = stored_checksum_of(meta->fields);
-    complete->checksum = kept.value;
+    const struct stored_checksum saved = stored_checksum_of(meta->fields);
+    complete->checksum = saved.value;
     if (complete->has_size && complete->size != meta->size)
         s3_refuse(complete->s3, S3_InvalidRequest, WRONG_SIZE);
-    else if (!kept_parts_match(complete, kept))
+    else if (!stored_parts_match(complete, saved))
         s3_refuse(complete->s3, S3_InvalidPart, WRONG_PART_CHECKSUM);
-    else if (!has_named_checksum(complete))
+    else if (!matches_request_checksum(complete))
         s3_refuse(
             complete->s3, S3_BadDigest,
             "the upload is already complete, and the object has a different checksum or none");
     else
-        s3_edit(complete->s3, &complete->upload.key, NULL, closed, complete);
+        s3_edit(complete->s3, &complete->upload.key, NULL, marker_deleted, complete);
 }
 
 /* Goes on to the answer where the key has this very value already; or to the shard that can tell.
@@ -173,16 +175,17 @@ static void answer_again(struct complete *complete, const struct meta *meta)
 static bool was_completed(struct complete *complete)
 {
     struct s3 *s3 = complete->s3;
-    struct stored value = {.key = s3->key};
+    struct stored object = {.key = s3->key};
     size_t len = 0;
-    enum status st = stored_read(s3->worker->master, &value);
-    const char *joined = st ? NULL : stored_headers_find(value.meta.fields, STORED_MULTIPART, &len);
-    bool same = joined && !strncmp(joined, complete->joined, strlen(complete->joined));
+    enum status st = stored_read(s3->worker->master, &object);
+    const char *joined =
+        st ? NULL : stored_headers_find(object.meta.fields, STORED_MULTIPART, &len);
+    bool same = joined && !strncmp(joined, complete->identity, strlen(complete->identity));
     if (same)
-        answer_again(complete, &value.meta);
+        respond_to_retry(complete, &object.meta);
     else if (st == ST_WRONG_SHARD)
         s3_follow(s3, &s3->key);
-    stored_free(&value);
+    stored_free(&object);
     return same || st == ST_WRONG_SHARD;
 }
 
@@ -208,7 +211,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5 U
 {
     struct complete *complete = arg;
     if (!st)
-        s3_edit(complete->s3, &complete->upload.key, NULL, closed, complete);
+        s3_edit(complete->s3, &complete->upload.key, NULL, marker_deleted, complete);
     else if (st == ST_WRONG_SHARD)
         s3_follow(complete->s3, &complete->s3->key);
     else if (complete->failure)
@@ -273,24 +276,24 @@ static void locate(void *arg)
         const char *common[RECORD_COPIES_MAX];
         size_t count = 0;
         for (size_t k = 0; k < rec->place_count; k++)
-            if (!i || record_has_place(&complete->at, rec->places[k]))
+            if (!i || record_has_place(&complete->locations, rec->places[k]))
                 common[count++] = rec->places[k];
         buf_addf(&complete->list, "%s%s ", i ? "\n" : "", rec->md5);
         if ((complete->st =
                  name_path(&complete->list, &complete->part.key, rec->generation, rec->naming)) ||
-            (complete->st = record_set_places(&complete->at, common, count)))
+            (complete->st = record_set_places(&complete->locations, common, count)))
             break;
     }
     if (!complete->st && complete->request.value.algorithm)
         complete->st = combine_checksums(complete, complete->request.type);
-    if (!complete->st && complete->type_is_open && !has_named_checksum(complete))
+    if (!complete->st && complete->type_unknown && !matches_request_checksum(complete))
         complete->st = combine_checksums(complete, CHECKSUM_FULL_OBJECT);
 }
 
-static void add_joined(struct complete *complete)
+static void add_multipart_header(struct complete *complete)
 {
-    struct buf *lines = &complete->fields;
-    buf_addf(lines, STORED_MULTIPART ": %s", complete->joined);
+    struct buf *lines = &complete->headers;
+    buf_addf(lines, STORED_MULTIPART ": %s", complete->identity);
     size_t without_sizes = lines->len, first = 0;
     for (size_t i = 1; i <= part_count(complete); i++) {
         uint64_t size = part_at(complete, first)->size;
@@ -312,11 +315,12 @@ static void add_checksum(struct complete *complete)
     struct buf parts = BUF_INIT;
     for (size_t i = 0; i < complete->checksum.parts && parts.len < STORED_HEADERS_MAX; i++)
         buf_addf(&parts, " %s", part_at(complete, i)->actual.base64);
-    stored_checksum_add(&complete->fields, &complete->checksum, buf_ok(&parts) ? parts.data : NULL);
+    stored_checksum_add(&complete->headers, &complete->checksum,
+                        buf_ok(&parts) ? parts.data : NULL);
     buf_free(&parts);
 }
 
-static void note_checksum(void *arg, struct buf *lines)
+static void add_index_checksum(void *arg, struct buf *lines)
 {
     const struct complete *complete = arg;
     stored_checksum_add_to_index(lines, &complete->checksum);
@@ -332,23 +336,23 @@ static void located(void *arg)
                                .next = next_part,
                                .arg = complete,
                                .failure = &complete->failure};
-    if (!complete->st && !has_named_checksum(complete)) {
+    if (!complete->st && !matches_request_checksum(complete)) {
         refuse(complete, S3_BadDigest, WRONG_CHECKSUM);
         return;
     }
     for (size_t i = 0; i < part_count(complete); i++)
         spec.length += part_at(complete, i)->size;
-    enum status st = copy_object_headers(put, &complete->upload, NULL, &complete->kept);
-    buf_adds(&complete->fields, put->fields);
-    add_joined(complete);
+    enum status st = copy_object_headers(put, &complete->upload, NULL, &complete->upload_headers);
+    buf_adds(&complete->headers, put->fields);
+    add_multipart_header(complete);
     add_checksum(complete);
-    put->note = note_checksum;
-    put->fields = complete->fields.data;
+    put->note = add_index_checksum;
+    put->fields = complete->headers.data;
     put->parts = complete->list.data;
-    put->parts_at = &complete->at;
+    put->parts_at = &complete->locations;
     put->source = reader_new(&spec);
     s3_may_take_long(s3);
-    if (complete->st || st || !put->source || !buf_ok(&complete->fields))
+    if (complete->st || st || !put->source || !buf_ok(&complete->headers))
         stored(complete, complete->st ? complete->st : ST_NO_MEMORY, NULL, "");
     else
         s3_edit(s3, &s3->key, put, joined, complete);
@@ -391,15 +395,15 @@ static void check_parts(void *arg, enum status st)
     }
     for (; complete->checked < part_count(complete); complete->checked++) {
         struct part *part = part_at(complete, complete->checked);
-        if (part->named.algorithm && part->named.algorithm == part->actual.algorithm) {
-            if (!checksum_matches(&part->named, &part->actual)) {
+        if (part->expected.algorithm && part->expected.algorithm == part->actual.algorithm) {
+            if (!checksum_matches(&part->expected, &part->actual)) {
                 refuse(complete, S3_InvalidPart, WRONG_PART_CHECKSUM);
                 return;
             }
             part->verified = true;
         }
         enum checksum_algorithm needed =
-            part->named.algorithm && !part->verified ? part->named.algorithm : algorithm;
+            part->expected.algorithm && !part->verified ? part->expected.algorithm : algorithm;
         if (needed && needed != part->actual.algorithm) {
             compute_checksum(complete, needed);
             return;
@@ -461,9 +465,9 @@ static void parts_fetched(void *arg, enum status st)
 /* Returns the algorithm if the client names a checksum of the same one for every part. */
 static enum checksum_algorithm algorithm_of_parts(const struct complete *complete)
 {
-    enum checksum_algorithm algorithm = part_at(complete, 0)->named.algorithm;
+    enum checksum_algorithm algorithm = part_at(complete, 0)->expected.algorithm;
     for (size_t i = 1; i < part_count(complete); i++)
-        if (part_at(complete, i)->named.algorithm != algorithm)
+        if (part_at(complete, i)->expected.algorithm != algorithm)
             return CHECKSUM_NONE;
     return algorithm;
 }
@@ -474,25 +478,26 @@ static const char *choose_checksum(struct complete *complete)
 {
     const struct stored_checksum upload = stored_checksum_of(complete->upload.meta.fields);
     struct checksum_request *request = &complete->request;
-    struct checksum_value *named = &request->value;
-    if (named->algorithm && upload.value.algorithm && named->algorithm != upload.value.algorithm)
+    struct checksum_value *expected = &request->value;
+    if (expected->algorithm && upload.value.algorithm &&
+        expected->algorithm != upload.value.algorithm)
         return "the upload was created with a different checksum algorithm; use the same one in "
                "both requests";
     if (request->type && upload.type && request->type != upload.type)
         return "the upload was created with a different x-amz-checksum-type; use the same one in "
                "both requests";
-    if (!named->algorithm)
-        named->algorithm =
+    if (!expected->algorithm)
+        expected->algorithm =
             upload.value.algorithm ? upload.value.algorithm : algorithm_of_parts(complete);
     if (!request->type)
         request->type = upload.type;
-    if (!request->type && named->base64[0]) {
+    if (!request->type && expected->base64[0]) {
         request->type = CHECKSUM_COMPOSITE;
-        complete->type_is_open = checksum_is_crc(named->algorithm) && !named->parts;
+        complete->type_unknown = checksum_is_crc(expected->algorithm) && !expected->parts;
     }
-    request->type = checksum_type_for(named->algorithm, request->type);
-    if (named->algorithm && request->type == CHECKSUM_FULL_OBJECT &&
-        !checksum_is_crc(named->algorithm))
+    request->type = checksum_type_for(expected->algorithm, request->type);
+    if (expected->algorithm && request->type == CHECKSUM_FULL_OBJECT &&
+        !checksum_is_crc(expected->algorithm))
         return S3_FULL_OBJECT_NEEDS_CRC;
     return NULL;
 }
@@ -517,7 +522,7 @@ static void upload_found(void *arg, enum status st)
 }
 
 /* The MD5 of the parts' MD5s, and their number. */
-static enum status name_value(struct complete *complete)
+static enum status compute_etag(struct complete *complete)
 {
     const struct key *upload = &complete->upload.key;
     unsigned char digest[MD5_SIZE];
@@ -536,7 +541,7 @@ static enum status name_value(struct complete *complete)
     if (st)
         return st;
     md5_hex(digest, hex);
-    (void)snprintf(complete->joined, sizeof complete->joined, "%s-%u %.*s", hex,
+    (void)snprintf(complete->identity, sizeof complete->identity, "%s-%u %.*s", hex,
                    (uint16_t)part_count(complete), UPLOAD_ID,
                    upload->bytes + upload->len - UPLOAD_ID);
     return ST_OK;
@@ -545,59 +550,60 @@ static enum status name_value(struct complete *complete)
 static void document_read(void *state)
 {
     struct complete *complete = state;
-    enum status st = name_value(complete);
+    enum status st = compute_etag(complete);
     if (st)
         s3_fail(complete->s3, st, NULL);
-    else if (!part_count(complete) || complete->disordered)
-        s3_refuse(complete->s3, complete->disordered ? S3_InvalidPartOrder : S3_MalformedXML, NULL);
+    else if (!part_count(complete) || complete->out_of_order)
+        s3_refuse(complete->s3, complete->out_of_order ? S3_InvalidPartOrder : S3_MalformedXML,
+                  NULL);
     else if (!was_completed(complete))
         stored_find(complete->s3->worker, &complete->upload, upload_found, complete);
 }
 
 /* Of a part that is named twice in a row the later counts, as of one that was sent twice. */
-static bool take_part(struct complete *complete)
+static bool add_part(struct complete *complete)
 {
     size_t count = part_count(complete);
     unsigned before = count ? part_at(complete, count - 1)->number : 0;
-    complete->disordered |= complete->named.number < before;
-    if (count && complete->named.number == before)
+    complete->out_of_order |= complete->parsing.number < before;
+    if (count && complete->parsing.number == before)
         buf_truncate(&complete->parts, --count * sizeof(struct part));
-    buf_add(&complete->parts, &complete->named, sizeof complete->named);
-    complete->named = (struct part){0};
+    buf_add(&complete->parts, &complete->parsing, sizeof complete->parsing);
+    complete->parsing = (struct part){0};
     return count < PARTS_MAX && buf_ok(&complete->parts);
 }
 
 /* Some clients send an empty element for each algorithm that they do not use. */
-static bool take_checksum(struct part *part, const char *algorithm_name, const char *text)
+static bool set_checksum(struct part *part, const char *algorithm_name, const char *text)
 {
     enum checksum_algorithm algorithm = checksum_named(algorithm_name, strlen(algorithm_name));
     text += strspn(text, " \t\r\n");
     if (!*text)
         return true;
-    if (part->named.algorithm)
+    if (part->expected.algorithm)
         return false;
     /* A malformed checksum stays empty, so it matches no part. */
-    if (!checksum_parse(&part->named, algorithm, text, strcspn(text, " \t\r\n")))
-        part->named.algorithm = algorithm;
+    if (!checksum_parse(&part->expected, algorithm, text, strcspn(text, " \t\r\n")))
+        part->expected.algorithm = algorithm;
     return algorithm != CHECKSUM_NONE;
 }
 
-static bool element(void *state, const char *name, const char *text)
+static bool parse_element(void *state, const char *name, const char *text)
 {
     struct complete *complete = state;
-    struct part *part = &complete->named;
+    struct part *part = &complete->parsing;
     char word[MD5_HEX + 2] = "";
     uint64_t number = 0;
     (void)sscanf(text + strspn(text, "\" \t\n"), "%33[^\" \t\n]", word);
     if (!strncmp(name, "Checksum", strlen("Checksum")))
-        return take_checksum(part, name + strlen("Checksum"), text);
+        return set_checksum(part, name + strlen("Checksum"), text);
     if (!strcmp(name, "ETag") && md5_parse(word, part->md5))
         part->md5[0] = 0;
     if (!strcmp(name, "PartNumber") && input_is_number(word, &number) && number <= PARTS_MAX)
         part->number = (unsigned)number;
     if (!strcmp(name, "Size")) /* Clients that repeat ListParts' elements may leave it at 0. */
         part->has_size = input_is_number(word, &part->size) && part->size;
-    return strcmp(name, "Part") != 0 || take_part(complete);
+    return strcmp(name, "Part") != 0 || add_part(complete);
 }
 
 void s3_complete_upload(struct s3 *s3)
@@ -619,7 +625,7 @@ void s3_complete_upload(struct s3 *s3)
         .elements = elements,
         .bytes_max = BYTES_MAX,
         .kept = true,
-        .element = element,
+        .element = parse_element,
         .read = document_read};
     const char *size = s3_header(s3, "x-amz-mp-object-size");
     struct complete *complete = s3_state(s3, sizeof *complete, complete_clear);

@@ -65,7 +65,7 @@ static void deleting_clear(void *state)
     buf_free(&deleting->match);
 }
 
-static void tell_error(struct s3 *s3, const char *key, enum s3_error error, const char *why)
+static void add_error(struct s3 *s3, const char *key, enum s3_error error, const char *why)
 {
     buf_adds(&s3->xml, "<Error>");
     s3_xml(s3, "Key", key + s3->bucket_len);
@@ -74,7 +74,7 @@ static void tell_error(struct s3 *s3, const char *key, enum s3_error error, cons
     buf_adds(&s3->xml, "</Error>");
 }
 
-static bool take_object(struct deleting *deleting)
+static bool add_object(struct deleting *deleting)
 {
     struct s3 *s3 = deleting->s3;
     struct buf *key = &deleting->key;
@@ -84,7 +84,7 @@ static bool take_object(struct deleting *deleting)
     if (!account_may(s3->signer.account, RIGHT_WRITE, key->data, key->len))
         deleting->error = S3_AccessDenied;
     if (deleting->error)
-        tell_error(s3, key->data, deleting->error, NULL);
+        add_error(s3, key->data, deleting->error, NULL);
     else
         removal_add(&deleting->removal, key->data, buf_text(&deleting->match));
     buf_clear(key);
@@ -93,12 +93,12 @@ static bool take_object(struct deleting *deleting)
     return true;
 }
 
-static bool element(void *state, const char *name, const char *text)
+static bool parse_element(void *state, const char *name, const char *text)
 {
     struct deleting *deleting = state;
     struct s3 *s3 = deleting->s3;
     if (!strcmp(name, "Object"))
-        return take_object(deleting);
+        return add_object(deleting);
     if (!strcmp(name, "Key")) {
         if (deleting->key.len || strlen(text) > NAME_MAX_ECHOED)
             return false;
@@ -123,7 +123,7 @@ static void each_deleted(void *arg, const char *key, enum status st, const char 
     const struct deleting *deleting = arg;
     struct s3 *s3 = deleting->s3;
     if (st) {
-        tell_error(s3, key, s3_error_of(st), why ? why : s3_why(st));
+        add_error(s3, key, s3_error_of(st), why ? why : s3_why(st));
     } else if (!deleting->quiet) {
         buf_adds(&s3->xml, "<Deleted>");
         s3_xml(s3, "Key", key + s3->bucket_len);
@@ -170,7 +170,7 @@ void s3_delete_objects(struct s3 *s3)
         .elements = elements,
         .bytes_max = BYTES_MAX,
         .checksums = true,
-        .element = element,
+        .element = parse_element,
         .read = document_read};
     struct deleting *deleting = s3_state(s3, sizeof *deleting, deleting_clear);
     if (!deleting)

@@ -26,18 +26,18 @@ enum {
 
 struct bucket {
     char name[KEY_BUCKET_MAX + 1];
-    uint64_t made_ms; /* 0 if it has no marker */
+    uint64_t created_ms; /* 0 if it has no marker */
 };
 
 struct listing {
     struct s3 *s3;
     struct buf prefix, after;
-    uint64_t most;
+    uint64_t max_buckets;
     enum { MARKERS, FOLDERS, SHORTER_NAMES } phase;
     const char *root; /* what precedes a bucket's name in the keys of this phase */
     struct catalog page;
     unsigned pages;                /* read in this phase */
-    uint64_t noted;                /* buckets found in this phase */
+    uint64_t bucket_count;         /* buckets found in this phase */
     char last[KEY_BUCKET_MAX + 1]; /* if not empty, no later name can be on this page */
     char stop[KEY_BUCKET_MAX + 2]; /* the beginning of the first folder that was not read */
     struct buf found;              /* of struct bucket */
@@ -52,15 +52,15 @@ static void listing_clear(void *state)
     buf_free(&listing->found);
 }
 
-static bool is_asked_for(const struct listing *listing, const char *name)
+static bool matches_request(const struct listing *listing, const char *name)
 {
     return !strncmp(name, buf_text(&listing->prefix), listing->prefix.len) &&
            strcmp(name, buf_text(&listing->after)) > 0;
 }
 
-static void note(struct listing *listing, const struct catalog_entry *entry)
+static void add_bucket(struct listing *listing, const struct catalog_entry *entry)
 {
-    struct bucket bucket = {.made_ms = entry->time_ms};
+    struct bucket bucket = {.created_ms = entry->time_ms};
     char keys[KEY_BUCKET_MAX + 3];
     const char *name = entry->key + strlen(listing->root);
     size_t len = strcspn(name, "/");
@@ -69,35 +69,36 @@ static void note(struct listing *listing, const struct catalog_entry *entry)
     memcpy(bucket.name, name, len);
     (void)snprintf(keys, sizeof keys, "/%s/", bucket.name);
     if (!account_sees(listing->s3->signer.account, keys, len + 2) ||
-        !is_asked_for(listing, bucket.name))
+        !matches_request(listing, bucket.name))
         return;
     buf_add(&listing->found, &bucket, sizeof bucket);
-    if (listing->noted++ == listing->most && listing->phase == MARKERS)
+    if (listing->bucket_count++ == listing->max_buckets && listing->phase == MARKERS)
         memcpy(listing->last, bucket.name, sizeof listing->last);
 }
 
-static int by_name_marked_first(const void *a, const void *b)
+static int compare_buckets(const void *a, const void *b)
 {
     const struct bucket *one = a, *other = b;
     int order = strcmp(one->name, other->name);
-    return order ? order : !one->made_ms - !other->made_ms;
+    return order ? order : !one->created_ms - !other->created_ms;
 }
 
-static void answer_buckets(struct listing *listing)
+static void send_buckets(struct listing *listing)
 {
     struct s3 *s3 = listing->s3;
     struct bucket *all = (void *)listing->found.data;
     size_t count = listing->found.len / sizeof *all, i = 0;
     if (count)
-        qsort(all, count, sizeof *all, by_name_marked_first);
+        qsort(all, count, sizeof *all, compare_buckets);
     s3_xml_begin(s3, "ListAllMyBucketsResult");
     s3_xml_account(s3, "Owner");
     buf_adds(&s3->xml, "<Buckets>");
-    for (uint64_t told = 0; i < count && told < listing->most; told++) {
+    for (uint64_t sent = 0; i < count && sent < listing->max_buckets; sent++) {
         buf_adds(&s3->xml, "<Bucket>");
         s3_xml(s3, "Name", all[i].name);
         s3_xml_time(s3, "CreationDate",
-                    all[i].made_ms ? all[i].made_ms : index_born_ms(s3->worker->master->index));
+                    all[i].created_ms ? all[i].created_ms
+                                      : index_born_ms(s3->worker->master->index));
         buf_adds(&s3->xml, "</Bucket>");
         do
             i++;
@@ -117,12 +118,12 @@ static void read_first_page(struct listing *listing, const char *prefix, const c
     struct catalog *page = &listing->page;
     bool markers = listing->phase == MARKERS;
     /* The page needs one more than it shows, and the token's own bucket is read again. */
-    size_t limit = listing->most < PAGE - 2 ? (size_t)listing->most + 2 : PAGE;
+    size_t limit = listing->max_buckets < PAGE - 2 ? (size_t)listing->max_buckets + 2 : PAGE;
     catalog_free(page);
     *page = (struct catalog){.limit = limit, .own = markers, .names_only = !markers};
     listing->root = markers ? NAMES_BUCKETS "/" : "/";
     listing->pages = 0;
-    listing->noted = 0;
+    listing->bucket_count = 0;
     buf_addf(&page->prefix, "%s%s", listing->root, prefix);
     buf_addf(&page->start, "%s%s", listing->root, from);
     if (!markers)
@@ -140,19 +141,20 @@ static void read_shorter_name(struct listing *listing)
     for (size_t len = strlen(stop); len-- > 1;) {
         bool comes_later = (unsigned char)stop[len] <= '/';
         stop[len] = 0;
-        if (comes_later && is_asked_for(listing, stop)) {
+        if (comes_later && matches_request(listing, stop)) {
             (void)snprintf(folder, sizeof folder, "%s/", stop);
             read_first_page(listing, stop, folder);
             return;
         }
     }
-    answer_buckets(listing);
+    send_buckets(listing);
 }
 
 static bool needs_next_page(struct listing *listing)
 {
     const struct buf *next = &listing->page.next;
-    if (!next->len || listing->noted > listing->most || listing->phase == SHORTER_NAMES)
+    if (!next->len || listing->bucket_count > listing->max_buckets ||
+        listing->phase == SHORTER_NAMES)
         return false;
     return listing->phase == MARKERS ||
            (++listing->pages < FOLDER_PAGES_MAX &&
@@ -169,7 +171,7 @@ static void page_read(void *arg, enum status st)
     }
     for (size_t i = 0; i < page->count; i++)
         if (page->entries[i].kind != CATALOG_NAME)
-            note(listing, &page->entries[i]);
+            add_bucket(listing, &page->entries[i]);
     if (needs_next_page(listing)) {
         buf_clear(&page->start);
         buf_add(&page->start, page->next.data, page->next.len);
@@ -190,13 +192,13 @@ void s3_list_buckets(struct s3 *s3)
     struct listing *listing = s3_state(s3, sizeof *listing, listing_clear);
     if (!listing)
         return;
-    listing->most = UINT64_MAX;
+    listing->max_buckets = UINT64_MAX;
     if (!s3_text(s3, "prefix", &listing->prefix) ||
         !s3_text(s3, "continuation-token", &listing->after) ||
-        !input_number(s3->req, "max-buckets", &listing->most))
+        !input_number(s3->req, "max-buckets", &listing->max_buckets))
         s3_refuse(s3, S3_InvalidArgument, NULL);
     else if (listing->prefix.len > KEY_BUCKET_MAX || strchr(buf_text(&listing->prefix), '/'))
-        answer_buckets(listing); /* No bucket has such a name. */
+        send_buckets(listing); /* No bucket has such a name. */
     else
         read_first_page(listing, buf_text(&listing->prefix), buf_text(&listing->after));
 }

@@ -15,10 +15,10 @@ enum { ENTRIES_MAX = 1000 };
 enum kind { V1, V2, VERSIONS, UPLOADS };
 
 /* The names of its parameters, and of its elements. */
-static const struct dress {
-    const char *marker, *most;
-    const char *root, *bucket, *said_marker, *said_most, *entry;
-} dresses[] = {
+static const struct format {
+    const char *marker_param, *max_param;
+    const char *root, *bucket, *marker_element, *max_element, *entry;
+} formats[] = {
     [V1] = {"marker", "max-keys", "ListBucketResult", "Name", "Marker", "MaxKeys", "<Contents>"},
     [V2] = {"start-after", "max-keys", "ListBucketResult", "Name", "StartAfter", "MaxKeys",
             "<Contents>"},
@@ -32,11 +32,11 @@ struct list {
     struct s3 *s3;
     enum kind kind;
     struct catalog page;
-    size_t hidden; /* bytes before the name of an object in the catalog's keys */
+    size_t name_offset; /* bytes before the name of an object in the catalog's keys */
     struct buf marker;
     struct buf token; /* V2: where to go on; UPLOADS: behind which id */
-    uint64_t most;
-    bool as_url, owners;
+    uint64_t max_entries;
+    bool url_encode, with_owners;
 };
 
 static void list_clear(void *state)
@@ -47,33 +47,34 @@ static void list_clear(void *state)
     buf_free(&list->token);
 }
 
-static void add_name(const struct list *list, const char *element, const struct catalog_entry *at)
+static void add_name(const struct list *list, const char *element,
+                     const struct catalog_entry *entry)
 {
-    size_t tail = at->kind == CATALOG_FOLDER ? 0 : list->page.tail;
-    s3_xml_bytes(list->s3, element, at->key + list->hidden, at->len - list->hidden - tail,
-                 list->as_url);
+    size_t tail = entry->kind == CATALOG_FOLDER ? 0 : list->page.tail;
+    s3_xml_bytes(list->s3, element, entry->key + list->name_offset,
+                 entry->len - list->name_offset - tail, list->url_encode);
 }
 
-static void add_entry(const struct list *list, const struct catalog_entry *at)
+static void add_entry(const struct list *list, const struct catalog_entry *entry)
 {
     struct s3 *s3 = list->s3;
-    buf_adds(&s3->xml, dresses[list->kind].entry);
-    add_name(list, "Key", at);
+    buf_adds(&s3->xml, formats[list->kind].entry);
+    add_name(list, "Key", entry);
     if (list->kind == UPLOADS) {
-        s3_xml(s3, "UploadId", at->key + at->len - UPLOAD_ID);
-        s3_xml_time(s3, "Initiated", names_time(at->key + at->len - UPLOAD_ID));
+        s3_xml(s3, "UploadId", entry->key + entry->len - UPLOAD_ID);
+        s3_xml_time(s3, "Initiated", names_time(entry->key + entry->len - UPLOAD_ID));
         s3_xml_account(s3, "Initiator");
     } else {
-        s3_xml_time(s3, "LastModified", at->time_ms);
-        s3_xml(s3, "ETag", at->etag);
-        s3_xml_number(s3, "Size", at->size);
+        s3_xml_time(s3, "LastModified", entry->time_ms);
+        s3_xml(s3, "ETag", entry->etag);
+        s3_xml_number(s3, "Size", entry->size);
     }
     if (list->kind == VERSIONS)
         buf_adds(&s3->xml, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
-    if (list->owners)
+    if (list->with_owners)
         s3_xml_account(s3, "Owner");
     buf_adds(&s3->xml, "<StorageClass>STANDARD</StorageClass></");
-    buf_adds(&s3->xml, dresses[list->kind].entry + 1);
+    buf_adds(&s3->xml, formats[list->kind].entry + 1);
 }
 
 /* V1's clients do not decode the prefix at the top; but they could not read these bytes at all. */
@@ -84,35 +85,36 @@ static bool has_controls(const char *text)
     return *text != 0;
 }
 
-static void add_question(const struct list *list)
+static void add_request(const struct list *list)
 {
     struct s3 *s3 = list->s3;
-    const struct dress *dress = &dresses[list->kind];
+    const struct format *format = &formats[list->kind];
     const struct catalog *page = &list->page;
-    s3_xml_bucket(s3, dress->bucket);
-    s3_xml_bytes(s3, "Prefix", page->prefix.data + list->hidden, page->prefix.len - list->hidden,
-                 list->as_url && (list->kind != V1 || has_controls(page->prefix.data)));
+    s3_xml_bucket(s3, format->bucket);
+    s3_xml_bytes(s3, "Prefix", page->prefix.data + list->name_offset,
+                 page->prefix.len - list->name_offset,
+                 list->url_encode && (list->kind != V1 || has_controls(page->prefix.data)));
     if (list->kind != V2 || list->marker.len)
-        s3_xml_bytes(s3, dress->said_marker, buf_text(&list->marker), list->marker.len,
-                     list->as_url);
+        s3_xml_bytes(s3, format->marker_element, buf_text(&list->marker), list->marker.len,
+                     list->url_encode);
     if (list->kind == V2 && s3_has(s3, "continuation-token"))
         s3_xml(s3, "ContinuationToken", buf_text(&list->token));
     if (list->kind >= VERSIONS)
         s3_xml(s3, list->kind == UPLOADS ? "UploadIdMarker" : "VersionIdMarker",
                buf_text(&list->token));
-    s3_xml_number(s3, dress->said_most, list->most);
+    s3_xml_number(s3, format->max_element, list->max_entries);
     if (page->delimiter.len)
-        s3_xml_bytes(s3, "Delimiter", page->delimiter.data, page->delimiter.len, list->as_url);
-    if (list->as_url)
+        s3_xml_bytes(s3, "Delimiter", page->delimiter.data, page->delimiter.len, list->url_encode);
+    if (list->url_encode)
         s3_xml(s3, "EncodingType", "url");
 }
 
-static void add_way_on(const struct list *list, const struct catalog_entry *last)
+static void add_continuation(const struct list *list, const struct catalog_entry *last)
 {
     struct s3 *s3 = list->s3;
     if (list->kind == V2) {
         buf_adds(&s3->xml, "<NextContinuationToken>");
-        base64_add(&s3->xml, last->key + list->hidden, last->len - list->hidden);
+        base64_add(&s3->xml, last->key + list->name_offset, last->len - list->name_offset);
         buf_adds(&s3->xml, "</NextContinuationToken>");
     } else if (list->kind != V1 || list->page.delimiter.len || last->kind == CATALOG_NAME) {
         add_name(list, list->kind == V1 ? "NextMarker" : "NextKeyMarker", last);
@@ -123,7 +125,7 @@ static void add_way_on(const struct list *list, const struct catalog_entry *last
         s3_xml(s3, "NextUploadIdMarker", last->key + last->len - UPLOAD_ID);
 }
 
-static void listed(void *arg, enum status st)
+static void send_page(void *arg, enum status st)
 {
     const struct list *list = arg;
     struct s3 *s3 = list->s3;
@@ -135,20 +137,20 @@ static void listed(void *arg, enum status st)
     const struct catalog_entry *end = page->entries + page->count;
     bool truncated = page->count && page->next.len;
     size_t count = 0;
-    s3_xml_begin(s3, dresses[list->kind].root);
-    add_question(list);
+    s3_xml_begin(s3, formats[list->kind].root);
+    add_request(list);
     s3_xml(s3, "IsTruncated", truncated ? "true" : "false");
     if (truncated)
-        add_way_on(list, end - 1);
-    for (const struct catalog_entry *at = page->entries; at < end; at++) {
-        count += at->kind != CATALOG_NAME;
-        if (at->kind == (page->names_only ? CATALOG_NAME : CATALOG_VALUE))
-            add_entry(list, at);
+        add_continuation(list, end - 1);
+    for (const struct catalog_entry *entry = page->entries; entry < end; entry++) {
+        count += entry->kind != CATALOG_NAME;
+        if (entry->kind == (page->names_only ? CATALOG_NAME : CATALOG_VALUE))
+            add_entry(list, entry);
     }
-    for (const struct catalog_entry *at = page->entries; at < end; at++)
-        if (at->kind == CATALOG_FOLDER) {
+    for (const struct catalog_entry *entry = page->entries; entry < end; entry++)
+        if (entry->kind == CATALOG_FOLDER) {
             buf_adds(&s3->xml, "<CommonPrefixes>");
-            add_name(list, "Prefix", at);
+            add_name(list, "Prefix", entry);
             buf_adds(&s3->xml, "</CommonPrefixes>");
         }
     if (list->kind == V2)
@@ -156,7 +158,7 @@ static void listed(void *arg, enum status st)
     s3_answer(s3, 200);
 }
 
-static bool says(const struct s3 *s3, const char *parameter, const char *word)
+static bool parameter_is(const struct s3 *s3, const char *parameter, const char *word)
 {
     char text[8];
     return key_query(s3->head->query, s3->head->query_len, parameter, text, sizeof text) > 0 &&
@@ -164,11 +166,11 @@ static bool says(const struct s3 *s3, const char *parameter, const char *word)
 }
 
 /* Behind the marker; without one behind "/BUCKET/", which is a key, and no object. */
-static bool read_start(struct list *list)
+static bool set_start(struct list *list)
 {
     struct buf *start = &list->page.start;
     char name[KEY_MAX];
-    buf_add(start, list->page.prefix.data, list->hidden);
+    buf_add(start, list->page.prefix.data, list->name_offset);
     if (list->kind == V2 && list->token.len) {
         long len = base64_decode(name, sizeof name, list->token.data, list->token.len);
         if (len < 0)
@@ -183,18 +185,19 @@ static bool read_start(struct list *list)
     return true;
 }
 
-static bool read_question(struct list *list)
+static bool parse_request(struct list *list)
 {
     const struct s3 *s3 = list->s3;
     struct catalog *page = &list->page;
-    list->most = ENTRIES_MAX;
-    list->as_url = says(s3, "encoding-type", "url");
-    list->owners = list->kind != V2 || says(s3, "fetch-owner", "true");
+    list->max_entries = ENTRIES_MAX;
+    list->url_encode = parameter_is(s3, "encoding-type", "url");
+    list->with_owners = list->kind != V2 || parameter_is(s3, "fetch-owner", "true");
     return s3_text(s3, "prefix", &page->prefix) && s3_text(s3, "delimiter", &page->delimiter) &&
-           s3_text(s3, dresses[list->kind].marker, &list->marker) &&
+           s3_text(s3, formats[list->kind].marker_param, &list->marker) &&
            s3_text(s3, list->kind == V2 ? "continuation-token" : "upload-id-marker",
                    &list->token) &&
-           input_number(s3->req, dresses[list->kind].most, &list->most) && read_start(list);
+           input_number(s3->req, formats[list->kind].max_param, &list->max_entries) &&
+           set_start(list);
 }
 
 static void list_begin(struct s3 *s3, enum kind kind)
@@ -208,23 +211,23 @@ static void list_begin(struct s3 *s3, enum kind kind)
         *page = (struct catalog){.tail = UPLOAD_TAIL, .names_only = true, .own = true};
         buf_adds(&page->prefix, NAMES_UPLOADS);
     }
-    size_t own = page->prefix.len;
+    size_t internal_len = page->prefix.len;
     buf_adds(&page->prefix, s3->key.bytes);
-    list->hidden = page->prefix.len;
-    if (!read_question(list)) {
+    list->name_offset = page->prefix.len;
+    if (!parse_request(list)) {
         s3_refuse(s3, S3_InvalidArgument, NULL);
-    } else if (!account_may(s3->signer.account, own ? RIGHT_WRITE : RIGHT_READ,
-                            page->prefix.data + own, page->prefix.len - own)) {
+    } else if (!account_may(s3->signer.account, internal_len ? RIGHT_WRITE : RIGHT_READ,
+                            page->prefix.data + internal_len, page->prefix.len - internal_len)) {
         s3_fail(s3, ST_DENIED, NULL);
     } else {
-        page->limit = list->most < ENTRIES_MAX ? (size_t)list->most : ENTRIES_MAX;
-        catalog_start(page, s3->worker, listed, list);
+        page->limit = list->max_entries < ENTRIES_MAX ? (size_t)list->max_entries : ENTRIES_MAX;
+        catalog_start(page, s3->worker, send_page, list);
     }
 }
 
 void s3_list_objects(struct s3 *s3)
 {
-    list_begin(s3, says(s3, "list-type", "2") ? V2 : V1);
+    list_begin(s3, parameter_is(s3, "list-type", "2") ? V2 : V1);
 }
 
 void s3_list_versions(struct s3 *s3)

@@ -20,22 +20,22 @@ struct joined joined_of(const struct meta *meta)
                            .runs = end + strnlen(end, 1 + UPLOAD_ID)};
 }
 
-static bool read_run(struct joined *at)
+static bool read_run(struct joined *parts)
 {
     char *end;
-    if (*at->runs != ' ' || !(at->left = strtoull(at->runs, &end, 10)) || *end != 'x')
+    if (*parts->runs != ' ' || !(parts->left = strtoull(parts->runs, &end, 10)) || *end != 'x')
         return false;
-    at->size = strtoull(end + 1, &end, 10);
-    at->runs = end;
+    parts->size = strtoull(end + 1, &end, 10);
+    parts->runs = end;
     return true;
 }
 
-bool joined_seek(struct joined *at, uint64_t number)
+bool joined_seek(struct joined *parts, uint64_t number)
 {
-    for (; at->number < number && number <= at->count; at->number++, at->left--) {
-        at->offset += at->size;
-        if (!at->left && !read_run(at))
+    for (; parts->number < number && number <= parts->count; parts->number++, parts->left--) {
+        parts->offset += parts->size;
+        if (!parts->left && !read_run(parts))
             return false;
     }
-    return number && at->number == number;
+    return number && parts->number == number;
 }

@@ -24,6 +24,6 @@ struct joined {
 /* Before the first part. It points into the metadata. */
 struct joined joined_of(const struct meta *meta);
 /* On to that part. False: there is none, or its size was not kept. */
-bool joined_seek(struct joined *at, uint64_t number) MUST_CHECK;
+bool joined_seek(struct joined *parts, uint64_t number) MUST_CHECK;
 
 #endif

@@ -13,7 +13,7 @@ struct item {
     bool conditional;
 };
 
-static void tell(struct removal *removal, const char *key, enum status st, const char *why)
+static void report(struct removal *removal, const char *key, enum status st, const char *why)
 {
     if (removal->each)
         removal->each(removal->arg, key, st, why);
@@ -23,7 +23,7 @@ static void deleted(void *arg, enum status st, const char *why, const char *md5 
 {
     struct item *item = arg;
     struct removal *removal = item->removal;
-    tell(removal, item->key, st == ST_NOT_FOUND && !item->conditional ? ST_OK : st, why);
+    report(removal, item->key, st == ST_NOT_FOUND && !item->conditional ? ST_OK : st, why);
     free(item);
     window_finish(&removal->window);
 }
@@ -40,15 +40,15 @@ static bool delete_next(void *arg, size_t i UNUSED)
     enum status st = item ? key_from_bytes(&key, name, strlen(name)) : ST_NO_MEMORY;
     if (!st) {
         *item = (struct item){removal, name, *match != 0};
-        const struct edit_operation order = {.request = removal->request,
-                                             .match = *match ? match : NULL,
-                                             .done = deleted,
-                                             .arg = item};
-        st = shard_edit_submit(removal->worker, &key, &order);
+        const struct edit_operation operation = {.request = removal->request,
+                                                 .match = *match ? match : NULL,
+                                                 .done = deleted,
+                                                 .arg = item};
+        st = shard_edit_submit(removal->worker, &key, &operation);
     }
     if (st) {
         free(item);
-        tell(removal, name, st, NULL);
+        report(removal, name, st, NULL);
     }
     return !st;
 }

@@ -51,7 +51,7 @@ bool s3_is_open(struct s3 *s3, enum status st)
 }
 
 /* Makes the page list the parts that come after the given part number. */
-static void want_parts(struct catalog *page, const struct key *upload, uint64_t after)
+static void select_parts(struct catalog *page, const struct key *upload, uint64_t after)
 {
     struct key first;
     names_part(&first, upload, (after < PARTS_MAX ? (unsigned)after : PARTS_MAX) + 1);
@@ -69,7 +69,7 @@ static void aborted(void *arg, enum status st, const char *why, const char *md5)
     s3_deleted(s3, st, why, md5);
 }
 
-static void abort_open(void *s3, enum status st)
+static void abort_if_open(void *s3, enum status st)
 {
     struct key upload;
     if (s3_is_open(s3, s3_name_upload(s3, &upload) ? st : ST_NOT_FOUND))
@@ -78,7 +78,7 @@ static void abort_open(void *s3, enum status st)
 
 void s3_abort_upload(struct s3 *s3)
 {
-    s3_find_upload(s3, abort_open);
+    s3_find_upload(s3, abort_if_open);
 }
 
 /* ListParts: upload_found → parts_listed → part_found, for each part → answer_parts. */
@@ -130,7 +130,7 @@ static void part_found(void *arg, size_t i, const struct stored *part)
     meta_etag(&part->meta, part->rec.md5, listed->etag);
 }
 
-static void answer_parts(void *arg, enum status st)
+static void send_parts(void *arg, enum status st)
 {
     struct parts *parts = arg;
     const struct catalog *page = &parts->page;
@@ -184,7 +184,7 @@ static void parts_listed(void *arg, enum status st)
                                      .width = LOOKUPS_AT_ONCE,
                                      .start = find_part,
                                      .found = part_found,
-                                     .done = answer_parts,
+                                     .done = send_parts,
                                      .arg = parts,
                                      .st = st};
     window_start(&parts->lookups);
@@ -202,7 +202,7 @@ static void upload_found(void *arg, enum status st)
         s3_refuse(s3, S3_InvalidArgument, NULL);
         return;
     }
-    want_parts(&parts->page, &parts->upload.key, parts->after);
+    select_parts(&parts->page, &parts->upload.key, parts->after);
     parts->page.limit = limit < LISTED_MAX ? (size_t)limit : LISTED_MAX;
     catalog_start(&parts->page, s3->worker, parts_listed, parts);
 }

@@ -19,14 +19,14 @@
 
 enum {
     ROUND_ROWS = 8000,
-    ANSWER_MAX = 64 * 1024 * 1024,
-    ANSWER_MS = 3600 * 1000, /* few rows may take a scan of all keys */
-    LOOK_MS = 250,           /* … so it is looked whether their shards still live */
-    LIST_LOOK_MS = 5,
-    LIST_MS = 5000 /* for a later list to come here */
+    RESPONSE_MAX = 64 * 1024 * 1024,
+    RESPONSE_MS = 3600 * 1000, /* few rows may take a scan of all keys */
+    POLL_MS = 250,             /* … so it is looked whether their shards still live */
+    MAP_POLL_MS = 5,
+    MAP_WAIT_MS = 5000 /* for a later list to come here */
 };
 
-struct answer {
+struct response {
     struct scan *scan;
     unsigned shard;
     bool second; /* it is asked when the others have answered */
@@ -43,17 +43,17 @@ struct scan {
     struct buf start;
     struct loop_timer *timer;
     struct pool_job job;
-    uint64_t later, later_ms; /* the number of a list that is waited for; until when */
+    uint64_t needed_map, deadline_ms; /* the number of a list that is waited for; until when */
     enum status st;
     char why[SHARDS_WHY];
     /* The round: */
     uint64_t number;
-    struct answer *answers;
-    size_t count, unanswered;
+    struct response *responses;
+    size_t count, pending;
     bool second;
 };
 
-static void ask(struct scan *scan, bool second);
+static void send_requests(struct scan *scan, bool second);
 
 void merge_add_key(struct buf *path, const char *name, const struct buf *bytes)
 {
@@ -64,13 +64,13 @@ void merge_add_key(struct buf *path, const char *name, const struct buf *bytes)
 static void end_round(struct scan *scan)
 {
     for (size_t i = 0; i < scan->count; i++) {
-        if (scan->answers[i].call)
-            http_call_cancel(scan->answers[i].call);
-        buf_free(&scan->answers[i].body);
+        if (scan->responses[i].call)
+            http_call_cancel(scan->responses[i].call);
+        buf_free(&scan->responses[i].body);
     }
-    free(scan->answers);
-    scan->answers = NULL;
-    scan->count = scan->unanswered = 0;
+    free(scan->responses);
+    scan->responses = NULL;
+    scan->count = scan->pending = 0;
 }
 
 static void finish(struct scan *scan, enum status st, const char *why)
@@ -83,21 +83,21 @@ static void finish(struct scan *scan, enum status st, const char *why)
     free(scan);
 }
 
-static void await_list(struct scan *scan, uint64_t number)
+static void await_map(struct scan *scan, uint64_t number)
 {
     end_round(scan);
-    scan->later = number;
-    scan->later_ms = loop_now_ms() + LIST_MS;
+    scan->needed_map = number;
+    scan->deadline_ms = loop_now_ms() + MAP_WAIT_MS;
     loop_timer_set(scan->timer, 0);
 }
 
 /* It may have left the store meanwhile. */
-static void miss_shard(struct scan *scan, unsigned shard)
+static void shard_failed(struct scan *scan, unsigned shard)
 {
     uint64_t number = shards_hold(scan->shards)->number;
     shards_release(scan->shards);
     if (number > scan->number)
-        await_list(scan, number);
+        await_map(scan, number);
     else
         finish(scan, ST_SHARD_UNAVAILABLE, shards_why(scan->shards, shard, scan->why));
 }
@@ -109,21 +109,22 @@ static void begin_round(struct scan *scan)
     scan->number = map->number;
     scan->merge->last = map->last;
     scan->merge->leaves = map->leaves;
-    scan->answers = map->number >= scan->later ? calloc(map->count, sizeof *scan->answers) : NULL;
-    scan->count = scan->answers ? map->count : 0;
+    scan->responses =
+        map->number >= scan->needed_map ? calloc(map->count, sizeof *scan->responses) : NULL;
+    scan->count = scan->responses ? map->count : 0;
     for (size_t i = 0; i < scan->count; i++) {
         unsigned name = map->shards[i].name;
-        bool takes = shard_map_takes(map, name);
-        scan->answers[i] = (struct answer){
-            .scan = scan, .shard = name, .second = takes != scan->merge->takers_first};
+        bool is_destination = shard_map_takes(map, name);
+        scan->responses[i] = (struct response){
+            .scan = scan, .shard = name, .second = is_destination != scan->merge->takers_first};
     }
     shards_release(scan->shards);
     if (scan->count)
-        ask(scan, false);
-    else if (scan->number >= scan->later)
+        send_requests(scan, false);
+    else if (scan->number >= scan->needed_map)
         finish(scan, ST_NO_MEMORY, NULL);
-    else if (loop_now_ms() < scan->later_ms)
-        loop_timer_set(scan->timer, LIST_LOOK_MS);
+    else if (loop_now_ms() < scan->deadline_ms)
+        loop_timer_set(scan->timer, MAP_POLL_MS);
     else
         finish(scan, ST_SHARD_UNAVAILABLE,
                scan->number ? NULL : shards_why(scan->shards, 0, scan->why));
@@ -131,10 +132,11 @@ static void begin_round(struct scan *scan)
 
 /* --- merging --- */
 
-static void next_row(struct answer *answer)
+static void next_row(struct response *response)
 {
-    if (!entry_next_op(&answer->rest, buf_text(&answer->body) + answer->body.len, &answer->row))
-        answer->scan->st = ST_SHARD_UNAVAILABLE;
+    if (!entry_next_op(&response->rest, buf_text(&response->body) + response->body.len,
+                       &response->row))
+        response->scan->st = ST_SHARD_UNAVAILABLE;
 }
 
 /* An empty key is behind all others. */
@@ -148,11 +150,12 @@ static int compare(const struct entry_op *a, const struct entry_op *b)
 /* Of rows with one key the end of an answer counts, else the one that was read later. */
 static struct entry_op least_row(const struct scan *scan)
 {
-    struct entry_op least = scan->answers[0].row;
-    for (const struct answer *at = scan->answers + 1; at < scan->answers + scan->count; at++) {
-        int order = compare(&at->row, &least);
-        if (order < 0 || (!order && least.value && (!at->row.value || at->second)))
-            least = at->row;
+    struct entry_op least = scan->responses[0].row;
+    for (const struct response *response = scan->responses + 1;
+         response < scan->responses + scan->count; response++) {
+        int order = compare(&response->row, &least);
+        if (order < 0 || (!order && least.value && (!response->row.value || response->second)))
+            least = response->row;
     }
     return least;
 }
@@ -171,8 +174,8 @@ static void merge_rows(void *arg)
         if (!row.value || !scan->merge->take(scan->merge->arg, &row))
             break;
         for (size_t i = 0; i < scan->count; i++)
-            if (!compare(&scan->answers[i].row, &row))
-                next_row(&scan->answers[i]);
+            if (!compare(&scan->responses[i].row, &row))
+                next_row(&scan->responses[i]);
     }
     if (!buf_ok(&scan->start))
         scan->st = ST_NO_MEMORY;
@@ -189,105 +192,106 @@ static void merged(void *arg)
 
 /* --- asking --- */
 
-static void go_on(struct scan *scan)
+static void continue_round(struct scan *scan)
 {
-    if (scan->unanswered)
+    if (scan->pending)
         return;
     loop_timer_clear(scan->timer);
     if (scan->second)
         pool_continue(scan->merge->worker->master->pool, &scan->job);
     else
-        ask(scan, true);
+        send_requests(scan, true);
 }
 
 static bool received(void *arg, const char *data, size_t len)
 {
-    struct answer *answer = arg;
-    buf_add(&answer->body, data, len);
-    return buf_ok(&answer->body) && answer->body.len <= ANSWER_MAX;
+    struct response *response = arg;
+    buf_add(&response->body, data, len);
+    return buf_ok(&response->body) && response->body.len <= RESPONSE_MAX;
 }
 
-static void answered(void *arg, struct http_call *call, enum status st)
+static void request_done(void *arg, struct http_call *call, enum status st)
 {
-    struct answer *answer = arg;
-    struct scan *scan = answer->scan;
-    const char *body = buf_text(&answer->body);
-    uint64_t number = st ? 0 : shards_answered(call, answer->shard);
-    answer->call = NULL;
+    struct response *response = arg;
+    struct scan *scan = response->scan;
+    const char *body = buf_text(&response->body);
+    uint64_t number = st ? 0 : shards_answered(call, response->shard);
+    response->call = NULL;
     if (!number) {
-        miss_shard(scan, answer->shard);
+        shard_failed(scan, response->shard);
     } else if (number > scan->number) {
-        await_list(scan, number);
+        await_map(scan, number);
     } else if (http_call_status(call) != 200) {
         int len = 0;
         if (strncmp(body, "shard ", strlen("shard ")) != 0)
-            len =
-                snprintf(scan->why, SHARDS_WHY, "shard %u (%s): ", answer->shard, answer->address);
+            len = snprintf(scan->why, SHARDS_WHY, "shard %u (%s): ", response->shard,
+                           response->address);
         (void)snprintf(scan->why + len, SHARDS_WHY - (size_t)len, "%.*s",
                        (int)strcspn(body, "\r\n"), body);
         finish(scan, ST_SHARD_UNAVAILABLE, scan->why);
     } else {
-        answer->rest = body;
-        next_row(answer);
-        scan->unanswered--;
-        go_on(scan);
+        response->rest = body;
+        next_row(response);
+        scan->pending--;
+        continue_round(scan);
     }
 }
 
 /* A little more than an even share, so that one round is enough as a rule. */
-static uint64_t share_of(const struct scan *scan)
+static uint64_t rows_per_shard(const struct scan *scan)
 {
     uint64_t rows = scan->merge->expected < ROUND_ROWS ? scan->merge->expected + 1 : ROUND_ROWS;
     uint64_t share = rows * 9 / 8 / scan->count + 8;
     return share < rows ? share : rows;
 }
 
-static void ask(struct scan *scan, bool second)
+static void send_requests(struct scan *scan, bool second)
 {
     struct buf url = BUF_INIT;
     unsigned shard = 0;
     buf_addf(&url, "%s&own&rows%s&limit=%" PRIu64, buf_text(&scan->merge->path),
-             buf_text(&scan->start), share_of(scan));
+             buf_text(&scan->start), rows_per_shard(scan));
     enum status st = buf_ok(&url) ? ST_OK : ST_NO_MEMORY;
     scan->second = second;
-    for (struct answer *at = scan->answers; at < scan->answers + scan->count && !st; at++) {
-        if (at->second != second)
+    for (struct response *response = scan->responses;
+         response < scan->responses + scan->count && !st; response++) {
+        if (response->second != second)
             continue;
         const struct http_call_spec spec = {.method = "GET",
                                             .url = url.data,
                                             .write = received,
-                                            .done = answered,
-                                            .arg = at,
-                                            .timeout_ms = ANSWER_MS};
-        shard = at->shard;
-        (void)!shards_address(scan->shards, shard, at->address);
-        at->call = shards_call(scan->merge->worker, shard, &spec, &st);
-        scan->unanswered++;
+                                            .done = request_done,
+                                            .arg = response,
+                                            .timeout_ms = RESPONSE_MS};
+        shard = response->shard;
+        (void)!shards_address(scan->shards, shard, response->address);
+        response->call = shards_call(scan->merge->worker, shard, &spec, &st);
+        scan->pending++;
     }
     buf_free(&url);
-    loop_timer_set(scan->timer, LOOK_MS);
+    loop_timer_set(scan->timer, POLL_MS);
     if (st == ST_SHARD_UNAVAILABLE)
-        miss_shard(scan, shard);
+        shard_failed(scan, shard);
     else if (st)
         finish(scan, st, NULL);
     else
-        go_on(scan);
+        continue_round(scan);
 }
 
-static void look(void *arg)
+static void poll_shards(void *arg)
 {
     struct scan *scan = arg;
     char address[SHARD_ADDRESS];
     for (size_t i = 0; i < scan->count; i++) {
-        const struct answer *at = &scan->answers[i];
-        if (at->call && (!shards_address(scan->shards, at->shard, address) ||
-                         strcmp(address, at->address) != 0)) {
-            miss_shard(scan, at->shard);
+        const struct response *response = &scan->responses[i];
+        if (response->call && (!shards_address(scan->shards, response->shard, address) ||
+                               strcmp(address, response->address) != 0)) {
+            shard_failed(scan, response->shard);
             return;
         }
     }
     if (scan->count)
-        loop_timer_set(scan->timer, LOOK_MS);
+        loop_timer_set(scan->timer, POLL_MS);
     else
         begin_round(scan);
 }
@@ -305,10 +309,10 @@ static void begin_scan(void *arg)
     *scan =
         (struct scan){.merge = merge,
                       .shards = worker->master->shards,
-                      .timer = loop_timer_new(worker->loop, look, scan),
+                      .timer = loop_timer_new(worker->loop, poll_shards, scan),
                       .job = {.run = merge_rows, .done = merged, .arg = scan, .loop = worker->loop},
-                      .later = 1,
-                      .later_ms = loop_now_ms() + SHARDS_WAIT_MS};
+                      .needed_map = 1,
+                      .deadline_ms = loop_now_ms() + SHARDS_WAIT_MS};
     if (merge->start)
         merge_add_key(&scan->start, "start", merge->start);
     if (scan->timer && buf_ok(&merge->path) && buf_ok(&scan->start))

@@ -24,12 +24,11 @@
 #include "master/context.h"
 #include "master/index/changes.h"
 #include "master/shards/merge.h"
-#include "master/shards/route.h"
 
 enum {
     TICK_MS = 100,
     STALL_MS = 2 * WATCH_HEARTBEAT_MS,
-    AWAY_MS = 10000, /* without a shard; then the watch ends, and the next one is told why */
+    OFFLINE_MS = 10000, /* without a shard; then the watch ends, and the next one is told why */
     FEED_MAX = 4 * 1024 * 1024
 };
 
@@ -39,7 +38,7 @@ struct feed {
     struct http_call *call;
     struct buf rows;
     size_t used;
-    uint64_t away_ms; /* since when it is asked for in vain; 0: it is not */
+    uint64_t offline_ms; /* since when it is asked for in vain; 0: it is not */
 };
 
 struct follow {
@@ -48,7 +47,7 @@ struct follow {
     struct buf path;                /* of the feeds */
     struct watch_id id;             /* without a `last` until the ranges tell what is now */
     struct feed *feeds[SHARDS_MAX]; /* of id.places; NULL: not asked yet */
-    size_t turn;                    /* the one that is read next */
+    size_t next_feed;               /* the one that is read next */
     struct merge merge;
     struct watch_id oldest, newest;
     struct loop_timer *timer;
@@ -93,7 +92,7 @@ static void follow_free(struct follow *follow)
     free(follow);
 }
 
-static void break_off(struct http_request *req, bool begun, enum status st, const char *why)
+static void fail_request(struct http_request *req, bool begun, enum status st, const char *why)
 {
     if (begun)
         http_reply_end(req, false);
@@ -170,7 +169,7 @@ static void range_send(void *arg, enum status st, const char *why)
     free(range);
 }
 
-static void range_known(void *range)
+static void range_ready(void *range)
 {
     range_send(range, ST_OK, NULL);
 }
@@ -185,11 +184,11 @@ void follow_range(struct worker *worker, struct http_request *req)
     *range = (struct range){
         .master = worker->master,
         .req = req,
-        .job = {.run = range_read, .done = range_known, .arg = range, .loop = worker->loop}};
+        .job = {.run = range_read, .done = range_ready, .arg = range, .loop = worker->loop}};
     shards_submit(worker, &range->job, range_send);
 }
 
-static bool take_range(void *arg, const struct entry_op *row)
+static bool add_range_row(void *arg, const struct entry_op *row)
 {
     struct follow *follow = arg;
     char text[64], *rest;
@@ -210,18 +209,19 @@ static void add_shards(struct watch_id *id, unsigned last)
         id->places[id->count++] = (struct watch_place){++id->last, 0};
 }
 
-static bool is_kept(const struct follow *follow)
+static bool can_resume(const struct follow *follow)
 {
     const struct watch_id *id = &follow->id;
-    for (const struct watch_place *at = id->places; at < id->places + id->count; at++) {
-        const struct watch_place *oldest = watch_id_find(&follow->oldest, at->shard),
-                                 *newest = watch_id_find(&follow->newest, at->shard);
-        if (!oldest || !newest || at->seen < oldest->seen || at->seen > newest->seen)
+    for (const struct watch_place *position = id->places; position < id->places + id->count;
+         position++) {
+        const struct watch_place *oldest = watch_id_find(&follow->oldest, position->shard),
+                                 *newest = watch_id_find(&follow->newest, position->shard);
+        if (!oldest || !newest || position->seen < oldest->seen || position->seen > newest->seen)
             return false;
     }
     unsigned leaves = follow->merge.leaves; /* only that one may have told all */
-    bool told = leaves && !watch_id_find(id, leaves);
-    return id->last == follow->newest.last && id->count + told == follow->newest.count;
+    bool skips_leaving = leaves && !watch_id_find(id, leaves);
+    return id->last == follow->newest.last && id->count + skips_leaving == follow->newest.count;
 }
 
 static void add_range(struct follow *follow)
@@ -233,7 +233,7 @@ static void add_range(struct follow *follow)
     buf_adds(&follow->text, "\"}\n");
 }
 
-static void ranged(void *arg, enum status st, const char *why)
+static void ranges_received(void *arg, enum status st, const char *why)
 {
     struct follow *follow = arg;
     struct http_request *req = follow->req;
@@ -242,7 +242,7 @@ static void ranged(void *arg, enum status st, const char *why)
         follow->id = follow->newest;
     add_shards(&follow->id, follow->merge.last);
     if (st) {
-        break_off(req, follow->begun, st, why);
+        fail_request(req, follow->begun, st, why);
         follow_free(follow);
     } else if (follow->begun) {
         buf_adds(&follow->text, "event: behind\ndata: ");
@@ -250,7 +250,7 @@ static void ranged(void *arg, enum status st, const char *why)
         buf_addc(&follow->text, '\n');
         follow->last = true;
         send_text(follow);
-    } else if (!is_kept(follow)) {
+    } else if (!can_resume(follow)) {
         add_range(follow);
         http_text_reply(req, 410, HTTP_TEXT_JSON, &follow->text);
         follow_free(follow);
@@ -267,14 +267,14 @@ static void ranged(void *arg, enum status st, const char *why)
     }
 }
 
-static void ask_ranges(struct follow *follow)
+static void request_ranges(struct follow *follow)
 {
     stop_feeds(follow);
     follow->oldest.count = follow->newest.count = 0;
     follow->merge = (struct merge){.worker = follow->worker,
                                    .takers_first = true,
-                                   .take = take_range,
-                                   .done = ranged,
+                                   .take = add_range_row,
+                                   .done = ranges_received,
                                    .arg = follow};
     buf_adds(&follow->merge.path, "/admin/events?range");
     merge_start(&follow->merge);
@@ -292,7 +292,7 @@ static bool feed_received(void *arg, const char *data, size_t len)
         follow->st = ST_GONE;
     if (status != 200)
         return false;
-    feed->away_ms = 0;
+    feed->offline_ms = 0;
     buf_add(&feed->rows, data, len);
     return buf_ok(&feed->rows) && feed->rows.len <= FEED_MAX;
 }
@@ -311,16 +311,16 @@ static size_t feed_peek(const struct feed *feed, struct entry_op *row)
 }
 
 /* An error is one that asking again does not help against. */
-static enum status feed_ask(struct feed *feed, uint64_t since)
+static enum status feed_open(struct feed *feed, uint64_t since)
 {
     struct worker *worker = feed->follow->worker;
     struct buf url = BUF_INIT;
     enum status st = ST_NO_MEMORY;
     bool known = shard_map_find(shards_hold(worker->master->shards), feed->shard) != NULL;
     shards_release(worker->master->shards);
-    if (!feed->away_ms)
-        feed->away_ms = loop_now_ms();
-    if (!known || loop_now_ms() - feed->away_ms > AWAY_MS)
+    if (!feed->offline_ms)
+        feed->offline_ms = loop_now_ms();
+    if (!known || loop_now_ms() - feed->offline_ms > OFFLINE_MS)
         return known ? ST_SHARD_UNAVAILABLE : ST_GONE;
     buf_clear(&feed->rows);
     feed->used = 0;
@@ -338,7 +338,7 @@ static enum status feed_ask(struct feed *feed, uint64_t since)
     return st == ST_SHARD_UNAVAILABLE ? ST_OK : st;
 }
 
-static void tend_feeds(void *arg)
+static void open_feeds(void *arg)
 {
     struct follow *follow = arg;
     struct shards *shards = follow->worker->master->shards;
@@ -352,7 +352,7 @@ static void tend_feeds(void *arg)
         if (!feed)
             follow->st = ST_NO_MEMORY;
         else if (!feed->call && !feed_peek(feed, &row))
-            follow->st = feed_ask(feed, follow->id.places[i].seen);
+            follow->st = feed_open(feed, follow->id.places[i].seen);
     }
     loop_timer_set(follow->timer, TICK_MS);
     pump(follow);
@@ -375,12 +375,13 @@ static void drop_shard(struct follow *follow, size_t i)
 static bool must_wait(const struct follow *follow, struct watch_place mark,
                       struct watch_place needed)
 {
-    const struct watch_place *giver = watch_id_find(&follow->id, needed.shard),
-                             *giver_had = watch_id_find(&follow->newest, needed.shard),
-                             *taker_had = watch_id_find(&follow->newest, mark.shard);
-    if (giver_had && taker_had && mark.seen <= taker_had->seen && needed.seen > giver_had->seen)
+    const struct watch_place *source = watch_id_find(&follow->id, needed.shard),
+                             *source_newest = watch_id_find(&follow->newest, needed.shard),
+                             *dest_newest = watch_id_find(&follow->newest, mark.shard);
+    if (source_newest && dest_newest && mark.seen <= dest_newest->seen &&
+        needed.seen > source_newest->seen)
         return false; /* that is a number of an index that the giver has lost */
-    return giver ? giver->seen < needed.seen : needed.shard > follow->id.last;
+    return source ? source->seen < needed.seen : needed.shard > follow->id.last;
 }
 
 /* False: that feed has none that can be used now. */
@@ -398,8 +399,8 @@ static bool use_row(struct follow *follow, size_t i)
     }
     (void)snprintf(text, sizeof text, "%.*s", (int)row.key_len, row.key);
     struct watch_place place = {feed->shard, strtoull(text, &rest, 10)};
-    unsigned giver = (unsigned)strtoul(rest, &rest, 10);
-    if (giver && must_wait(follow, place, (struct watch_place){giver, strtoull(rest, NULL, 10)}))
+    unsigned source = (unsigned)strtoul(rest, &rest, 10);
+    if (source && must_wait(follow, place, (struct watch_place){source, strtoull(rest, NULL, 10)}))
         return false;
     follow->id.places[i] = place;
     feed->used += len;
@@ -411,7 +412,7 @@ static bool use_row(struct follow *follow, size_t i)
     return true;
 }
 
-static void read_on(struct feed *feed)
+static void feed_resume(struct feed *feed)
 {
     struct entry_op row;
     if (!feed || !feed->call || !feed->rows.len || feed_peek(feed, &row))
@@ -428,13 +429,13 @@ static void pump(void *arg)
     if (follow->sending)
         return;
     if (follow->st == ST_GONE) {
-        ask_ranges(follow);
+        request_ranges(follow);
         return;
     }
     for (size_t idle = 0; idle < follow->id.count && follow->text.len < WATCH_PIECE;)
-        idle = use_row(follow, follow->turn++ % follow->id.count) ? 0 : idle + 1;
+        idle = use_row(follow, follow->next_feed++ % follow->id.count) ? 0 : idle + 1;
     for (size_t i = 0; i < follow->id.count; i++)
-        read_on(follow->feeds[i]);
+        feed_resume(follow->feeds[i]);
     follow->last = follow->st || changes_stopped(follow->worker->master->changes);
     if (follow->last || loop_now_ms() >= follow->heartbeat_ms)
         add_comment(follow, follow->st ? status_text(follow->st) : "heartbeat");
@@ -446,8 +447,8 @@ void follow_start(struct worker *worker, struct http_request *req, const struct 
                   const struct watch_id *since, bool begun)
 {
     struct follow *follow = calloc(1, sizeof *follow);
-    if (!follow || !(follow->timer = loop_timer_new(worker->loop, tend_feeds, follow))) {
-        break_off(req, begun, ST_NO_MEMORY, NULL);
+    if (!follow || !(follow->timer = loop_timer_new(worker->loop, open_feeds, follow))) {
+        fail_request(req, begun, ST_NO_MEMORY, NULL);
         changes_leave(worker->master->changes);
         free(follow);
         return;
@@ -461,7 +462,7 @@ void follow_start(struct worker *worker, struct http_request *req, const struct 
     if (since)
         follow->id = *since;
     if (begun)
-        tend_feeds(follow);
+        open_feeds(follow);
     else
-        ask_ranges(follow);
+        request_ranges(follow);
 }
