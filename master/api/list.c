@@ -82,7 +82,7 @@ void list_start(struct worker *worker, struct http_request *req)
     enum status st = parse(list);
     if (st)
         list_send(list, st,
-                  st == ST_TOO_LARGE ? "limit may be 1000000 at most; leave it out for all keys"
+                  st == ST_TOO_LARGE ? "limit must not exceed 1000000; omit it to list all keys"
                                      : NULL);
     else
         pager_start(&list->pager);

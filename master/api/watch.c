@@ -151,14 +151,15 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
     if (!st && !merged && since.last && (since.last > 1 || !since.count))
         st = ST_BAD_REQUEST;
     if (st) {
-        const char *expected = merged ? "since= is the id of an event" : "since= is a number";
+        const char *expected =
+            merged ? "since= must be the ID of an event" : "since= must be a number";
         http_reply_status(req, st, st == ST_BAD_REQUEST ? expected : NULL);
     } else if (!merged && (watch->watcher.seen < oldest || watch->watcher.seen > newest)) {
         add_range(watch, &watch->text);
         buf_addc(&watch->text, '\n');
         http_text_reply(req, 410, HTTP_TEXT_JSON, &watch->text);
     } else if (!admit(worker->master, kind)) {
-        http_reply_status(req, ST_BUSY, "as many watches as may be are open");
+        http_reply_status(req, ST_BUSY, "too many watches are open; try again later");
     } else if (merged) {
         follow_start(worker, req, &watch->prefix, since.last ? &since : NULL, false);
     } else {

@@ -219,9 +219,10 @@ static void lookups_done(void *arg, enum status st)
         buf_adds(&page->why, why ? why : status_text(st));
     } else if (st && st != ST_NO_MEMORY) {
         const struct catalog_entry *entry = &page->entries[page->lookups.failed];
-        buf_adds(&page->why, "only its volumes know the size of ");
+        buf_adds(&page->why, "cannot determine the size of ");
         key_encode(&page->why, entry->key, entry->len);
-        buf_adds(&page->why, ", and none tells it: see 'larder status', or delete the key");
+        buf_adds(&page->why, ": it is not in the index, and no volume server reported it. Check "
+                             "'larder status', or delete the key");
     }
     page->done(page->arg, st);
 }

@@ -130,9 +130,9 @@ static void marker_deleted(void *arg, enum status st UNUSED, const char *why UNU
     s3_answer_change(s3, 200);
 }
 
-#define WRONG_SIZE          "x-amz-mp-object-size is not the total size of the parts that the request names"
+#define WRONG_SIZE          "x-amz-mp-object-size is not the total size of the parts listed in the request"
 #define WRONG_CHECKSUM      "the object made of these parts does not match the request's checksum"
-#define WRONG_PART_CHECKSUM "a part does not match the checksum that the request names for it"
+#define WRONG_PART_CHECKSUM "a part does not match the checksum given for it in the request"
 
 static bool matches_request_checksum(const struct complete *complete)
 {
@@ -620,7 +620,7 @@ void s3_complete_upload(struct s3 *s3)
                                            "Part/ChecksumSHA256",
                                            NULL};
     static const struct s3_document document = {
-        .expected = "the body must name 1 to 10000 <Part>s, each with <PartNumber>, <ETag> and at "
+        .expected = "the body must list 1 to 10000 <Part>s, each with <PartNumber>, <ETag> and at "
                     "most one checksum (CRC32, CRC32C, CRC64NVME, SHA1 or SHA256)",
         .elements = elements,
         .bytes_max = BYTES_MAX,
