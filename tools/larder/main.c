@@ -14,7 +14,7 @@
 /* A row of the help, and what is called. */
 struct command {
     const char *name;
-    const char *what;
+    const char *summary;
     int (*run)(int argc, char **argv);
 };
 
@@ -49,7 +49,7 @@ static const struct command commands[] = {
 enum { COMMANDS = sizeof commands / sizeof commands[0] };
 
 /* By the whole name: an abbreviation would mean something else when a command is added. */
-static const struct command *find(const char *name)
+static const struct command *find_command(const char *name)
 {
     for (size_t i = 0; i < COMMANDS; i++)
         if (strcmp(commands[i].name, name) == 0)
@@ -63,7 +63,7 @@ static int help(void)
     say("Usage: larder [-m URL] COMMAND [ARGUMENT]...\n"
         "The command-line tool of a larder blob store.\n\nCommands:\n");
     for (size_t i = 0; i < COMMANDS; i++)
-        say("  %-13s %s\n", commands[i].name, commands[i].what);
+        say("  %-13s %s\n", commands[i].name, commands[i].summary);
     say("  %-13s %s\n", "help", "this text; 'larder help COMMAND' tells more");
     say("\nThe master is given by -m URL, or in the environment as LARDER_MASTER, else it is\n"
         "http://127.0.0.1:3000; several, with commas between, are tried one after the other.\n"
@@ -78,7 +78,7 @@ static int help(void)
 }
 
 /* Not the whole help: the message would scroll away. */
-static int unknown(const char *name)
+static int reject_unknown(const char *name)
 {
     if (*name == '-')
         output_error("'%s' is not an option that can precede the command; see 'larder help'",
@@ -91,9 +91,9 @@ static int unknown(const char *name)
 /* The command gets its title as argv[0], which getopt puts before its messages. */
 static int run(const char *name, int argc, char **argv)
 {
-    const struct command *command = find(name);
+    const struct command *command = find_command(name);
     if (!command)
-        return unknown(name);
+        return reject_unknown(name);
     static char title[32];
     (void)snprintf(title, sizeof title, "larder %s", command->name);
     argv[0] = title;
@@ -110,7 +110,7 @@ static int run_help(int argc, char **argv)
 }
 
 /* Some options may stand before the command, too. Returns how many arguments the first took. */
-static int take_option(int argc, char **argv)
+static int parse_global_option(int argc, char **argv)
 {
     static const struct {
         const char *name, *variable;
@@ -137,7 +137,7 @@ static int take_option(int argc, char **argv)
 
 /* A closed standard stream must not become a file that is opened later: what is said would go into
  * the index. Opened the wrong way round, so that its use is an error. */
-static void keep_streams(void)
+static void reserve_standard_fds(void)
 {
     for (int fd = 0; fd <= 2; fd++)
         if (fcntl(fd, F_GETFD) < 0 && errno == EBADF)
@@ -148,11 +148,11 @@ static void keep_streams(void)
  * own to parse. */
 int main(int argc, char **argv)
 {
-    keep_streams();
+    reserve_standard_fds();
     (void)signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is an error that can be told */
-    for (int taken; (taken = take_option(argc, argv)) > 0;) {
-        argc -= taken;
-        argv += taken;
+    for (int consumed; (consumed = parse_global_option(argc, argv)) > 0;) {
+        argc -= consumed;
+        argv += consumed;
     }
     const char *name = argc > 1 ? argv[1] : "";
     if (strcmp(name, "--version") == 0 || strcmp(name, "-version") == 0) {

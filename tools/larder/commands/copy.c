@@ -15,9 +15,9 @@
 #include "tools/larder/terminal/commands.h"
 
 /* The master says nothing until a copy is whole: it gets minutes, and a second for each MB. */
-enum { ANSWER_MS = 300 * 1000, BYTES_A_MS = 1000, CONDITION = 128 };
+enum { TIMEOUT_MS = 300 * 1000, BYTES_PER_MS = 1000, CONDITION_SIZE = 128 };
 
-static const struct http_call_spec head_spec = {.method = "HEAD", .timeout_ms = ANSWER_MS};
+static const struct http_call_spec head_spec = {.method = "HEAD", .timeout_ms = TIMEOUT_MS};
 
 static const char no_key[] = "there is no such key; a folder needs -r, a local file 'larder put'";
 static const char replaced[] = "it was replaced while it was copied; both keys stay";
@@ -37,10 +37,10 @@ struct copy {
 static void list_keys(void *arg, struct batch *batch)
 {
     const struct copy *copy = arg;
-    struct listed value = {0};
+    struct listed object = {0};
     for (size_t i = 0; i < copy->count; i++)
-        if (!arguments_key(copy->keys[i], copy->options.raw, &value.key) ||
-            !batch_add(batch, &value, ""))
+        if (!arguments_key(copy->keys[i], copy->options.raw, &object.key) ||
+            !batch_add(batch, &object, ""))
             break;
 }
 
@@ -63,37 +63,37 @@ static const char *new_key(const struct copy *copy, const struct key *from, stru
     return why;
 }
 
-static enum batch_result note_tag(struct batch_job *job, char condition[CONDITION])
+static enum batch_result read_etag(struct batch_job *job, char condition[CONDITION_SIZE])
 {
     enum status st = client_insist(job->client, &head_spec, &job->value->key, "?relay");
-    const char *tag =
+    const char *etag =
         !st && client_status(job->client) == 200 ? client_header(job->client, "ETag") : NULL;
     if (!st && client_status(job->client) == 404)
         return batch_fail(job, "move", no_key);
-    if (!tag)
+    if (!etag)
         return batch_explain(job, st, "move", &job->value->key);
-    (void)snprintf(condition, CONDITION, "If-Match: %s", tag);
+    (void)snprintf(condition, CONDITION_SIZE, "If-Match: %s", etag);
     return BATCH_DONE;
 }
 
 /* Gives the MD5 of the copy. The original is looked up anew: a list may be older than the tag that
  * mv has noted. */
-static enum batch_result duplicate(struct batch_job *job, const struct key *to,
-                                   char md5[MD5_HEX + 1])
+static enum batch_result copy_object(struct batch_job *job, const struct key *to,
+                                     char md5[MD5_HEX + 1])
 {
     const struct key *from = &job->value->key;
-    struct listed original;
+    struct listed source;
     enum values_found found;
     enum status st;
     unsigned tries = 0;
     do
-        found = values_find(job->client, from, &original, &st);
+        found = values_find(job->client, from, &source, &st);
     while (client_again(job->client, st, &tries));
     if (found == VALUES_UNKNOWN)
         return batch_explain(job, st, "look up", from);
     if (found == VALUES_ABSENT)
         return batch_fail(job, "copy", no_key);
-    uint64_t ms = ANSWER_MS + original.size / BYTES_A_MS;
+    uint64_t ms = TIMEOUT_MS + source.size / BYTES_PER_MS;
     const struct http_call_spec spec = {.method = "PUT",
                                         .has_body = true,
                                         .body = "",
@@ -103,10 +103,10 @@ static enum batch_result duplicate(struct batch_job *job, const struct key *to,
     key_encode(&query, from->bytes, from->len);
     st = buf_ok(&query) ? client_insist(job->client, &spec, to, query.data) : ST_NO_MEMORY;
     buf_free(&query);
-    bool made = !st && client_status(job->client) == 201;
-    const char *told = made ? client_header(job->client, "Content-Md5") : NULL;
-    (void)snprintf(md5, MD5_HEX + 1, "%s", told ? told : original.md5);
-    return made ? BATCH_DONE : batch_not_stored(job, st, to, md5);
+    bool created = !st && client_status(job->client) == 201;
+    const char *reported = created ? client_header(job->client, "Content-Md5") : NULL;
+    (void)snprintf(md5, MD5_HEX + 1, "%s", reported ? reported : source.md5);
+    return created ? BATCH_DONE : batch_not_stored(job, st, to, md5);
 }
 
 /* Appends the stored headers of an object as lines. Every line is between two line breaks. */
@@ -117,11 +117,11 @@ static enum batch_result read_headers(struct batch_job *job, const struct key *k
     if (st || client_status(job->client) != 200)
         return batch_explain(job, st, "read the headers of", key);
     const char *type = client_header(job->client, "Content-Type");
-    struct buf kept = BUF_INIT;
-    client_each_header(job->client, stored_headers_collect, &kept);
-    buf_addf(lines, "\nContent-Type: %s\n%s", type ? type : "", buf_text(&kept));
-    bool complete = buf_ok(&kept) && buf_ok(lines);
-    buf_free(&kept);
+    struct buf stored = BUF_INIT;
+    client_each_header(job->client, stored_headers_collect, &stored);
+    buf_addf(lines, "\nContent-Type: %s\n%s", type ? type : "", buf_text(&stored));
+    bool complete = buf_ok(&stored) && buf_ok(lines);
+    buf_free(&stored);
     return complete ? BATCH_SAME : batch_fail(job, "copy", status_text(ST_NO_MEMORY));
 }
 
@@ -159,7 +159,7 @@ static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED
  * and a HEAD would not reach them, so it is read before the source is deleted. */
 static enum batch_result check_present(struct batch_job *job, const struct key *to)
 {
-    const struct http_call_spec spec = {.method = "GET", .write = discard, .stall_ms = ANSWER_MS};
+    const struct http_call_spec spec = {.method = "GET", .write = discard, .stall_ms = TIMEOUT_MS};
     enum status st = client_insist(job->client, &spec, to, "?relay");
     if (!st && client_status(job->client) == 200)
         return BATCH_DONE;
@@ -167,20 +167,20 @@ static enum batch_result check_present(struct batch_job *job, const struct key *
 }
 
 /* A 412 is also the answer where the key is gone, as after a try whose answer was lost. */
-static enum batch_result delete_original(struct batch_job *job, const char *condition,
-                                         const char *md5)
+static enum batch_result delete_source(struct batch_job *job, const char *condition,
+                                       const char *md5)
 {
     /* A tag without a '-' is an MD5, and comes back where the same bytes do. */
     if (!strchr(condition + strlen("If-Match"), '-') && !strstr(condition, md5))
         return batch_fail(job, "move", replaced);
     const struct key *key = &job->value->key;
-    const char *fields[] = {condition, NULL};
+    const char *headers[] = {condition, NULL};
     const struct http_call_spec spec = {
-        .method = "DELETE", .fields = fields, .timeout_ms = ANSWER_MS};
-    struct listed now;
+        .method = "DELETE", .fields = headers, .timeout_ms = TIMEOUT_MS};
+    struct listed current;
     enum status st = client_insist(job->client, &spec, key, "");
     int http = st ? 0 : client_status(job->client);
-    if (http == 412 && values_find(job->client, key, &now, &st) != VALUES_ABSENT)
+    if (http == 412 && values_find(job->client, key, &current, &st) != VALUES_ABSENT)
         return batch_fail(job, "move", replaced);
     if (http == 204 || http == 404 || http == 412)
         return BATCH_DONE;
@@ -191,21 +191,21 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
 {
     const struct copy *copy = arg;
     struct key to;
-    char condition[CONDITION] = "";
+    char condition[CONDITION_SIZE] = "";
     char md5[MD5_HEX + 1] = "";
     const char *doing = copy->moves ? "move" : "copy";
     const char *why = new_key(copy, &job->value->key, &to);
     if (why)
         return batch_fail(job, doing, why);
-    enum batch_result result = copy->moves ? note_tag(job, condition) : BATCH_DONE;
+    enum batch_result result = copy->moves ? read_etag(job, condition) : BATCH_DONE;
     if (result == BATCH_DONE)
-        result = duplicate(job, &to, md5);
+        result = copy_object(job, &to, md5);
     if (result == BATCH_SAME)
         result = compare_headers(job, doing, &to);
     if (copy->moves && result == BATCH_SAME)
         result = check_present(job, &to);
     if (copy->moves && result == BATCH_DONE)
-        result = delete_original(job, condition, md5);
+        result = delete_source(job, condition, md5);
     return result;
 }
 
@@ -239,7 +239,7 @@ static bool read_arguments(struct copy *copy, const char *last)
            arguments_names_differ(copy->keys, copy->count, raw);
 }
 
-static int copy_values(void *arg, char *const *texts, int count)
+static int copy_objects(void *arg, char *const *args, int count)
 {
     struct copy *copy = arg;
     const struct batch_plan plan = {.options = &copy->options,
@@ -251,9 +251,9 @@ static int copy_values(void *arg, char *const *texts, int count)
                                     .list = copy->recursive ? NULL : list_keys,
                                     .work = copy_item,
                                     .arg = copy};
-    copy->keys = texts;
+    copy->keys = args;
     copy->count = (size_t)count - 1;
-    int result = read_arguments(copy, texts[count - 1]) ? batch_run(&plan) : EXIT_TROUBLE;
+    int result = read_arguments(copy, args[count - 1]) ? batch_run(&plan) : EXIT_TROUBLE;
     buf_free(&copy->from);
     buf_free(&copy->to);
     return result;
@@ -269,7 +269,7 @@ static int run(bool moves, const char *synopsis, const char *summary, int argc, 
     };
     const struct option_program program = {moves ? "larder mv" : "larder cp", synopsis, summary,
                                            options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 2, argc, copy_values, &copy);
+    return arguments_run(&program, argc, argv, 2, argc, copy_objects, &copy);
 }
 
 int cp_run(int argc, char **argv)

@@ -33,17 +33,17 @@ static void print_sum(const struct du *du, const struct sum *sum)
     buf_free(&name);
 }
 
-static bool add_up(const struct du *du, struct client *client, struct sum *all)
+static bool sum_folders(const struct du *du, struct client *client, struct sum *total)
 {
-    struct values list = {.client = client, .prefix = &all->prefix};
+    struct values list = {.client = client, .prefix = &total->prefix};
     struct progress_share share = {
         .progress = output_is_terminal() ? progress_new("counting", "keys", 0) : NULL};
     struct sum folder = {0};
-    struct listed value;
+    struct listed object;
     enum status st;
-    while (!(st = values_next(&list, &value))) {
-        const char *key = value.key.bytes;
-        const char *slash = strchr(key + all->prefix.len, '/');
+    while (!(st = values_next(&list, &object))) {
+        const char *key = object.key.bytes;
+        const char *slash = strchr(key + total->prefix.len, '/');
         if (folder.keys && strncmp(key, buf_text(&folder.prefix), folder.prefix.len) != 0) {
             print_sum(du, &folder);
             folder.keys = folder.bytes = 0;
@@ -52,32 +52,32 @@ static bool add_up(const struct du *du, struct client *client, struct sum *all)
             buf_clear(&folder.prefix);
             buf_add(&folder.prefix, key, (size_t)(slash + 1 - key));
             folder.keys++;
-            folder.bytes += value.size;
+            folder.bytes += object.size;
         }
-        all->bytes += value.size;
-        progress_reach(&share, ++all->keys);
+        total->bytes += object.size;
+        progress_reach(&share, ++total->keys);
     }
     progress_free(share.progress);
     if (st == ST_NOT_FOUND && folder.keys)
         print_sum(du, &folder);
     if (st == ST_NOT_FOUND)
-        print_sum(du, all);
+        print_sum(du, total);
     buf_free(&folder.prefix);
     values_free(&list);
     return output_flush() && st == ST_NOT_FOUND;
 }
 
-static int du_prefix(void *arg, char *const *texts, int count)
+static int du_prefix(void *arg, char *const *args, int count)
 {
     const struct du *du = arg;
-    struct sum all = {0};
+    struct sum total = {0};
     struct client *client = NULL;
     int result = EXIT_TROUBLE;
-    if (arguments_folder(count ? texts[0] : "/", du->raw, &all.prefix) &&
+    if (arguments_folder(count ? args[0] : "/", du->raw, &total.prefix) &&
         (client = client_new(du->master)))
-        result = add_up(du, client, &all) ? EXIT_OK : EXIT_FAILED;
+        result = sum_folders(du, client, &total) ? EXIT_OK : EXIT_FAILED;
     client_free(client);
-    buf_free(&all.prefix);
+    buf_free(&total.prefix);
     return result;
 }
 

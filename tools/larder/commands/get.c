@@ -21,22 +21,22 @@ struct get {
     bool recursive;
     struct buf prefix;
     const char *directory;
-    int top;                    /* that, open */
-    atomic_bool waited_in_vain; /* for the volumes of one key; the other keys do not wait */
+    int dir_fd;                  /* that, open */
+    atomic_bool gave_up_waiting; /* for the volumes of one key; the other keys do not wait */
 };
 
 /* --- one value --- */
 
 /* Not where the value goes to the terminal, or to a program that may write there. */
-static struct progress *progress_for(const struct download *order)
+static struct progress *progress_for(const struct download *download)
 {
-    struct listed value;
+    struct listed object;
     enum status st;
     if (!output_is_terminal() ||
-        (strcmp(order->file, "-") == 0 && lseek(STDOUT_FILENO, 0, SEEK_CUR) < 0))
+        (strcmp(download->file, "-") == 0 && lseek(STDOUT_FILENO, 0, SEEK_CUR) < 0))
         return NULL;
-    bool sized = values_find(order->client, order->key, &value, &st) == VALUES_FOUND;
-    return progress_of_bytes("reading", sized ? value.size : 0);
+    bool sized = values_find(download->client, download->key, &object, &st) == VALUES_FOUND;
+    return progress_of_bytes("reading", sized ? object.size : 0);
 }
 
 /* `file` NULL: it was left off. */
@@ -48,21 +48,21 @@ static int get_one(const struct get *get, const char *text, const char *file)
     if (!arguments_key(text, get->options.raw, &key))
         return EXIT_TROUBLE;
     interrupt_watch(); /* so that no half file is left */
-    const struct download order = {.client = client_new(get->options.master),
-                                   .fetcher = http_fetcher_new(),
-                                   .key = &key,
-                                   .file = file ? file : "-",
-                                   .text_only = !file && isatty(STDOUT_FILENO),
-                                   .share = &share};
-    if (order.client && order.fetcher) {
-        share.progress = progress_for(&order);
-        result = download_run(&order) == DOWNLOAD_DONE ? EXIT_OK : EXIT_FAILED;
-        if (client_status(order.client) == 404 && arguments_is_folder(key.bytes))
+    const struct download download = {.client = client_new(get->options.master),
+                                      .fetcher = http_fetcher_new(),
+                                      .key = &key,
+                                      .file = file ? file : "-",
+                                      .text_only = !file && isatty(STDOUT_FILENO),
+                                      .share = &share};
+    if (download.client && download.fetcher) {
+        share.progress = progress_for(&download);
+        result = download_run(&download) == DOWNLOAD_DONE ? EXIT_OK : EXIT_FAILED;
+        if (client_status(download.client) == 404 && arguments_is_folder(key.bytes))
             output_error("a folder needs -r");
     }
     progress_free(share.progress);
-    http_fetcher_free(order.fetcher);
-    client_free(order.client);
+    http_fetcher_free(download.fetcher);
+    client_free(download.client);
     return result;
 }
 
@@ -79,35 +79,35 @@ static bool has_md5(int dir, const char *name, const char *md5)
 
 static enum batch_result get_file(struct get *get, struct batch_job *job, int dir, const char *name)
 {
-    const struct listed *value = job->value;
-    struct stat is;
-    if (fstatat(dir, name, &is, AT_SYMLINK_NOFOLLOW) != 0) {
+    const struct listed *object = job->value;
+    struct stat file;
+    if (fstatat(dir, name, &file, AT_SYMLINK_NOFOLLOW) != 0) {
         if (errno != ENOENT)
             return batch_fail(job, "make a file of", strerror(errno));
-    } else if (!S_ISREG(is.st_mode)) {
+    } else if (!S_ISREG(file.st_mode)) {
         return batch_fail(job, "make a file of", "a directory, link or device has its name");
-    } else if ((uint64_t)is.st_size == value->size && *value->md5 &&
-               has_md5(dir, name, value->md5)) {
+    } else if ((uint64_t)file.st_size == object->size && *object->md5 &&
+               has_md5(dir, name, object->md5)) {
         return BATCH_SAME;
     }
     struct buf path = BUF_INIT;
-    buf_addf(&path, "%s/%s", get->directory, value->key.bytes + get->prefix.len);
-    const struct download order = {.client = job->client,
-                                   .fetcher = job->fetcher,
-                                   .key = &value->key,
-                                   .file = buf_text(&path),
-                                   .name = name,
-                                   .dir = dir,
-                                   .hurried = get->waited_in_vain,
-                                   .share = &job->share};
-    enum download_result got = download_run(&order);
+    buf_addf(&path, "%s/%s", get->directory, object->key.bytes + get->prefix.len);
+    const struct download download = {.client = job->client,
+                                      .fetcher = job->fetcher,
+                                      .key = &object->key,
+                                      .file = buf_text(&path),
+                                      .name = name,
+                                      .dir = dir,
+                                      .hurried = get->gave_up_waiting,
+                                      .share = &job->share};
+    enum download_result got = download_run(&download);
     buf_free(&path);
     if (got == DOWNLOAD_DONE)
         return BATCH_DONE;
     /* While the master answers, other keys may well be read. */
     int http = client_status(job->client);
     if (http == 503)
-        get->waited_in_vain = true;
+        get->gave_up_waiting = true;
     return http && got != DOWNLOAD_NO_ROOM ? BATCH_FAILED : BATCH_TROUBLE;
 }
 
@@ -121,7 +121,7 @@ static enum batch_result get_item(void *arg, struct batch_job *job)
     const char *name;
     if (key->bytes[key->len - 1] == '/' && job->value->size)
         return batch_fail(job, "make a file of", no_path);
-    int dir = tree_enter(get->top, key->bytes + get->prefix.len, &name);
+    int dir = tree_enter(get->dir_fd, key->bytes + get->prefix.len, &name);
     if (dir < 0)
         return batch_fail(job, "make a file of",
                           errno == EINVAL    ? no_path
@@ -132,21 +132,21 @@ static enum batch_result get_item(void *arg, struct batch_job *job)
     return result;
 }
 
-static int get_values(void *arg, char *const *texts, int count)
+static int get_objects(void *arg, char *const *args, int count)
 {
     struct get *get = arg;
     if (!get->recursive)
-        return get_one(get, texts[0], count == 2 ? texts[1] : NULL);
+        return get_one(get, args[0], count == 2 ? args[1] : NULL);
     if (!arguments_fit("larder get", count, 2, 2) ||
-        !arguments_folder(texts[0], get->options.raw, &get->prefix))
+        !arguments_folder(args[0], get->options.raw, &get->prefix))
         return EXIT_TROUBLE;
-    if (strcmp(texts[1], "-") == 0) {
+    if (strcmp(args[1], "-") == 0) {
         output_error("get: a folder cannot go to standard output; give a directory");
         return EXIT_TROUBLE;
     }
-    get->directory = texts[1];
-    get->top = tree_make(get->directory);
-    if (get->top < 0) {
+    get->directory = args[1];
+    get->dir_fd = tree_make(get->directory);
+    if (get->dir_fd < 0) {
         output_file_error("could not make the directory", get->directory, strerror(errno));
         return EXIT_FAILED;
     }
@@ -159,7 +159,7 @@ static int get_values(void *arg, char *const *texts, int count)
                                     .work = get_item,
                                     .arg = get};
     int result = batch_run(&plan);
-    (void)close(get->top);
+    (void)close(get->dir_fd);
     return result;
 }
 
@@ -177,7 +177,7 @@ int get_run(int argc, char **argv)
         "there whole afterwards, or as it was. Copies that fail or are damaged are passed over.\n"
         "Exit status: 0 read, 1 not (all) read, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
-    int result = arguments_run(&program, argc, argv, 1, 2, get_values, &get);
+    int result = arguments_run(&program, argc, argv, 1, 2, get_objects, &get);
     buf_free(&get.prefix);
     return result;
 }

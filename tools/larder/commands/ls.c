@@ -24,15 +24,15 @@
 struct ls {
     char *master;
     bool unlinked;
-    bool longer;
+    bool long_format;
     bool sizes;
     bool json;
     bool raw;       /* keys as bytes, in the output and in PREFIX */
     bool null;      /* raw, each with a NUL behind it */
     uint64_t count; /* printed so far; the commas of JSON hang on it */
-    struct values values;
-    enum status values_st;
-    struct listed value;
+    struct values objects;
+    enum status objects_st;
+    struct listed object;
     bool sized; /* `value` is of the key that is being printed */
 };
 
@@ -50,17 +50,18 @@ static void add_json(const struct ls *ls, const struct info *info, struct buf *o
     }
     buf_addf(out, "],\"few\":%s", record->few_copies || info->under_replicated ? "true" : "false");
     if (ls->sized)
-        buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64, ls->value.size, ls->value.time_ms);
+        buf_addf(out, ",\"size\":%" PRIu64 ",\"time\":%" PRIu64, ls->object.size,
+                 ls->object.time_ms);
     buf_addc(out, '}');
 }
 
 static void add_size(const struct ls *ls, struct buf *out)
 {
-    time_t when = (time_t)(ls->value.time_ms / 1000);
+    time_t when = (time_t)(ls->object.time_ms / 1000);
     struct tm tm;
     char date[32];
     if (ls->sized && localtime_r(&when, &tm) && strftime(date, sizeof date, "%F %T", &tm))
-        buf_addf(out, "%13" PRIu64 " %s ", ls->value.size, date);
+        buf_addf(out, "%13" PRIu64 " %s ", ls->object.size, date);
     else
         buf_addf(out, "%13s %10s %8s ", "-", "-", "-");
 }
@@ -69,7 +70,7 @@ static void add_size(const struct ls *ls, struct buf *out)
 static void add_line(const struct ls *ls, const struct info *info, struct buf *out)
 {
     const struct record *record = &info->record;
-    if (ls->longer)
+    if (ls->long_format)
         buf_addf(out, "%-8s %13" PRIu64 " %-32s %2zu%s ", key_state_text(record->state),
                  record->generation, record->md5[0] ? record->md5 : "-",
                  info->under_replicated ? info->available : record->place_count,
@@ -103,9 +104,9 @@ static enum status print_key(struct ls *ls, const struct info *info)
 /* Both lists are in the same order. */
 static void find_size(struct ls *ls, const struct key *key)
 {
-    while (!ls->values_st && strcmp(ls->value.key.bytes, key->bytes) < 0)
-        ls->values_st = values_next(&ls->values, &ls->value);
-    ls->sized = !ls->values_st && !strcmp(ls->value.key.bytes, key->bytes);
+    while (!ls->objects_st && strcmp(ls->object.key.bytes, key->bytes) < 0)
+        ls->objects_st = values_next(&ls->objects, &ls->object);
+    ls->sized = !ls->objects_st && !strcmp(ls->object.key.bytes, key->bytes);
 }
 
 /* Every failure has been said by the lists, but for lack of memory. */
@@ -127,20 +128,20 @@ static enum status print_records(struct ls *ls, struct client *client, const str
     }
     info_free(&info);
     keylist_free(list);
-    return (!st || st == ST_NOT_FOUND) && ls->sizes ? ls->values_st : st;
+    return (!st || st == ST_NOT_FOUND) && ls->sizes ? ls->objects_st : st;
 }
 
-static enum status print_values(struct ls *ls)
+static enum status print_objects(struct ls *ls)
 {
     struct info info;
     enum status st = ST_OK;
     info_init(&info);
     info.record.state = KEY_LIVE;
-    ls->values.quiet = false;
+    ls->objects.quiet = false;
     ls->sized = true;
-    while (!st && !(st = values_next(&ls->values, &ls->value))) {
-        info.key = ls->value.key;
-        memcpy(info.record.md5, ls->value.md5, MD5_HEX);
+    while (!st && !(st = values_next(&ls->objects, &ls->object))) {
+        info.key = ls->object.key;
+        memcpy(info.record.md5, ls->object.md5, MD5_HEX);
         st = print_key(ls, &info);
     }
     return st;
@@ -157,9 +158,9 @@ static bool is_refused(struct client *client)
 }
 
 /* Records take the right `admin`; names alone come without a question to any volume that way. */
-static bool wants_records(const struct ls *ls, struct client *client)
+static bool use_records(const struct ls *ls, struct client *client)
 {
-    if (ls->longer || ls->unlinked)
+    if (ls->long_format || ls->unlinked)
         return true;
     if (ls->sizes && !ls->json)
         return false;
@@ -169,27 +170,27 @@ static bool wants_records(const struct ls *ls, struct client *client)
 
 /* The JSON document is closed also after a failure: the exit status tells, and the reader gets what
  * there is. */
-static int list_keys(void *arg, char *const *texts, int count)
+static int list_keys(void *arg, char *const *args, int count)
 {
     struct ls *ls = arg;
     struct buf prefix = BUF_INIT;
     struct client *client = NULL;
     int result = EXIT_TROUBLE;
-    if (arguments_prefix(count ? texts[0] : "", ls->raw || ls->null, &prefix) &&
+    if (arguments_prefix(count ? args[0] : "", ls->raw || ls->null, &prefix) &&
         (client = client_new(ls->master))) {
-        ls->values = (struct values){.client = client, .prefix = &prefix, .quiet = !ls->sizes};
+        ls->objects = (struct values){.client = client, .prefix = &prefix, .quiet = !ls->sizes};
         if (ls->json)
             say("{\"keys\": [");
         enum status st = ST_UNAVAILABLE;
-        if (!wants_records(ls, client))
-            st = print_values(ls);
+        if (!use_records(ls, client))
+            st = print_objects(ls);
         else if (!is_refused(client))
             st = print_records(ls, client, &prefix);
         if (ls->json)
             say("\n]}\n");
         result = output_flush() && (!st || st == ST_NOT_FOUND) ? EXIT_OK : EXIT_FAILED;
     }
-    values_free(&ls->values);
+    values_free(&ls->objects);
     client_free(client);
     buf_free(&prefix);
     return result;
@@ -213,7 +214,7 @@ int ls_run(int argc, char **argv)
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &ls.master, 0, 0, NULL, "URL", "the master"},
         {"unlinked", 'u', OPTION_FLAG, &ls.unlinked, 0, 0, NULL, NULL, "unlinked keys instead"},
-        {"long", 'l', OPTION_FLAG, &ls.longer, 0, 0, NULL, NULL, "more about each key"},
+        {"long", 'l', OPTION_FLAG, &ls.long_format, 0, 0, NULL, NULL, "more about each key"},
         {"sizes", 's', OPTION_FLAG, &ls.sizes, 0, 0, NULL, NULL,
          "sizes, and when they were stored"},
         {"json", 'j', OPTION_FLAG, &ls.json, 0, 0, NULL, NULL, "one JSON document"},

@@ -41,16 +41,17 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     }
     uint64_t total = upload->length > 0 ? (uint64_t)upload->length : 0;
     struct progress_share share = {.progress = progress_of_bytes("computing the MD5", total)};
-    bool good = !put->with_md5 || upload_digest(upload, &share);
+    bool ok = !put->with_md5 || upload_digest(upload, &share);
     progress_free(share.progress);
-    if (!good)
+    if (!ok)
         return false;
     client_find_leader(client); /* standard input cannot be sent twice */
-    bool typed = isatty(upload->fd);
-    if (typed)
+    bool interactive = isatty(upload->fd);
+    if (interactive)
         output_error("reading the value from the keyboard; Ctrl-D ends it, Ctrl-C stores nothing.\n"
                      "A file is stored by 'larder put KEY FILE' or 'larder put FILE PREFIX/'.");
-    share = (struct progress_share){.progress = typed ? NULL : progress_of_bytes("storing", total)};
+    share = (struct progress_share){.progress =
+                                        interactive ? NULL : progress_of_bytes("storing", total)};
     enum status st;
     unsigned tries = 0;
     do /* the key may have moved to another shard just now */
@@ -58,10 +59,10 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     while (!st && client_status(client) == 307 && upload->length > 0 &&
            client_again(client, st, &tries));
     progress_free(share.progress);
-    good = !st && client_status(client) == 201;
-    if (!good && !upload->failed)
+    ok = !st && client_status(client) == 201;
+    if (!ok && !upload->failed)
         client_explain(client, st, "put", key);
-    return good;
+    return ok;
 }
 
 /* The client before the file: a URL that is none is found before a long read. */
@@ -74,11 +75,11 @@ static int put_one(const struct put *put, const char *text, const char *file)
     struct client *client = client_new(put->options.master);
     if (!client)
         return EXIT_TROUBLE;
-    bool good = upload_open(&upload, AT_FDCWD, strcmp(file, "-") == 0 ? NULL : file, 0) &&
-                send_one(put, &upload, client, &key);
+    bool ok = upload_open(&upload, AT_FDCWD, strcmp(file, "-") == 0 ? NULL : file, 0) &&
+              send_one(put, &upload, client, &key);
     upload_close(&upload);
     client_free(client);
-    return good ? EXIT_OK : EXIT_FAILED;
+    return ok ? EXIT_OK : EXIT_FAILED;
 }
 
 /* --- many --- */
@@ -95,10 +96,10 @@ static bool add_file(void *arg, const struct tree_entry *entry)
             S_ISDIR(mode)   ? "it is a directory; 'larder put -r DIR PREFIX/' stores one"
             : S_ISLNK(mode) ? "it is a symbolic link"
                             : "it is a socket, a pipe or a device");
-    struct listed value = {.size = (uint64_t)entry->is.st_size};
-    const char *why = arguments_join(&put->prefix, entry->below, &value.key);
+    struct listed object = {.size = (uint64_t)entry->is.st_size};
+    const char *why = arguments_join(&put->prefix, entry->below, &object.key);
     return why ? batch_leave_out(put->batch, BATCH_FAILED, entry->path, why)
-               : batch_add(put->batch, &value, entry->path);
+               : batch_add(put->batch, &object, entry->path);
 }
 
 static void list_files(void *arg, struct batch *batch)
@@ -120,22 +121,22 @@ static void list_files(void *arg, struct batch *batch)
 /* BATCH_DONE: it differs. Where the store knows no MD5 the time decides. */
 static enum batch_result compare(struct batch_job *job, struct upload *upload)
 {
-    struct listed there;
+    struct listed stored;
     enum values_found found;
     enum status st;
     unsigned tries = 0;
     do
-        found = values_find(job->client, &job->value->key, &there, &st);
+        found = values_find(job->client, &job->value->key, &stored, &st);
     while (client_again(job->client, st, &tries));
     if (found == VALUES_UNKNOWN)
         return batch_explain(job, st, "look up", &job->value->key);
-    if (found == VALUES_ABSENT || there.size != (uint64_t)upload->length)
+    if (found == VALUES_ABSENT || stored.size != (uint64_t)upload->length)
         return BATCH_DONE;
-    if (!there.md5[0])
-        return upload->modified_ms < there.time_ms ? BATCH_SAME : BATCH_DONE;
+    if (!stored.md5[0])
+        return upload->modified_ms < stored.time_ms ? BATCH_SAME : BATCH_DONE;
     if (!upload_digest(upload, NULL))
         return BATCH_FAILED;
-    return strcmp(upload->md5, there.md5) == 0 ? BATCH_SAME : BATCH_DONE;
+    return strcmp(upload->md5, stored.md5) == 0 ? BATCH_SAME : BATCH_DONE;
 }
 
 /* An object with the same bytes does not count as stored if it lacks the type given with --type. */
@@ -194,7 +195,7 @@ static enum batch_result put_item(void *arg, struct batch_job *job)
     return result;
 }
 
-static int put_many(void *arg, char *const *texts, int count)
+static int put_many(void *arg, char *const *args, int count)
 {
     struct put *put = arg;
     const struct batch_plan plan = {.options = &put->options,
@@ -205,12 +206,12 @@ static int put_many(void *arg, char *const *texts, int count)
                                     .list = list_files,
                                     .work = put_item,
                                     .arg = put};
-    put->paths = texts;
+    put->paths = args;
     put->count = (size_t)count - 1;
-    bool good = arguments_target(texts[count - 1], put->options.raw) &&
-                arguments_folder(texts[count - 1], put->options.raw, &put->prefix) &&
-                arguments_names_differ(texts, put->count, true);
-    int result = good ? batch_run(&plan) : EXIT_TROUBLE;
+    bool ok = arguments_target(args[count - 1], put->options.raw) &&
+              arguments_folder(args[count - 1], put->options.raw, &put->prefix) &&
+              arguments_names_differ(args, put->count, true);
+    int result = ok ? batch_run(&plan) : EXIT_TROUBLE;
     buf_free(&put->prefix);
     return result;
 }
@@ -218,7 +219,7 @@ static int put_many(void *arg, char *const *texts, int count)
 /* --- the commands --- */
 
 /* A line end in it would make another header. */
-static bool good_type(const char *type)
+static bool check_type(const char *type)
 {
     for (; type && *type; type++)
         if ((unsigned char)*type < ' ' || *type == 0x7f) {
@@ -229,15 +230,15 @@ static bool good_type(const char *type)
 }
 
 /* No FILE ends in '/', so that tells `FILE PREFIX/` from `KEY FILE`. */
-static int put_values(void *arg, char *const *texts, int count)
+static int put_objects(void *arg, char *const *args, int count)
 {
     struct put *put = arg;
-    if (!good_type(put->type) || (put->recursive && !arguments_fit("larder put", count, 2, 2)))
+    if (!check_type(put->type) || (put->recursive && !arguments_fit("larder put", count, 2, 2)))
         return EXIT_TROUBLE;
-    if (put->recursive || (count > 1 && arguments_is_folder(texts[count - 1])))
-        return put_many(put, texts, count);
+    if (put->recursive || (count > 1 && arguments_is_folder(args[count - 1])))
+        return put_many(put, args, count);
     if (count <= 2)
-        return put_one(put, texts[0], count == 2 ? texts[1] : "-");
+        return put_one(put, args[0], count == 2 ? args[1] : "-");
     output_error(
         "put: there are too many arguments; behind several files stands a PREFIX/, with its '/'");
     return EXIT_TROUBLE;
@@ -261,7 +262,7 @@ int put_run(int argc, char **argv)
         "Stores FILE, or standard input, as the value of KEY; or files by their names below\n"
         "PREFIX/. Exit status: 0 stored, 1 not (all) stored, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 1, argc, put_values, &put);
+    return arguments_run(&program, argc, argv, 1, argc, put_objects, &put);
 }
 
 int sync_run(int argc, char **argv)

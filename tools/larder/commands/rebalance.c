@@ -33,20 +33,20 @@
 enum {
     TRIES = 6,      /* for a key on which clients are at work: 8 s in all */
     PAUSE_MS = 250, /* before the second; doubled for each further one */
-    FAILURES_SAID = 20,
-    ANSWER_MS = 6 * 3600 * 1000, /* a large value takes long to copy */
-    SETTLE_MS = 30 * 1000        /* for old copies to be removed */
+    FAILURES_SHOWN = 20,
+    TIMEOUT_MS = 6 * 3600 * 1000, /* a large value takes long to copy */
+    SETTLE_MS = 30 * 1000         /* for old copies to be removed */
 };
 
 /* What became of a key that was handed to the master; each is counted once. */
 enum outcome {
     OUTCOME_MOVED,
-    OUTCOME_RIGHT, /* nothing had to be moved */
-    OUTCOME_LEFT,  /* a volume on which it belongs is down or full, or there are too few */
-    OUTCOME_GONE,  /* deleted meanwhile */
+    OUTCOME_IN_PLACE, /* nothing had to be moved */
+    OUTCOME_LEFT,     /* a volume on which it belongs is down or full, or there are too few */
+    OUTCOME_DELETED,  /* deleted meanwhile */
     OUTCOME_FAILED,
     OUTCOMES,
-    OUTCOME_AGAIN = OUTCOMES /* none yet */
+    OUTCOME_RETRY = OUTCOMES /* none yet */
 };
 
 struct rebalance {
@@ -59,7 +59,7 @@ struct rebalance {
 
     struct throttle *throttle; /* has a lock of its own, as has progress */
     struct progress *progress;
-    uint64_t looked_at, misplaced;
+    uint64_t checked, selected;
 
     atomic_bool unreachable; /* no master answers: nothing more can be done */
     _Atomic uint64_t bytes;  /* moved */
@@ -101,10 +101,10 @@ static enum outcome why_not_moved(struct mover *mover, const struct key *key)
     struct info info;
     info_init(&info);
     enum status st = info_fetch(mover->client, key, &info);
-    enum outcome outcome = st == ST_NOT_FOUND         ? OUTCOME_GONE
+    enum outcome outcome = st == ST_NOT_FOUND         ? OUTCOME_DELETED
                            : st                       ? OUTCOME_FAILED
                            : info_is_elsewhere(&info) ? OUTCOME_LEFT
-                                                      : OUTCOME_RIGHT;
+                                                      : OUTCOME_IN_PLACE;
     info_free(&info);
     return outcome;
 }
@@ -115,7 +115,7 @@ static enum outcome fail(struct mover *mover, const struct key *key, enum status
     struct rebalance *rebalance = mover->rebalance;
     bool was_unreachable = st == ST_UNAVAILABLE ? atomic_exchange(&rebalance->unreachable, true)
                                                 : rebalance->unreachable;
-    if (!was_unreachable && rebalance->counts[OUTCOME_FAILED] < FAILURES_SAID)
+    if (!was_unreachable && rebalance->counts[OUTCOME_FAILED] < FAILURES_SHOWN)
         client_explain(mover->client, st, "move", key);
     return OUTCOME_FAILED;
 }
@@ -123,9 +123,10 @@ static enum outcome fail(struct mover *mover, const struct key *key, enum status
 /* *bytes is what the master moved. A connection that broke off says nothing about the move, so the
  * key is tried again, as one is that clients work on: where it was moved, the second answer says
  * that nothing had to be. */
-static enum outcome ask(struct mover *mover, const struct key *key, bool is_last, uint64_t *bytes)
+static enum outcome request_move(struct mover *mover, const struct key *key, bool is_last,
+                                 uint64_t *bytes)
 {
-    const struct http_call_spec spec = {.method = "REBALANCE", .timeout_ms = ANSWER_MS};
+    const struct http_call_spec spec = {.method = "REBALANCE", .timeout_ms = TIMEOUT_MS};
     struct buf path = BUF_INIT;
     key_encode(&path, key->bytes, key->len);
     enum status st =
@@ -133,9 +134,9 @@ static enum outcome ask(struct mover *mover, const struct key *key, bool is_last
     buf_free(&path);
     int http = st ? 0 : client_status(mover->client);
     if (http == 404)
-        return OUTCOME_GONE;
+        return OUTCOME_DELETED;
     if ((http == 409 || st == ST_PEER) && !is_last)
-        return OUTCOME_AGAIN;
+        return OUTCOME_RETRY;
     if (http != 204)
         return fail(mover, key, st);
     const char *moved = client_header(mover->client, "Larder-Moved");
@@ -156,15 +157,15 @@ static void move_key(void *state, void *item)
 {
     struct mover *mover = state;
     struct rebalance *rebalance = mover->rebalance;
-    enum outcome outcome = OUTCOME_AGAIN;
+    enum outcome outcome = OUTCOME_RETRY;
     uint64_t bytes = 0;
-    for (int i = 0; i < TRIES && outcome == OUTCOME_AGAIN && !must_stop(rebalance); i++) {
+    for (int i = 0; i < TRIES && outcome == OUTCOME_RETRY && !must_stop(rebalance); i++) {
         if (i)
             interrupt_sleep((unsigned long long)PAUSE_MS << (i - 1));
-        outcome = ask(mover, item, i == TRIES - 1, &bytes);
+        outcome = request_move(mover, item, i == TRIES - 1, &bytes);
     }
     free(item);
-    if (outcome == OUTCOME_AGAIN)
+    if (outcome == OUTCOME_RETRY)
         return;
     rebalance->bytes += bytes;
     rebalance->counts[outcome]++;
@@ -175,19 +176,19 @@ static void move_key(void *state, void *item)
 
 /* --- all keys --- */
 
-static void add_places(struct buf *out, char *const *places, size_t count)
+static void add_locations(struct buf *out, char *const *locations, size_t count)
 {
     buf_addc(out, ' ');
     for (size_t i = 0; i < count; i++)
-        buf_addf(out, "%s%s", i ? "," : "", places[i]);
+        buf_addf(out, "%s%s", i ? "," : "", locations[i]);
 }
 
 static void print_move(const struct info *info)
 {
     struct buf line = BUF_INIT;
     key_encode(&line, info->key.bytes, info->key.len);
-    add_places(&line, info->record.places, info->record.place_count);
-    add_places(&line, info->wanted, info->wanted_count);
+    add_locations(&line, info->record.places, info->record.place_count);
+    add_locations(&line, info->wanted, info->wanted_count);
     buf_addc(&line, '\n');
     output_bytes(buf_text(&line), line.len);
     buf_free(&line);
@@ -196,24 +197,25 @@ static void print_move(const struct info *info)
 /* Gives the workers what is to be moved, or counts it where there are none. With --all the master
  * looks whether the copies of keys that stand right are really there. The list goes on while keys
  * move; one that has moved already is met again as right, and passed over. */
-static enum status go_through(struct rebalance *rebalance, struct client *client,
-                              struct workers *workers)
+static enum status scan_keys(struct rebalance *rebalance, struct client *client,
+                             struct workers *workers)
 {
     struct keylist *list = keylist_new(client, "/", 1);
     struct info info;
     info_init(&info);
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = must_stop(rebalance) ? ST_CLOSED : keylist_next(list, &info))) {
-        bool wrong = info_is_misplaced(&info) || (info.under_replicated && !rebalance->dry_run) ||
-                     (rebalance->all && info_is_visible(&info.record));
+        bool selected = info_is_misplaced(&info) ||
+                        (info.under_replicated && !rebalance->dry_run) ||
+                        (rebalance->all && info_is_visible(&info.record));
         if (workers) {
-            st = wrong ? workers_give_copy(workers, &info.key, sizeof info.key) : ST_OK;
+            st = selected ? workers_give_copy(workers, &info.key, sizeof info.key) : ST_OK;
             continue;
         }
-        rebalance->looked_at++;
-        rebalance->misplaced += wrong;
+        rebalance->checked++;
+        rebalance->selected += selected;
         progress_add(rebalance->progress, 1);
-        if (wrong && rebalance->dry_run)
+        if (selected && rebalance->dry_run)
             print_move(&info);
     }
     info_free(&info);
@@ -224,7 +226,7 @@ static enum status go_through(struct rebalance *rebalance, struct client *client
 static enum status count_keys(struct rebalance *rebalance, struct client *client)
 {
     rebalance->progress = progress_new("looking", "keys", 0);
-    enum status st = rebalance->progress ? go_through(rebalance, client, NULL) : ST_NO_MEMORY;
+    enum status st = rebalance->progress ? scan_keys(rebalance, client, NULL) : ST_NO_MEMORY;
     progress_free(rebalance->progress);
     return st;
 }
@@ -232,9 +234,9 @@ static enum status count_keys(struct rebalance *rebalance, struct client *client
 static enum status move_keys(struct rebalance *rebalance, struct client *client)
 {
     const struct workers_work work = {mover_begin, move_key, mover_end, rebalance};
-    rebalance->progress = progress_new("moving", "keys", rebalance->misplaced);
+    rebalance->progress = progress_new("moving", "keys", rebalance->selected);
     struct workers *workers = rebalance->progress ? workers_new(rebalance->jobs, &work) : NULL;
-    enum status st = workers ? go_through(rebalance, client, workers) : ST_NO_MEMORY;
+    enum status st = workers ? scan_keys(rebalance, client, workers) : ST_NO_MEMORY;
     workers_finish(workers);
     progress_free(rebalance->progress);
     return st;
@@ -287,15 +289,15 @@ static void print_summary(const struct rebalance *rebalance)
     progress_counts(&text,
                     rebalance->all ? "# keys, # of them to be looked at"
                                    : "# keys, # of them to be moved",
-                    (uint64_t[]){rebalance->looked_at, rebalance->misplaced});
+                    (uint64_t[]){rebalance->checked, rebalance->selected});
     if (!rebalance->dry_run)
         progress_counts(
             &text,
             ": # moved (# bytes), # in order without, # left (where they belong is down "
             "or full), # deleted meanwhile, # failed",
             (uint64_t[]){rebalance->counts[OUTCOME_MOVED], rebalance->bytes,
-                         rebalance->counts[OUTCOME_RIGHT], rebalance->counts[OUTCOME_LEFT],
-                         rebalance->counts[OUTCOME_GONE], rebalance->counts[OUTCOME_FAILED]});
+                         rebalance->counts[OUTCOME_IN_PLACE], rebalance->counts[OUTCOME_LEFT],
+                         rebalance->counts[OUTCOME_DELETED], rebalance->counts[OUTCOME_FAILED]});
     /* The dry run's standard output is a list. */
     if (rebalance->dry_run)
         output_note(buf_text(&text));
@@ -330,7 +332,7 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
     rebalance->throttle = throttle_new(rebalance->rate);
     enum status st = rebalance->throttle ? count_keys(rebalance, client) : ST_NO_MEMORY;
     bool counted = !st;
-    if (!st && !rebalance->dry_run && rebalance->misplaced)
+    if (!st && !rebalance->dry_run && rebalance->selected)
         st = move_keys(rebalance, client);
     if (counted)
         print_summary(rebalance);

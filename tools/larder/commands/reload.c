@@ -25,12 +25,12 @@ static bool is_server(long pid)
     return found;
 }
 
-static int run(void *arg UNUSED, char *const *words, int count UNUSED)
+static int run(void *arg UNUSED, char *const *args, int count UNUSED)
 {
     char *end;
-    long pid = strtol(words[0], &end, 10);
+    long pid = strtol(args[0], &end, 10);
     if (*end || pid <= 0 || pid > INT_MAX) {
-        output_error("reload: '%s' is not a process ID", options_redact(words[0]));
+        output_error("reload: '%s' is not a process ID", options_redact(args[0]));
         return EXIT_TROUBLE;
     }
     if (!is_server(pid)) {

@@ -27,44 +27,44 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    AGAIN_MS = 500,   /* for all shards to hear of the end of a move */
-    RECOUNTS_MAX = 10 /* the master starts its count over whenever a volume comes or goes */
+    RESTART_PAUSE_MS = 500, /* for all shards to hear of the end of a move */
+    RECOUNTS_MAX = 10       /* the master starts its count over whenever a volume comes or goes */
 };
 
 /* One run of either. */
-struct healing {
+struct repair_task {
     char *master;
     bool scrubs, waits;
     unsigned patience_ms;
     bool only_volumes, only_master; /* parts of a scrub */
     struct client *client;
-    uint64_t damaged; /* values that volumes laid aside, and keys that lack a copy */
-    uint64_t untold;  /* of those, values that no volume could tell its master of */
-    bool incomplete;  /* a volume or disk was unavailable, so a scrub skipped it */
-    bool began;       /* lost volumes have been named */
+    uint64_t corrupt;    /* values that volumes laid aside, and keys that lack a copy */
+    uint64_t unreported; /* of those, values that no volume could tell its master of */
+    bool incomplete;     /* a volume or disk was unavailable, so a scrub skipped it */
+    bool lost_reported;  /* lost volumes have been named */
 };
 
 /* POSTs are answered at once; from then on /admin/status says that it is running, so the first look
  * cannot miss it. `doing` is "begin the repair". */
-static bool begin(const struct healing *healing, const char *path, const char *doing)
+static bool start_job(const struct repair_task *task, const char *path, const char *doing)
 {
-    enum status st = client_post(healing->client, path, NULL);
-    if (!st && client_status(healing->client) / 100 == 2)
+    enum status st = client_post(task->client, path, NULL);
+    if (!st && client_status(task->client) / 100 == 2)
         return true;
-    client_explain(healing->client, st, doing, NULL);
+    client_explain(task->client, st, doing, NULL);
     return false;
 }
 
 /* For what begin() has begun. It may have missed keys that moved between shards meanwhile, and a
  * shard that is restarted forgets it: then it is begun again. */
-static enum watch_end wait_for_all_keys(struct healing *healing, const char *path,
+static enum watch_end wait_for_all_keys(struct repair_task *task, const char *path,
                                         const struct watch_job *job, struct watch_state *state)
 {
     enum watch_end end;
-    while ((end = watch_wait(healing->client, job, state)) == WATCH_DONE && state->disturbed) {
-        healing->damaged += state->audit_suspects;
-        interrupt_sleep(AGAIN_MS);
-        if (!begin(healing, path, "begin again"))
+    while ((end = watch_wait(task->client, job, state)) == WATCH_DONE && state->disturbed) {
+        task->corrupt += state->audit_suspects;
+        interrupt_sleep(RESTART_PAUSE_MS);
+        if (!start_job(task, path, "begin again"))
             return interrupt_seen() ? WATCH_INTERRUPTED : WATCH_FAILED;
     }
     return end;
@@ -124,56 +124,59 @@ static void explain_problems(struct client *client)
 /* An empty queue does not prove that all replicas exist, because those on a disk that is down are
  * not queued before --down-after. Sets `*again` if another sweep has run since `swept`, as it does
  * when the master notices a replaced disk. */
-static enum watch_end confirm(struct healing *healing, const struct watch_state *swept, bool *again)
+static enum watch_end confirm_repaired(struct repair_task *task, const struct watch_state *swept,
+                                       bool *again)
 {
     struct watch_state state;
     struct recount recount = {.began_ms = loop_now_ms()};
     const struct watch_job job = {
         .label = "counting", .unit = "keys", .left = left_to_count, .arg = &recount};
-    enum watch_end end = watch_wait(healing->client, &job, &state);
+    enum watch_end end = watch_wait(task->client, &job, &state);
     *again = end == WATCH_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
     if (end != WATCH_DONE || *again || !state.below)
         return end;
     output_error("%" PRIu64 " keys are under-replicated, and cannot be repaired now", state.below);
-    explain_problems(healing->client);
+    explain_problems(task->client);
     return WATCH_STUCK;
 }
 
 /* Waits until the repair queue is empty. If it gets stuck, prints what the master knows about it.
  */
-static enum watch_end wait_for_queue(const struct healing *healing)
+static enum watch_end wait_for_queue(const struct repair_task *task)
 {
-    enum watch_end end = watch_repairs(healing->client, healing->patience_ms);
+    enum watch_end end = watch_repairs(task->client, task->patience_ms);
     if (end == WATCH_STUCK)
-        explain_problems(healing->client);
+        explain_problems(task->client);
     return end;
 }
 
 /* A sweep flags keys; the janitor repairs them. The two are waited for one after the other, since
  * the queue is whole only after the sweep. */
-static enum watch_end repair(struct healing *healing)
+static enum watch_end repair(struct repair_task *task)
 {
     struct watch_state state;
     const struct watch_job sweep = {.label = "looking", .unit = "keys", .left = left_to_sweep};
-    if (!begin(healing, "/admin/repair", "begin the repair"))
+    if (!start_job(task, "/admin/repair", "begin the repair"))
         return WATCH_FAILED;
-    if (!healing->waits) {
+    if (!task->waits) {
         say("the repair has begun; 'larder status' shows how far it is\n");
         return WATCH_DONE;
     }
     enum watch_end end = WATCH_DONE;
     for (bool again = true; again && end == WATCH_DONE;) {
-        end = wait_for_all_keys(healing, "/admin/repair", &sweep, &state);
+        end = wait_for_all_keys(task, "/admin/repair", &sweep, &state);
         if (end != WATCH_DONE)
             break;
-        if (!state.sweep_keys && !info_confirm_empty(healing->client, "repair"))
+        if (!state.sweep_keys && !info_confirm_empty(task->client, "repair"))
             return WATCH_STUCK;
         /* Keys with a replica on a disk that is down are not flagged, but they are counted. */
-        uint64_t few = state.below > state.sweep_flagged ? state.below : state.sweep_flagged;
-        progress_say("# keys, # of them with too few copies", (uint64_t[]){state.sweep_keys, few});
-        end = wait_for_queue(healing);
+        uint64_t under_replicated =
+            state.below > state.sweep_flagged ? state.below : state.sweep_flagged;
+        progress_say("# keys, # of them with too few copies",
+                     (uint64_t[]){state.sweep_keys, under_replicated});
+        end = wait_for_queue(task);
         if (end == WATCH_DONE)
-            end = confirm(healing, &state, &again);
+            end = confirm_repaired(task, &state, &again);
     }
     if (end == WATCH_DONE)
         say("no key needs repair any more\n");
@@ -185,27 +188,27 @@ static enum watch_end repair(struct healing *healing)
 /* --- scrub: the volumes --- */
 
 enum {
-    QUIET_MIN = 3,         /* looks at which it is not at it: a scrub may take a moment to begin */
-    SILENCE_MS = 30 * 1000 /* without a response, after which a volume is given up */
+    IDLE_POLLS = 3, /* looks at which it is not at it: a scrub may take a moment to begin */
+    RESPONSE_TIMEOUT_MS = 30 * 1000 /* without a response, after which a volume is given up */
 };
 
 /* What a volume has read, or all of them. */
-struct figures {
-    uint64_t values, bytes, damaged;
-    uint64_t total;  /* bytes that there are; 0 where one does not know */
-    uint64_t untold; /* damaged values of which no master knows yet */
+struct scan_totals {
+    uint64_t replicas, bytes, corrupt;
+    uint64_t total;      /* bytes that there are; 0 where one does not know */
+    uint64_t unreported; /* damaged values of which no master knows yet */
 };
 
 /* A volume that has begun. Whether it has ended is not to be seen from one answer: it may take a
  * moment to begin, be started again in its midst, and one that scrubs all the time at its own pace
  * is always `running`. So the scrub that was asked for (`forced`) counts, and only several quiet
  * looks in a row are an end. */
-struct reading {
+struct volume_scan {
     const struct inventory_volume *volume;
-    bool over;
-    unsigned quiet;         /* looks in a row at which it is not at it */
-    uint64_t silent_since;  /* 0 if it responded to the last request */
-    struct figures figures; /* as it said last */
+    bool finished;
+    unsigned idle_polls;       /* looks in a row at which it is not at it */
+    uint64_t failing_since_ms; /* 0 if it responded to the last request */
+    struct scan_totals totals; /* as it said last */
 };
 
 /* A foreign volume responds, but belongs to another store. */
@@ -215,11 +218,11 @@ static bool is_unavailable(const char *state)
 }
 
 struct disk_check {
-    struct healing *scrub;
+    struct repair_task *scrub;
     const char *volume;
 };
 
-static void note_if_unavailable(void *arg, const char *disk, const struct json *json)
+static void report_if_unavailable(void *arg, const char *disk, const struct json *json)
 {
     const struct disk_check *check = arg;
     const char *state = json_text(json_member(json, "state"));
@@ -227,7 +230,7 @@ static void note_if_unavailable(void *arg, const char *disk, const struct json *
         return;
     /* The master no longer counts on a lost volume, and recreates its replicas elsewhere. */
     bool lost = !strcmp(state, "lost");
-    if (!lost || !check->scrub->began)
+    if (!lost || !check->scrub->lost_reported)
         output_error("%s%s%s is %s: it is not scrubbed", check->volume, *disk ? "/" : "", disk,
                      state);
     check->scrub->incomplete = check->scrub->incomplete || !lost;
@@ -235,7 +238,7 @@ static void note_if_unavailable(void *arg, const char *disk, const struct json *
 
 /* Names the volumes and disks that both parts of a scrub skip. Returns false if the master cannot
  * be asked. */
-static bool note_unavailable(struct healing *scrub)
+static bool report_unavailable(struct repair_task *scrub)
 {
     enum status st = client_request(scrub->client, "GET", "/admin/volumes");
     if (st || client_status(scrub->client) != 200) {
@@ -249,19 +252,19 @@ static bool note_unavailable(struct healing *scrub)
         const char *name = json_text(json_member(volume, "name"));
         struct disk_check check = {scrub, name ? name : "a volume"};
         if (is_unavailable(json_text(json_member(volume, "state"))))
-            note_if_unavailable(&check, "", volume);
+            report_if_unavailable(&check, "", volume);
         else
-            json_each(json_member(volume, "subvolumes"), note_if_unavailable, &check);
+            json_each(json_member(volume, "subvolumes"), report_if_unavailable, &check);
     }
-    scrub->began = true;
+    scrub->lost_reported = true;
     json_free(json);
     return true;
 }
 
 /* Starts the volume's scrub. If that is not possible, it prints the reason and returns false. A
  * server that has no scrub at all does not make the scrub incomplete. */
-static bool begin_reading(struct healing *scrub, struct http_fetcher *fetcher,
-                          const struct inventory_volume *volume)
+static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
+                       const struct inventory_volume *volume)
 {
     const char *name = volume->name;
     const char *state = volume->state;
@@ -288,54 +291,56 @@ static bool begin_reading(struct healing *scrub, struct http_fetcher *fetcher,
     return !st;
 }
 
-static void take_figures(struct reading *reading, const struct json *json)
+static void update_scan(struct volume_scan *scan, const struct json *json)
 {
-    reading->figures = (struct figures){.values = watch_number(json, "values"),
+    scan->totals = (struct scan_totals){.replicas = watch_number(json, "values"),
                                         .bytes = watch_number(json, "bytes"),
-                                        .damaged = watch_number(json, "damaged"),
+                                        .corrupt = watch_number(json, "damaged"),
                                         .total = watch_number(json, "total_bytes_estimate"),
-                                        .untold = watch_number(json, "untold")};
+                                        .unreported = watch_number(json, "untold")};
     /* After the one that was asked for it goes on at its own slow pace, some day. */
     bool running = json_bool(json_member(json, "running"), false);
     bool forced = json_bool(json_member(json, "forced"), running);
-    reading->silent_since = 0;
-    reading->quiet = running && forced ? 0 : reading->quiet + 1;
-    reading->over = reading->quiet >= QUIET_MIN;
+    scan->failing_since_ms = 0;
+    scan->idle_polls = running && forced ? 0 : scan->idle_polls + 1;
+    scan->finished = scan->idle_polls >= IDLE_POLLS;
 }
 
 /* One that is away is taken for running for a while, then told and given up. One that does not know
  * the question any more was exchanged for an older one. */
-static void look(struct healing *scrub, struct http_fetcher *fetcher, struct reading *reading)
+static void poll_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
+                      struct volume_scan *scan)
 {
     char why[VOLUME_WHY];
     struct json *json;
-    if (!reading->silent_since)
-        reading->silent_since = loop_now_ms();
-    enum status st = volume_scrub(fetcher, reading->volume->address, false, &json, why);
+    if (!scan->failing_since_ms)
+        scan->failing_since_ms = loop_now_ms();
+    enum status st = volume_scrub(fetcher, scan->volume->address, false, &json, why);
     if (!st && json) {
-        take_figures(reading, json);
+        update_scan(scan, json);
         uint64_t skipped = watch_number(json, "skipped");
-        if (reading->over && skipped) {
+        if (scan->finished && skipped) {
             output_error("%s could not verify %" PRIu64 " of its files; its log names them. Check "
                          "that it can reach the master, and run the scrub again",
-                         reading->volume->name, skipped);
+                         scan->volume->name, skipped);
             scrub->incomplete = true;
         }
-    } else if (loop_now_ms() - reading->silent_since >= SILENCE_MS || st == ST_NOT_FOUND) {
-        output_error("%s: its scrub cannot be watched any more: %s", reading->volume->name,
+    } else if (loop_now_ms() - scan->failing_since_ms >= RESPONSE_TIMEOUT_MS ||
+               st == ST_NOT_FOUND) {
+        output_error("%s: its scrub cannot be watched any more: %s", scan->volume->name,
                      st && st != ST_NOT_FOUND ? why : "its answer is not understood");
-        reading->over = scrub->incomplete = true;
+        scan->finished = scrub->incomplete = true;
     }
     json_free(json);
 }
 
 /* All volumes that have begun. */
-struct readings {
-    struct healing *scrub;
+struct volume_scans {
+    struct repair_task *scrub;
     struct http_fetcher *fetcher;
-    struct reading *list;
+    struct volume_scan *list;
     size_t count;
-    struct figures sum;
+    struct scan_totals sum;
 };
 
 /* How many are at it still. Where one of those does not know how much it has to read, no total is
@@ -343,69 +348,69 @@ struct readings {
 static int64_t left_to_read(void *arg, const struct watch_state *state UNUSED,
                             struct progress *progress)
 {
-    struct readings *readings = arg;
-    struct figures sum = {0};
+    struct volume_scans *scans = arg;
+    struct scan_totals sum = {0};
     int64_t running = 0;
     bool all_known = true;
-    for (size_t i = 0; i < readings->count; i++) {
-        struct reading *reading = &readings->list[i];
-        const struct figures *figures = &reading->figures;
-        if (!reading->over)
-            look(readings->scrub, readings->fetcher, reading);
-        running += !reading->over;
-        sum.values += figures->values;
-        sum.bytes += figures->bytes;
-        sum.damaged += figures->damaged;
-        sum.total += figures->total;
-        sum.untold += figures->untold;
-        all_known = all_known && (reading->over || figures->total);
+    for (size_t i = 0; i < scans->count; i++) {
+        struct volume_scan *scan = &scans->list[i];
+        const struct scan_totals *totals = &scan->totals;
+        if (!scan->finished)
+            poll_scan(scans->scrub, scans->fetcher, scan);
+        running += !scan->finished;
+        sum.replicas += totals->replicas;
+        sum.bytes += totals->bytes;
+        sum.corrupt += totals->corrupt;
+        sum.total += totals->total;
+        sum.unreported += totals->unreported;
+        all_known = all_known && (scan->finished || totals->total);
     }
-    readings->sum = sum;
+    scans->sum = sum;
     progress_set(progress, sum.bytes, all_known ? sum.total : 0);
     return running;
 }
 
 /* An interrupted wait prints what was read so far: the volumes go on by themselves. */
-static enum watch_end wait_for_volumes(struct healing *scrub, struct readings *readings)
+static enum watch_end wait_for_volumes(struct repair_task *scrub, struct volume_scans *scans)
 {
-    const struct figures *sum = &readings->sum;
+    const struct scan_totals *sum = &scans->sum;
     const struct watch_job job = {
-        .label = "reading", .unit = "bytes", .left = left_to_read, .arg = readings};
+        .label = "reading", .unit = "bytes", .left = left_to_read, .arg = scans};
     struct watch_state none;
     enum watch_end end = watch_wait(NULL, &job, &none);
     /* Of all copies: a value that has three is counted three times. */
     if (end != WATCH_FAILED)
         progress_say("volumes: # values read (# bytes), # damaged",
-                     (uint64_t[]){sum->values, sum->bytes, sum->damaged});
-    scrub->damaged += sum->damaged;
-    scrub->untold = sum->untold;
+                     (uint64_t[]){sum->replicas, sum->bytes, sum->corrupt});
+    scrub->corrupt += sum->corrupt;
+    scrub->unreported = sum->unreported;
     return end;
 }
 
 /* Done, too, where no volume could be asked: each has been named, and the comparison is of use all
  * the same. */
-static enum watch_end scrub_volumes(struct healing *scrub)
+static enum watch_end scrub_volumes(struct repair_task *scrub)
 {
     struct inventory *volumes;
     size_t count;
     if (inventory_fetch(&volumes, scrub->client, NULL))
         return WATCH_FAILED;
     (void)inventory_volumes(volumes, &count);
-    struct readings readings = {.scrub = scrub,
-                                .fetcher = http_fetcher_new(),
-                                .list = calloc(count + 1, sizeof *readings.list)};
-    enum watch_end end = readings.fetcher && readings.list ? WATCH_DONE : WATCH_FAILED;
+    struct volume_scans scans = {.scrub = scrub,
+                                 .fetcher = http_fetcher_new(),
+                                 .list = calloc(count + 1, sizeof *scans.list)};
+    enum watch_end end = scans.fetcher && scans.list ? WATCH_DONE : WATCH_FAILED;
     if (end == WATCH_FAILED)
         output_error("%s", status_text(ST_NO_MEMORY));
     for (size_t i = 0; i < count && end == WATCH_DONE; i++)
-        if (begin_reading(scrub, readings.fetcher, inventory_volume(volumes, i)))
-            readings.list[readings.count++].volume = inventory_volume(volumes, i);
-    if (!readings.count && scrub->only_volumes)
+        if (start_scan(scrub, scans.fetcher, inventory_volume(volumes, i)))
+            scans.list[scans.count++].volume = inventory_volume(volumes, i);
+    if (!scans.count && scrub->only_volumes)
         scrub->incomplete = true; /* Nothing at all is checked. */
-    if (readings.count && scrub->waits)
-        end = wait_for_volumes(scrub, &readings);
-    free(readings.list);
-    http_fetcher_free(readings.fetcher);
+    if (scans.count && scrub->waits)
+        end = wait_for_volumes(scrub, &scans);
+    free(scans.list);
+    http_fetcher_free(scans.fetcher);
     inventory_free(volumes);
     return end;
 }
@@ -420,12 +425,12 @@ static int64_t left_to_compare(void *arg UNUSED, const struct watch_state *state
     return state->auditing || state->moving;
 }
 
-static enum watch_end scrub_master(struct healing *scrub)
+static enum watch_end scrub_master(struct repair_task *scrub)
 {
     struct watch_state state;
     const struct watch_job audit = {
         .label = "comparing", .unit = "keys and files", .left = left_to_compare};
-    if (!begin(scrub, "/admin/scrub", "begin the comparison of index and volumes"))
+    if (!start_job(scrub, "/admin/scrub", "begin the comparison of index and volumes"))
         return WATCH_FAILED;
     if (!scrub->waits)
         return WATCH_DONE;
@@ -436,7 +441,7 @@ static enum watch_end scrub_master(struct healing *scrub)
             "no record, and removed",
             (uint64_t[]){state.audit_keys, state.audit_suspects, state.audit_files,
                          state.audit_orphans});
-        scrub->damaged += state.audit_suspects;
+        scrub->corrupt += state.audit_suspects;
     }
     return end;
 }
@@ -445,15 +450,15 @@ static enum watch_end scrub_master(struct healing *scrub)
 
 /* Repairs are waited for only where anything was found. What no volume could tell a master the
  * comparison finds; without it nobody repairs it. */
-static enum watch_end wait_for_repairs(const struct healing *scrub)
+static enum watch_end wait_for_repairs(const struct repair_task *scrub)
 {
-    if (!scrub->damaged)
+    if (!scrub->corrupt)
         return WATCH_DONE;
     enum watch_end end = wait_for_queue(scrub);
-    if (end == WATCH_DONE && scrub->only_volumes && scrub->untold) {
+    if (end == WATCH_DONE && scrub->only_volumes && scrub->unreported) {
         output_error("%" PRIu64 " damaged values could not be told to the master, and are not "
                      "repaired: 'larder scrub --master-only' finds them",
-                     scrub->untold);
+                     scrub->unreported);
         return WATCH_STUCK;
     }
     if (end == WATCH_DONE)
@@ -463,9 +468,9 @@ static enum watch_end wait_for_repairs(const struct healing *scrub)
 
 /* One after the other, for the order matters: what the volumes lay aside is what the comparison
  * must find. */
-static enum watch_end scrub(struct healing *scrub)
+static enum watch_end scrub(struct repair_task *scrub)
 {
-    enum watch_end end = note_unavailable(scrub) ? WATCH_DONE : WATCH_FAILED;
+    enum watch_end end = report_unavailable(scrub) ? WATCH_DONE : WATCH_FAILED;
     if (end == WATCH_DONE && !scrub->only_master)
         end = scrub_volumes(scrub);
     if (end == WATCH_DONE && !scrub->only_volumes)
@@ -477,7 +482,7 @@ static enum watch_end scrub(struct healing *scrub)
     if (end == WATCH_DONE && !scrub->waits)
         say("the scrub has begun\n");
     /* A disk may have failed in the meantime. */
-    if (end == WATCH_DONE && scrub->waits && !scrub->incomplete && !note_unavailable(scrub))
+    if (end == WATCH_DONE && scrub->waits && !scrub->incomplete && !report_unavailable(scrub))
         return WATCH_FAILED;
     if (end != WATCH_DONE || !scrub->incomplete)
         return end;
@@ -490,43 +495,43 @@ static enum watch_end scrub(struct healing *scrub)
 
 static int run_work(void *arg, char *const *none UNUSED, int count UNUSED)
 {
-    struct healing *healing = arg;
-    if (healing->only_volumes && healing->only_master) {
+    struct repair_task *task = arg;
+    if (task->only_volumes && task->only_master) {
         output_error("--volumes-only and --master-only exclude each other");
         return EXIT_TROUBLE;
     }
-    healing->client = client_new(healing->master);
-    if (!healing->client)
+    task->client = client_new(task->master);
+    if (!task->client)
         return EXIT_TROUBLE;
 
     interrupt_watch();
-    enum watch_end end = healing->scrubs ? scrub(healing) : repair(healing);
-    client_free(healing->client);
+    enum watch_end end = task->scrubs ? scrub(task) : repair(task);
+    client_free(task->client);
     if (end == WATCH_FAILED)
-        return healing->scrubs ? EXIT_TROUBLE : EXIT_FAILED;
+        return task->scrubs ? EXIT_TROUBLE : EXIT_FAILED;
     return output_flush() && end == WATCH_DONE ? EXIT_OK : EXIT_FAILED;
 }
 
 static int run(bool scrubs, const char *summary, int argc, char **argv)
 {
-    struct healing healing = {
+    struct repair_task task = {
         .scrubs = scrubs, .waits = output_is_terminal(), .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &healing.master, 0, 0, NULL, "URL", "the master"},
-        {"wait", 'w', OPTION_FLAG, &healing.waits, 0, 0, NULL, NULL,
+        {"master", 'm', OPTION_TEXT, &task.master, 0, 0, NULL, "URL", "the master"},
+        {"wait", 'w', OPTION_FLAG, &task.waits, 0, 0, NULL, NULL,
          "wait until all is repaired (on a terminal that is the default; --no-wait: do not)"},
-        {"patience", 0, OPTION_DURATION, &healing.patience_ms, 1, 0xffffffff, NULL, "TIME",
+        {"patience", 0, OPTION_DURATION, &task.patience_ms, 1, 0xffffffff, NULL, "TIME",
          "give up waiting where nothing changes for so long (1m)"},
         /* Only scrub has the last two options. */
-        {"volumes-only", 0, OPTION_FLAG, &healing.only_volumes, 0, 0, NULL, NULL,
+        {"volumes-only", 0, OPTION_FLAG, &task.only_volumes, 0, 0, NULL, NULL,
          "only have the volumes read their values"},
-        {"master-only", 0, OPTION_FLAG, &healing.only_master, 0, 0, NULL, NULL,
+        {"master-only", 0, OPTION_FLAG, &task.only_master, 0, 0, NULL, NULL,
          "only have the master compare index and volumes"},
     };
     const struct option_program program = {scrubs ? "larder scrub" : "larder repair", "[OPTION]...",
                                            summary, options,
                                            sizeof options / sizeof options[0] - (scrubs ? 0 : 2)};
-    return arguments_run(&program, argc, argv, 0, 0, run_work, &healing);
+    return arguments_run(&program, argc, argv, 0, 0, run_work, &task);
 }
 
 static const char repair_summary[] =

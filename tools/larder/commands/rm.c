@@ -14,13 +14,13 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum { ANSWER_MS = 300 * 1000 };
+enum { TIMEOUT_MS = 300 * 1000 };
 
 struct verb {
-    const char *command, *method, *plain, *doing, *done, *undone;
+    const char *command, *method, *action, *doing, *done, *would_do;
 };
 
-struct deleting {
+struct deletion {
     const struct verb *verb;
     struct batch_options options;
     bool recursive, dry_run, all;
@@ -29,20 +29,20 @@ struct deleting {
 /* All of them are tried, also after one has failed: a list of keys from a script should be done as
  * far as it can be. A wrong KEY outweighs a failure in the exit status, since it is the caller's
  * fault. */
-static int delete_keys(const struct deleting *deleting, char *const *texts, int count)
+static int delete_keys(const struct deletion *deletion, char *const *args, int count)
 {
-    struct client *client = client_new(deleting->options.master);
+    struct client *client = client_new(deletion->options.master);
     int result = client ? EXIT_OK : EXIT_TROUBLE;
     for (int i = 0; client && i < count; i++) {
         struct key key;
-        if (!arguments_key(texts[i], deleting->options.raw, &key)) {
+        if (!arguments_key(args[i], deletion->options.raw, &key)) {
             result = EXIT_TROUBLE;
             continue;
         }
-        enum status st = client_key_request(client, deleting->verb->method, &key, "");
+        enum status st = client_key_request(client, deletion->verb->method, &key, "");
         if (!st && client_status(client) == 204) /* a 202 or a 200 would be another server's */
             continue;
-        client_explain(client, st, deleting->verb->plain, &key);
+        client_explain(client, st, deletion->verb->action, &key);
         if (client_status(client) == 404 && arguments_is_folder(key.bytes))
             output_error("a folder needs -r");
         if (result == EXIT_OK)
@@ -55,82 +55,83 @@ static int delete_keys(const struct deleting *deleting, char *const *texts, int 
 /* 404: another was faster, or a try whose answer was lost. */
 static enum batch_result delete_item(void *arg, struct batch_job *job)
 {
-    const struct deleting *deleting = arg;
-    if (deleting->dry_run) {
+    const struct deletion *deletion = arg;
+    if (deletion->dry_run) {
         batch_print(job);
         return BATCH_DONE;
     }
-    const struct http_call_spec spec = {.method = deleting->verb->method, .timeout_ms = ANSWER_MS};
+    const struct http_call_spec spec = {.method = deletion->verb->method, .timeout_ms = TIMEOUT_MS};
     enum status st = client_insist(job->client, &spec, &job->value->key, "");
     if (!st && (client_status(job->client) == 204 || client_status(job->client) == 404))
         return BATCH_DONE;
-    return batch_explain(job, st, deleting->verb->plain, &job->value->key);
+    return batch_explain(job, st, deletion->verb->action, &job->value->key);
 }
 
 /* All of the store is what a shell's variable that is not set comes to. False: said. */
-static bool read_folder(const struct deleting *deleting, const char *text, struct buf *prefix)
+static bool read_folder(const struct deletion *deletion, const char *text, struct buf *prefix)
 {
     buf_clear(prefix);
-    if (!arguments_folder(text, deleting->options.raw, prefix))
+    if (!arguments_folder(text, deletion->options.raw, prefix))
         return false;
-    if (prefix->len > 1 || deleting->all || deleting->dry_run)
+    if (prefix->len > 1 || deletion->all || deletion->dry_run)
         return true;
     output_error("'%s' is every key of the store; add --all if you mean that", text);
     return false;
 }
 
 /* Nothing is deleted where any of the prefixes is wrong. */
-static int delete_folders(struct deleting *deleting, char *const *texts, int count)
+static int delete_folders(struct deletion *deletion, char *const *args, int count)
 {
-    const struct verb *verb = deleting->verb;
+    const struct verb *verb = deletion->verb;
     struct buf prefix = BUF_INIT;
-    const struct batch_plan plan = {.options = &deleting->options,
-                                    .doing = deleting->dry_run ? "listing" : verb->doing,
-                                    .done = deleting->dry_run ? verb->undone : verb->done,
+    const struct batch_plan plan = {.options = &deletion->options,
+                                    .doing = deletion->dry_run ? "listing" : verb->doing,
+                                    .done = deletion->dry_run ? verb->would_do : verb->done,
                                     .unit = "keys",
                                     .prefix = &prefix,
                                     .work = delete_item,
-                                    .arg = deleting};
+                                    .arg = deletion};
     int result = EXIT_OK;
-    if (deleting->dry_run)
-        deleting->options.jobs = 1; /* keeps the order */
+    if (deletion->dry_run)
+        deletion->options.jobs = 1; /* keeps the order */
     for (int i = 0; i < count; i++)
-        if (!read_folder(deleting, texts[i], &prefix))
+        if (!read_folder(deletion, args[i], &prefix))
             result = EXIT_TROUBLE;
     for (int i = 0; i < count && result != EXIT_TROUBLE && !interrupt_seen(); i++) {
-        int one = read_folder(deleting, texts[i], &prefix) ? batch_run(&plan) : EXIT_TROUBLE;
-        result = one > result ? one : result;
+        int folder_result =
+            read_folder(deletion, args[i], &prefix) ? batch_run(&plan) : EXIT_TROUBLE;
+        result = folder_result > result ? folder_result : result;
     }
     buf_free(&prefix);
     return interrupt_seen() ? EXIT_FAILED : result;
 }
 
-static int delete_all(void *arg, char *const *texts, int count)
+static int delete_all(void *arg, char *const *args, int count)
 {
-    struct deleting *deleting = arg;
-    if (deleting->recursive)
-        return delete_folders(deleting, texts, count);
-    if (!deleting->dry_run && !deleting->all)
-        return delete_keys(deleting, texts, count);
+    struct deletion *deletion = arg;
+    if (deletion->recursive)
+        return delete_folders(deletion, args, count);
+    if (!deletion->dry_run && !deletion->all)
+        return delete_keys(deletion, args, count);
     output_error("--dry-run and --all go with -r");
     return EXIT_TROUBLE;
 }
 
 static int run(const struct verb *verb, const char *summary, int argc, char **argv)
 {
-    struct deleting deleting = {.verb = verb};
+    struct deletion deletion = {.verb = verb};
     const struct option_spec options[] = {
-        BATCH_OPTIONS(deleting.options),
-        {"recursive", 'r', OPTION_FLAG, &deleting.recursive, 0, 0, NULL, NULL,
+        BATCH_OPTIONS(deletion.options),
+        {"recursive", 'r', OPTION_FLAG, &deletion.recursive, 0, 0, NULL, NULL,
          "all keys below PREFIX/"},
-        {"dry-run", 'n', OPTION_FLAG, &deleting.dry_run, 0, 0, NULL, NULL,
+        {"dry-run", 'n', OPTION_FLAG, &deletion.dry_run, 0, 0, NULL, NULL,
          "with -r: only print the keys"},
-        {"all", 0, OPTION_FLAG, &deleting.all, 0, 0, NULL, NULL,
+        {"all", 0, OPTION_FLAG, &deletion.all, 0, 0, NULL, NULL,
          "with -r: PREFIX/ may be /, the whole store"},
     };
     const struct option_program program = {verb->command, "KEY... | -r PREFIX/...", summary,
                                            options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 1, argc, delete_all, &deleting);
+    return arguments_run(&program, argc, argv, 1, argc, delete_all, &deletion);
 }
 
 int rm_run(int argc, char **argv)

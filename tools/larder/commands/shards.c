@@ -17,14 +17,14 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { PAUSE_MS = 300, WHY = 1024 };
+enum { PAUSE_MS = 300, REASON_SIZE = 1024 };
 
 struct removal {
     char *master;
     struct client *client;
     unsigned name;
-    uint64_t end;   /* number of a list without it */
-    char said[WHY]; /* why it waits */
+    uint64_t final_version;        /* number of a list without it */
+    char last_reason[REASON_SIZE]; /* why it waits */
 };
 
 /* --- which shard: false or 0 where it is said why that is not known --- */
@@ -33,11 +33,11 @@ static bool fetch_report(struct client *client, struct shard_report *report)
 {
     enum status st = client_request(client, "GET", "/admin/shards");
     struct json *json = st ? NULL : client_json(client);
-    bool sound = shard_report_read(report, json);
+    bool valid = shard_report_read(report, json);
     json_free(json);
-    if (!sound)
+    if (!valid)
         client_explain(client, st, "ask for the shards", NULL);
-    return sound;
+    return valid;
 }
 
 /* For another spelling of its address, or a shard that has left. */
@@ -87,15 +87,15 @@ static unsigned find_name(const struct shard_report *store, const char *text)
 /* A reason is said once; NULL: there is none. */
 static void pause_for(struct removal *removal, const char *why)
 {
-    if (why && strncmp(removal->said, why, WHY - 1) != 0) {
+    if (why && strncmp(removal->last_reason, why, REASON_SIZE - 1) != 0) {
         output_error("waiting: %s", why);
-        (void)snprintf(removal->said, WHY, "%s", why);
+        (void)snprintf(removal->last_reason, REASON_SIZE, "%s", why);
     }
     interrupt_sleep(PAUSE_MS);
 }
 
 /* 404: it has left already. */
-static bool begin(struct removal *removal)
+static bool start_removal(struct removal *removal)
 {
     struct client *client = removal->client;
     char name[16];
@@ -116,7 +116,7 @@ static bool begin(struct removal *removal)
     } while (http == 503 && !interrupt_seen());
     struct json *report = http == 200 ? client_json(client) : NULL;
     const struct json *map = json_member(report, "map");
-    removal->end =
+    removal->final_version =
         map ? watch_number(map, "number") + (watch_number(map, "leaves") == removal->name)
             : client_list(client);
     json_free(report);
@@ -129,7 +129,7 @@ static bool has_ended(const struct removal *removal, const struct json *shards)
     for (size_t i = 0; i < json_count(shards); i++) {
         const struct json *shard = json_item(shards, i);
         if (watch_number(shard, "name") == removal->name ||
-            watch_number(shard, "list") < removal->end)
+            watch_number(shard, "list") < removal->final_version)
             return false;
     }
     return json_count(shards) > 0;
@@ -155,7 +155,7 @@ static bool wait_for_end(struct removal *removal)
     return ended;
 }
 
-static int run(void *arg, char *const *texts, int count UNUSED)
+static int run(void *arg, char *const *args, int count UNUSED)
 {
     struct removal *removal = arg;
     struct shard_report store = {0};
@@ -163,15 +163,15 @@ static int run(void *arg, char *const *texts, int count UNUSED)
     if (!removal->client)
         return EXIT_TROUBLE;
     if (fetch_report(removal->client, &store))
-        removal->name = find_name(&store, texts[0]);
+        removal->name = find_name(&store, args[0]);
     interrupt_watch();
-    bool begun = removal->name && begin(removal);
-    bool ended = begun && wait_for_end(removal);
+    bool started = removal->name && start_removal(removal);
+    bool ended = started && wait_for_end(removal);
     if (ended)
         say("shard %u is removed, and the others have its keys. Its master can be stopped, once "
             "clients and volumes are given another\n",
             removal->name);
-    else if (begun)
+    else if (started)
         output_error("the shard goes on leaving: keep its master running. 'larder remove-shard %u' "
                      "watches it again",
                      removal->name);

@@ -24,92 +24,92 @@
 #include "tools/larder/terminal/output.h"
 
 /* What is known of one of the copies. */
-struct looked {
-    char reached[INVENTORY_PLACE]; /* where it was asked for */
+struct replica {
+    char address[INVENTORY_PLACE]; /* where it was asked for */
     struct volume_copy copy;
-    bool answered;
+    bool responded;
     bool corrupt; /* according to the index */
     char why[VOLUME_WHY];
 };
 
 /* A copy that was not asked for with success is unreachable; that is no verdict on it. */
-static void look(struct http_fetcher *fetcher, const struct inventory *volumes,
-                 const struct info *info, const char *place, struct looked *looked)
+static void probe_replica(struct http_fetcher *fetcher, const struct inventory *volumes,
+                          const struct info *info, const char *location, struct replica *replica)
 {
     const struct record *record = &info->record;
-    looked->corrupt = record->bad.corrupt & record_place_bit(record, place);
-    inventory_reach(volumes, place, looked->reached);
-    looked->answered =
-        volume_head_promptly(fetcher, looked->reached, &info->key, record->generation,
-                             record->naming, &looked->copy, looked->why) == ST_OK;
+    replica->corrupt = record->bad.corrupt & record_place_bit(record, location);
+    inventory_reach(volumes, location, replica->address);
+    replica->responded =
+        volume_head_promptly(fetcher, replica->address, &info->key, record->generation,
+                             record->naming, &replica->copy, replica->why) == ST_OK;
 }
 
 /* Returns the size that the index has for this version, or -1 if it cannot tell. */
 static int64_t find_size(struct client *client, const struct info *info)
 {
-    struct listed value;
+    struct listed object;
     enum status st;
     bool known = info->record.state == KEY_LIVE &&
-                 values_find(client, &info->key, &value, &st) == VALUES_FOUND &&
-                 strcmp(value.md5, info->record.md5) == 0;
-    return known ? (int64_t)value.size : -1;
+                 values_find(client, &info->key, &object, &st) == VALUES_FOUND &&
+                 strcmp(object.md5, info->record.md5) == 0;
+    return known ? (int64_t)object.size : -1;
 }
 
-static bool has_wrong_size(const struct looked *looked, int64_t size)
+static bool has_wrong_size(const struct replica *replica, int64_t size)
 {
-    return looked->copy.there && size >= 0 && looked->copy.size != (uint64_t)size;
+    return replica->copy.there && size >= 0 && replica->copy.size != (uint64_t)size;
 }
 
 /* "there", or what is wrong. */
-static const char *verdict(const struct looked *looked, const char *md5, int64_t size)
+static const char *replica_state(const struct replica *replica, const char *md5, int64_t size)
 {
-    if (!looked->answered)
+    if (!replica->responded)
         return "unreachable";
-    if (!looked->copy.there)
+    if (!replica->copy.there)
         return "MISSING";
-    if (looked->corrupt || has_wrong_size(looked, size) ||
-        (md5[0] && looked->copy.md5[0] && strcmp(md5, looked->copy.md5) != 0))
+    if (replica->corrupt || has_wrong_size(replica, size) ||
+        (md5[0] && replica->copy.md5[0] && strcmp(md5, replica->copy.md5) != 0))
         return "DAMAGED";
     return "there";
 }
 
 /* True where the copy is as it should be. */
-static bool print_copy(const struct looked *looked, const char *place, const char *md5,
-                       int64_t size)
+static bool print_replica(const struct replica *replica, const char *location, const char *md5,
+                          int64_t size)
 {
-    say("  %-40s %s", place, verdict(looked, md5, size));
-    if (looked->copy.there)
-        say(", %" PRIu64 " bytes", looked->copy.size);
-    if (has_wrong_size(looked, size))
+    say("  %-40s %s", location, replica_state(replica, md5, size));
+    if (replica->copy.there)
+        say(", %" PRIu64 " bytes", replica->copy.size);
+    if (has_wrong_size(replica, size))
         say(" instead of %" PRId64, size);
-    if (strcmp(looked->reached, place) != 0)
-        say(", at %s", looked->reached);
-    if (!looked->answered)
-        say(" (%s)", looked->why);
+    if (strcmp(replica->address, location) != 0)
+        say(", at %s", replica->address);
+    if (!replica->responded)
+        say(" (%s)", replica->why);
     say("\n");
-    return strcmp(verdict(looked, md5, size), "there") == 0;
+    return strcmp(replica_state(replica, md5, size), "there") == 0;
 }
 
-static bool sizes_differ(const struct looked *all, size_t count)
+static bool sizes_differ(const struct replica *replicas, size_t count)
 {
     const struct volume_copy *previous = NULL;
     for (size_t i = 0; i < count; i++) {
-        if (!all[i].copy.there)
+        if (!replicas[i].copy.there)
             continue;
-        if (previous && previous->size != all[i].copy.size)
+        if (previous && previous->size != replicas[i].copy.size)
             return true;
-        previous = &all[i].copy;
+        previous = &replicas[i].copy;
     }
     return false;
 }
 
 /* Places in the order of the record, which is that of placement. */
-static bool print_copies(struct http_fetcher *fetcher, const struct inventory *volumes,
-                         const struct info *info, int64_t size)
+static bool print_replicas(struct http_fetcher *fetcher, const struct inventory *volumes,
+                           const struct info *info, int64_t size)
 {
     const struct record *record = &info->record;
-    struct looked *all = calloc(record->place_count + 1, sizeof *all);
-    if (!all) {
+    struct replica *replicas = calloc(record->place_count + 1, sizeof *replicas);
+    if (!replicas) {
         output_error("%s", status_text(ST_NO_MEMORY));
         return false;
     }
@@ -117,16 +117,16 @@ static bool print_copies(struct http_fetcher *fetcher, const struct inventory *v
         info->record.few_copies ? " (fewer than wanted)" : "");
     (void)fflush(stdout); /* A volume may take seconds. */
     for (size_t i = 0; i < record->place_count; i++)
-        look(fetcher, volumes, info, record->places[i], &all[i]);
+        probe_replica(fetcher, volumes, info, record->places[i], &replicas[i]);
     /* The index cannot settle a difference, because it may have its size from the bad replica. */
-    bool differ = sizes_differ(all, record->place_count);
-    bool good = !differ;
+    bool differ = sizes_differ(replicas, record->place_count);
+    bool ok = !differ;
     for (size_t i = 0; i < record->place_count; i++)
-        good = print_copy(&all[i], record->places[i], record->md5, differ ? -1 : size) && good;
+        ok = print_replica(&replicas[i], record->places[i], record->md5, differ ? -1 : size) && ok;
     if (differ)
         say("  The sizes differ; run 'larder verify --deep' to find the corrupt replica.\n");
-    free(all);
-    return good;
+    free(replicas);
+    return ok;
 }
 
 /* Nothing at all where the list is empty, not even its title. */
@@ -155,7 +155,7 @@ static void print_record(const struct info *info)
 }
 
 /* What the janitor still has to do for the key. */
-static void print_rest(const struct info *info)
+static void print_pending_work(const struct info *info)
 {
     const struct record *record = &info->record;
     if (info_is_misplaced(info))
@@ -186,11 +186,11 @@ struct stat_options {
     bool raw;
 };
 
-static int stat_key(void *arg, char *const *texts, int count UNUSED)
+static int stat_key(void *arg, char *const *args, int count UNUSED)
 {
     const struct stat_options *options = arg;
     struct key key;
-    if (!arguments_key(texts[0], options->raw, &key))
+    if (!arguments_key(args[0], options->raw, &key))
         return EXIT_TROUBLE;
 
     struct info info;
@@ -206,10 +206,10 @@ static int stat_key(void *arg, char *const *texts, int count UNUSED)
             explain_missing(client, options->master, &key);
         } else if (!st && !inventory_fetch(&volumes, client, NULL)) {
             print_record(&info);
-            if (print_copies(fetcher, volumes, &info, find_size(client, &info)) &&
+            if (print_replicas(fetcher, volumes, &info, find_size(client, &info)) &&
                 info_is_visible(&info.record))
                 result = EXIT_OK;
-            print_rest(&info);
+            print_pending_work(&info);
         }
     }
     inventory_free(volumes);
@@ -234,12 +234,12 @@ static const char summary[] =
 
 int stat_run(int argc, char **argv)
 {
-    struct stat_options of = {0};
+    struct stat_options stat_options = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &of.master, 0, 0, NULL, "URL", "the master"},
-        {"raw", 0, OPTION_FLAG, &of.raw, 0, 0, NULL, NULL, "KEY is not percent-encoded"},
+        {"master", 'm', OPTION_TEXT, &stat_options.master, 0, 0, NULL, "URL", "the master"},
+        {"raw", 0, OPTION_FLAG, &stat_options.raw, 0, 0, NULL, NULL, "KEY is not percent-encoded"},
     };
     const struct option_program program = {"larder stat", "KEY", summary, options,
                                            sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 1, 1, stat_key, &of);
+    return arguments_run(&program, argc, argv, 1, 1, stat_key, &stat_options);
 }

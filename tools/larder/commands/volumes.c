@@ -25,9 +25,9 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    SETTLE_MS = 30 * 1000, /* for old copies, which stay a while for their readers */
-    SWEEP_MS = 3 * 1000,   /* without progress before the master is asked to look again */
-    COUNT_SHARE = 10       /* counting takes the master at most such a part of the time */
+    SETTLE_MS = 30 * 1000,  /* for old copies, which stay a while for their readers */
+    SWEEP_MS = 3 * 1000,    /* without progress before the master is asked to look again */
+    COUNT_PAUSE_FACTOR = 10 /* counting takes the master at most such a part of the time */
 };
 
 /* One run of one of the commands. */
@@ -39,9 +39,10 @@ struct change {
     struct client *client;
     char name[VOLUME_NAME_MAX + 1];
     /* of a drain: */
-    uint64_t first;    /* keys that it had at the beginning */
-    uint64_t least;    /* keys that it had so far */
-    uint64_t quiet_ms; /* since when there is no progress, or since the last demand for a sweep */
+    uint64_t initial_keys; /* keys that it had at the beginning */
+    uint64_t fewest_keys;  /* keys that it had so far */
+    uint64_t
+        idle_since_ms; /* since when there is no progress, or since the last demand for a sweep */
     uint64_t count_ms; /* how long the master took to count, the last time */
 };
 
@@ -90,12 +91,12 @@ static bool add_volume(struct change *change)
  * those copies made anew from the others. */
 static bool remove_volume(struct change *change)
 {
-    bool good = post(change, change->lost ? "/admin/remove-volume?lost" : "/admin/remove-volume",
-                     "remove the volume");
-    if (!good && !change->lost && client_status(change->client) == 409)
+    bool ok = post(change, change->lost ? "/admin/remove-volume?lost" : "/admin/remove-volume",
+                   "remove the volume");
+    if (!ok && !change->lost && client_status(change->client) == 409)
         output_error("'larder drain %s' moves them away; with --lost they are given up",
                      change->name);
-    return good;
+    return ok;
 }
 
 /* --- drain --- */
@@ -127,21 +128,22 @@ static int64_t count_keys(struct change *change)
 
 /* A key that was being written while the master looked for what is to be moved was passed over.
  * Another look is of use only where nothing is queued and nothing moves. */
-static int64_t left_there(void *arg, const struct watch_state *state, struct progress *progress)
+static int64_t keys_left(void *arg, const struct watch_state *state, struct progress *progress)
 {
     struct change *drain = arg;
-    interrupt_sleep(drain->count_ms * COUNT_SHARE);
+    interrupt_sleep(drain->count_ms * COUNT_PAUSE_FACTOR);
     int64_t count = count_keys(drain);
     if (count < 0)
         return count;
     uint64_t keys = (uint64_t)count;
     uint64_t now = loop_now_ms();
-    progress_set(progress, drain->first > keys ? drain->first - keys : 0, drain->first);
-    if (keys < drain->least) {
-        drain->least = keys;
-        drain->quiet_ms = now;
-    } else if (!state->queue && !state->sweeping && now - drain->quiet_ms >= SWEEP_MS) {
-        drain->quiet_ms = now;
+    progress_set(progress, drain->initial_keys > keys ? drain->initial_keys - keys : 0,
+                 drain->initial_keys);
+    if (keys < drain->fewest_keys) {
+        drain->fewest_keys = keys;
+        drain->idle_since_ms = now;
+    } else if (!state->queue && !state->sweeping && now - drain->idle_since_ms >= SWEEP_MS) {
+        drain->idle_since_ms = now;
         (void)!client_post(drain->client, "/admin/repair", NULL); /* or the next time */
     }
     return count;
@@ -157,7 +159,7 @@ static bool wait_until_empty(struct change *drain)
     struct watch_state state;
     const struct watch_job job = {.label = "draining",
                                   .unit = "keys",
-                                  .left = left_there,
+                                  .left = keys_left,
                                   .arg = drain,
                                   .what = what,
                                   .patience_ms = drain->patience_ms};
@@ -185,25 +187,25 @@ static bool drain_volume(struct change *drain)
     int64_t keys = drain->waits ? count_keys(drain) : 0;
     if (keys < 0 || !post(drain, "/admin/drain", "drain"))
         return false;
-    drain->first = (uint64_t)keys;
-    drain->least = UINT64_MAX;
+    drain->initial_keys = (uint64_t)keys;
+    drain->fewest_keys = UINT64_MAX;
     return !drain->waits || wait_until_empty(drain);
 }
 
 /* --- the commands --- */
 
 /* A bad name or URL is found before anything is sent. */
-static int run(void *arg, char *const *texts, int count UNUSED)
+static int run(void *arg, char *const *args, int count UNUSED)
 {
     struct change *change = arg;
-    if (!arguments_volume(texts[0], change->name))
+    if (!arguments_volume(args[0], change->name))
         return EXIT_TROUBLE;
     change->client = client_new(change->master);
     if (!change->client)
         return EXIT_TROUBLE;
-    bool good = change->run(change);
+    bool ok = change->run(change);
     client_free(change->client);
-    return output_flush() && good ? EXIT_OK : EXIT_FAILED;
+    return output_flush() && ok ? EXIT_OK : EXIT_FAILED;
 }
 
 int addvolume_run(int argc, char **argv)

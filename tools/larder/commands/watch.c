@@ -27,69 +27,70 @@ enum {
     LINE_MAX = 16 * 1024
 };
 
-struct watching {
+struct watcher {
     char *master, *since; /* options */
     struct client *client;
     struct buf prefix; /* encoded, with its leading '/' */
     bool json;
-    unsigned long long left;  /* events to print; 0: no end */
-    char seen[WATCH_ID_TEXT]; /* "": not known yet */
-    bool told;                /* of a loss, and nothing new has come since */
+    unsigned long long remaining; /* events to print; 0: no end */
+    char last_id[WATCH_ID_TEXT];  /* "": not known yet */
+    bool outage_reported;         /* of a loss, and nothing new has come since */
     /* of the stream: */
     struct buf line;
     struct buf event, data;
     char id[WATCH_ID_TEXT];
     bool has_id;
-    bool over;          /* enough was printed */
-    bool behind;        /* the master has told that events are missing */
-    bool broken;        /* what came is no stream of events */
-    struct buf refusal; /* the text of an answer that is none */
+    bool finished;         /* enough was printed */
+    bool behind;           /* the master has told that events are missing */
+    bool malformed;        /* what came is no stream of events */
+    struct buf error_body; /* the text of an answer that is none */
 };
 
 /* --- events --- */
 
 /* With --json the object is the master's own, with the name of the event put in front: so what a
  * newer master adds to it is passed on. */
-static void print_event(struct watching *watching)
+static void print_event(struct watcher *watcher)
 {
-    const struct buf *data = &watching->data;
+    const struct buf *data = &watcher->data;
     struct json *json = json_parse(buf_text(data), data->len, NULL);
     const char *key = json_text(json_member(json, "key"));
     const char *md5 = json_text(json_member(json, "md5"));
     int64_t size = json_int(json_member(json, "size"), -1);
     if (!key) {
-        watching->broken = true;
-    } else if (watching->json) {
-        say("{\"event\":\"%s\",%s\n", buf_text(&watching->event), buf_text(data) + 1);
+        watcher->malformed = true;
+    } else if (watcher->json) {
+        say("{\"event\":\"%s\",%s\n", buf_text(&watcher->event), buf_text(data) + 1);
     } else {
-        say("%s %s %s", watching->id, buf_text(&watching->event), key);
+        say("%s %s %s", watcher->id, buf_text(&watcher->event), key);
         if (size >= 0)
             say(" %" PRId64, size);
         say("%s%s\n", md5 ? " " : "", md5 ? md5 : "");
     }
     json_free(json);
-    if (watching->left && --watching->left == 0)
-        watching->over = true;
+    if (watcher->remaining && --watcher->remaining == 0)
+        watcher->finished = true;
 }
 
 /* An empty line ends an event; what had no data was a comment, or an id alone. */
-static void end_event(struct watching *watching)
+static void end_event(struct watcher *watcher)
 {
-    if (watching->data.len && strcmp(buf_text(&watching->event), "behind") == 0)
-        watching->behind = true;
-    else if (watching->data.len)
-        print_event(watching);
-    if (watching->has_id && !watching->behind && !watching->broken) {
-        watching->told = watching->told && !strcmp(watching->seen, watching->id);
-        memcpy(watching->seen, watching->id, strlen(watching->id) + 1);
+    if (watcher->data.len && strcmp(buf_text(&watcher->event), "behind") == 0)
+        watcher->behind = true;
+    else if (watcher->data.len)
+        print_event(watcher);
+    if (watcher->has_id && !watcher->behind && !watcher->malformed) {
+        watcher->outage_reported =
+            watcher->outage_reported && !strcmp(watcher->last_id, watcher->id);
+        memcpy(watcher->last_id, watcher->id, strlen(watcher->id) + 1);
     }
-    watching->has_id = false;
-    buf_clear(&watching->event);
-    buf_clear(&watching->data);
+    watcher->has_id = false;
+    buf_clear(&watcher->event);
+    buf_clear(&watcher->data);
 }
 
 /* What follows the name on the line; NULL where it is another field. */
-static const char *value_of(const char *line, const char *name)
+static const char *field_value(const char *line, const char *name)
 {
     size_t len = strlen(name);
     return strncmp(line, name, len) == 0 ? line + len : NULL;
@@ -97,112 +98,112 @@ static const char *value_of(const char *line, const char *name)
 
 /* Fields as our masters write them, with one space behind the colon; all else is passed over, as
  * the specification of event streams (WHATWG HTML, 9.2) wants it of what is unknown. */
-static void take_line(struct watching *watching, const char *line)
+static void parse_line(struct watcher *watcher, const char *line)
 {
     const char *value;
     if (!*line) {
-        end_event(watching);
-    } else if ((value = value_of(line, "id: "))) {
-        (void)snprintf(watching->id, sizeof watching->id, "%s", value);
-        watching->has_id = true;
-    } else if ((value = value_of(line, "event: "))) {
-        buf_clear(&watching->event);
-        buf_adds(&watching->event, value);
-    } else if ((value = value_of(line, "data: "))) {
-        buf_adds(&watching->data, value);
+        end_event(watcher);
+    } else if ((value = field_value(line, "id: "))) {
+        (void)snprintf(watcher->id, sizeof watcher->id, "%s", value);
+        watcher->has_id = true;
+    } else if ((value = field_value(line, "event: "))) {
+        buf_clear(&watcher->event);
+        buf_adds(&watcher->event, value);
+    } else if ((value = field_value(line, "data: "))) {
+        buf_adds(&watcher->data, value);
     }
 }
 
 /* False ends the connection. An answer other than 200 is no stream: its text is kept, up to a
  * bound, for may_go_on(). */
-static bool take_piece(void *arg, const char *data, size_t len)
+static bool on_body(void *arg, const char *data, size_t len)
 {
-    struct watching *watching = arg;
-    if (client_status(watching->client) != 200) {
-        buf_add(&watching->refusal, data, watching->refusal.len < LINE_MAX ? len : 0);
+    struct watcher *watcher = arg;
+    if (client_status(watcher->client) != 200) {
+        buf_add(&watcher->error_body, data, watcher->error_body.len < LINE_MAX ? len : 0);
         return true;
     }
-    for (size_t i = 0; i < len && !watching->over && !watching->broken; i++) {
-        if (data[i] != '\n' && watching->line.len < LINE_MAX) {
-            buf_addc(&watching->line, data[i]);
+    for (size_t i = 0; i < len && !watcher->finished && !watcher->malformed; i++) {
+        if (data[i] != '\n' && watcher->line.len < LINE_MAX) {
+            buf_addc(&watcher->line, data[i]);
             continue;
         }
-        watching->broken = data[i] != '\n';
-        take_line(watching, buf_text(&watching->line));
-        buf_clear(&watching->line);
+        watcher->malformed = data[i] != '\n';
+        parse_line(watcher, buf_text(&watcher->line));
+        buf_clear(&watcher->line);
     }
     /* Whoever reads the lines wants them now. */
-    return output_flush() && !watching->over && !watching->broken && !interrupt_seen();
+    return output_flush() && !watcher->finished && !watcher->malformed && !interrupt_seen();
 }
 
 /* --- connections --- */
 
 /* One connection, from `seen` on, until it ends. What was begun of an event when the last one broke
  * off is dropped: it comes again, since `seen` is only set at the end of an event. */
-static enum status watch_once(struct watching *watching)
+static enum status watch_once(struct watcher *watcher)
 {
     struct buf path = BUF_INIT;
-    buf_addf(&path, "%s?watch", buf_text(&watching->prefix));
-    if (*watching->seen) {
+    buf_addf(&path, "%s?watch", buf_text(&watcher->prefix));
+    if (*watcher->last_id) {
         buf_adds(&path, "&since=");
-        key_encode(&path, watching->seen, strlen(watching->seen));
+        key_encode(&path, watcher->last_id, strlen(watcher->last_id));
     }
-    buf_clear(&watching->line);
-    buf_clear(&watching->event);
-    buf_clear(&watching->data);
-    buf_clear(&watching->refusal);
-    watching->has_id = false;
+    buf_clear(&watcher->line);
+    buf_clear(&watcher->event);
+    buf_clear(&watcher->data);
+    buf_clear(&watcher->error_body);
+    watcher->has_id = false;
     const struct http_call_spec spec = {
-        .method = "GET", .write = take_piece, .arg = watching, .stall_ms = STALL_MS};
+        .method = "GET", .write = on_body, .arg = watcher, .stall_ms = STALL_MS};
     enum status st =
-        buf_ok(&path) ? client_send(watching->client, &spec, buf_text(&path)) : ST_NO_MEMORY;
+        buf_ok(&path) ? client_send(watcher->client, &spec, buf_text(&path)) : ST_NO_MEMORY;
     buf_free(&path);
     return st;
 }
 
 /* A 410 says up to where the master is now, so whoever lists the keys can go on from there without
  * a gap; a stream that fell behind does not. */
-static void explain_gone(const struct watching *watching)
+static void explain_gone(const struct watcher *watcher)
 {
-    struct json *json = json_parse(buf_text(&watching->refusal), watching->refusal.len, NULL);
+    struct json *json = json_parse(buf_text(&watcher->error_body), watcher->error_body.len, NULL);
     const struct json *now = json_member(json, "sequence");
     char number[24];
     (void)snprintf(number, sizeof number, "%" PRId64, json_int(now, 0));
     if (now)
         output_error(
             "the changes after %s are not kept any more; list the keys, then watch with --since %s",
-            watching->seen, json_text(now) ? json_text(now) : number);
+            watcher->last_id, json_text(now) ? json_text(now) : number);
     else
         output_error("fell behind after %s: what follows is not kept any more; list the keys, and "
                      "watch anew",
-                     watching->seen);
+                     watcher->last_id);
     json_free(json);
 }
 
 /* Of the refusal's first line. */
-static int reason_len(const struct watching *watching)
+static int reason_len(const struct watcher *watcher)
 {
     int len = 0;
-    while (isprint((unsigned char)buf_text(&watching->refusal)[len]))
+    while (isprint((unsigned char)buf_text(&watcher->error_body)[len]))
         len++;
     return len;
 }
 
 /* True where another connection may do. */
-static bool may_go_on(struct watching *watching, enum status st)
+static bool should_reconnect(struct watcher *watcher, enum status st)
 {
-    int http = st ? 0 : client_status(watching->client);
-    if (watching->over || interrupt_seen())
+    int http = st ? 0 : client_status(watcher->client);
+    if (watcher->finished || interrupt_seen())
         return false;
-    if (watching->broken)
+    if (watcher->malformed)
         output_error("what came is no stream of events; is this a larder master?");
-    else if (watching->behind || http == 410)
-        explain_gone(watching);
+    else if (watcher->behind || http == 410)
+        explain_gone(watcher);
     else if (http == 401 || http == 403)
-        output_error("could not watch: the master answered %d: %.*s", http, reason_len(watching),
-                     buf_text(&watching->refusal));
-    else if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || (st && !*watching->seen))
-        client_explain(watching->client, st, "watch", NULL);
+        output_error("could not watch: the master answered %d: %.*s", http, reason_len(watcher),
+                     buf_text(&watcher->error_body));
+    else if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || (st && !*watcher->last_id))
+        client_explain(watcher->client, st, "watch", NULL);
     else
         return true;
     return false;
@@ -210,59 +211,59 @@ static bool may_go_on(struct watching *watching, enum status st)
 
 /* A loss is told once, until something has come again: a master that is away for a day is one line.
  */
-static int watch_all(struct watching *watching)
+static int watch_all(struct watcher *watcher)
 {
     for (;;) {
-        enum status st = watch_once(watching);
-        if (!may_go_on(watching, st))
-            return watching->over ? EXIT_OK : EXIT_FAILED;
-        int len = reason_len(watching);
-        if (!watching->told && st)
+        enum status st = watch_once(watcher);
+        if (!should_reconnect(watcher, st))
+            return watcher->finished ? EXIT_OK : EXIT_FAILED;
+        int len = reason_len(watcher);
+        if (!watcher->outage_reported && st)
             output_error("the connection is lost; trying again");
-        else if (!watching->told && len)
-            output_error("waiting to watch: %.*s", len, buf_text(&watching->refusal));
-        watching->told = watching->told || st || len;
+        else if (!watcher->outage_reported && len)
+            output_error("waiting to watch: %.*s", len, buf_text(&watcher->error_body));
+        watcher->outage_reported = watcher->outage_reported || st || len;
         interrupt_sleep(PAUSE_MS);
     }
 }
 
-static int watch_prefix(void *arg, char *const *texts, int count)
+static int watch_prefix(void *arg, char *const *args, int count)
 {
-    struct watching *watching = arg;
+    struct watcher *watcher = arg;
     int result = EXIT_TROUBLE;
     struct buf bytes = BUF_INIT;
     struct watch_id id;
-    (void)snprintf(watching->seen, sizeof watching->seen, "%s",
-                   watching->since ? watching->since : "");
-    if (watching->since && !watch_id_parse(&id, watching->since)) {
+    (void)snprintf(watcher->last_id, sizeof watcher->last_id, "%s",
+                   watcher->since ? watcher->since : "");
+    if (watcher->since && !watch_id_parse(&id, watcher->since)) {
         output_error("watch: --since takes the number of a change");
         return EXIT_TROUBLE;
     }
-    if (!arguments_prefix(count ? texts[0] : "", false, &bytes))
+    if (!arguments_prefix(count ? args[0] : "", false, &bytes))
         return EXIT_TROUBLE;
-    key_encode(&watching->prefix, bytes.data, bytes.len);
-    watching->client = client_new(watching->master);
-    if (watching->client && buf_ok(&watching->prefix))
-        result = watch_all(watching);
-    client_free(watching->client);
-    buf_free(&watching->line);
-    buf_free(&watching->event);
-    buf_free(&watching->data);
-    buf_free(&watching->refusal);
-    buf_free(&watching->prefix);
+    key_encode(&watcher->prefix, bytes.data, bytes.len);
+    watcher->client = client_new(watcher->master);
+    if (watcher->client && buf_ok(&watcher->prefix))
+        result = watch_all(watcher);
+    client_free(watcher->client);
+    buf_free(&watcher->line);
+    buf_free(&watcher->event);
+    buf_free(&watcher->data);
+    buf_free(&watcher->error_body);
+    buf_free(&watcher->prefix);
     buf_free(&bytes);
     return result;
 }
 
 int watch_run(int argc, char **argv)
 {
-    struct watching watching = {0};
+    struct watcher watcher = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &watching.master, 0, 0, NULL, "URL", "the master"},
-        {"since", 's', OPTION_TEXT, &watching.since, 0, 0, NULL, "N",
+        {"master", 'm', OPTION_TEXT, &watcher.master, 0, 0, NULL, "URL", "the master"},
+        {"since", 's', OPTION_TEXT, &watcher.since, 0, 0, NULL, "N",
          "what has happened after the change with this number, too"},
-        {"json", 'j', OPTION_FLAG, &watching.json, 0, 0, NULL, NULL, "one JSON object a line"},
-        {"count", 'n', OPTION_SIZE, &watching.left, 0, 0, NULL, "N", "ends after N events"},
+        {"json", 'j', OPTION_FLAG, &watcher.json, 0, 0, NULL, NULL, "one JSON object a line"},
+        {"count", 'n', OPTION_SIZE, &watcher.remaining, 0, 0, NULL, "N", "ends after N events"},
     };
     const struct option_program program = {
         "larder watch", "[PREFIX]",
@@ -275,6 +276,6 @@ int watch_run(int argc, char **argv)
         "Exit status: 0 as many events as wanted, 1 the master does not keep what is missing any\n"
         "more (list the keys, and watch again), or cannot be reached, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
-    int result = arguments_run(&program, argc, argv, 0, 1, watch_prefix, &watching);
+    int result = arguments_run(&program, argc, argv, 0, 1, watch_prefix, &watcher);
     return output_flush() ? result : EXIT_FAILED;
 }

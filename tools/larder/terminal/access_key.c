@@ -29,16 +29,16 @@ static void sign(struct buf *lines, const struct http_head *head)
 }
 
 /* Copies the next word, which `stop` ends as well, and returns what follows it. NULL is fine. */
-static const char *take_word(char word[WORD_SIZE], const char *at, char stop)
+static const char *read_word(char word[WORD_SIZE], const char *text, char stop)
 {
     size_t len = 0;
-    at = at ? at : "";
-    while (text_space(at))
-        at += text_space(at);
-    while (at[len] && at[len] != stop && !text_space(at + len))
+    text = text ? text : "";
+    while (text_space(text))
+        text += text_space(text);
+    while (text[len] && text[len] != stop && !text_space(text + len))
         len++;
-    (void)snprintf(word, WORD_SIZE, "%.*s", (int)len, at);
-    return at + len + (at[len] != 0);
+    (void)snprintf(word, WORD_SIZE, "%.*s", (int)len, text);
+    return text + len + (text[len] != 0);
 }
 
 /* The first line with a key counts, so a line of the master's file will do. */
@@ -46,17 +46,17 @@ static bool read_file(const char *path)
 {
     struct buf raw = BUF_INIT, text = BUF_INIT;
     enum status st = durable_read(AT_FDCWD, path, &raw);
-    const char *fault = st && st != ST_CORRUPT ? file_advice_unreadable(path, errno)
-                                               : "expected a line ACCESS-KEY SECRET";
+    const char *why = st && st != ST_CORRUPT ? file_advice_unreadable(path, errno)
+                                             : "expected a line ACCESS-KEY SECRET";
     char *rest = !st && text_decode(&text, buf_text(&raw), raw.len) ? text.data : NULL;
     bool found = false;
     while (rest && !found) {
-        (void)take_word(secret, take_word(name, strsep(&rest, "\r\n"), ':'), 0);
+        (void)read_word(secret, read_word(name, strsep(&rest, "\r\n"), ':'), 0);
         found = *name && *name != '#' && strcmp(secret, "-") != 0;
     }
     found = found && *secret;
     if (!found)
-        output_error("--credentials or LARDER_CREDENTIALS: cannot use %s: %s", path, fault);
+        output_error("--credentials or LARDER_CREDENTIALS: cannot use %s: %s", path, why);
     buf_free(&raw);
     buf_free(&text);
     return found;
@@ -64,8 +64,8 @@ static bool read_file(const char *path)
 
 static bool read_environment(void)
 {
-    (void)take_word(name, getenv("LARDER_ACCESS_KEY"), 0);
-    (void)take_word(secret, getenv("LARDER_SECRET_KEY"), 0);
+    (void)read_word(name, getenv("LARDER_ACCESS_KEY"), 0);
+    (void)read_word(secret, getenv("LARDER_SECRET_KEY"), 0);
     if (!*name == !*secret)
         return true;
     output_error("LARDER_ACCESS_KEY and LARDER_SECRET_KEY go together, and %s is not set",
@@ -76,8 +76,8 @@ static bool read_environment(void)
 bool access_key_setup(const char *path)
 {
     static struct http_signer signer = {.sign = sign};
-    bool good = path ? read_file(path) : read_environment();
-    if (good && *name)
+    bool ok = path ? read_file(path) : read_environment();
+    if (ok && *name)
         http_signing_add(&signer);
-    return good;
+    return ok;
 }

@@ -54,28 +54,28 @@ bool arguments_prefix(const char *text, bool raw, struct buf *out)
         buf_addc(out, '/');
     if (raw)
         buf_add(out, text, len);
-    bool good = raw || add_decoded(out, text, len);
-    if (!good)
+    bool ok = raw || add_decoded(out, text, len);
+    if (!ok)
         output_error(
             "'%s' is no key: a %% must be followed by two hex digits. Write a %% itself as "
             "%%25, or use --raw",
             text);
-    return good && buf_ok(out);
+    return ok && buf_ok(out);
 }
 
 /* What makes a key is common/key's to say; here is only the message. */
 bool arguments_key(const char *text, bool raw, struct key *key)
 {
     struct buf bytes = BUF_INIT;
-    bool good = arguments_prefix(text, raw, &bytes);
-    if (good && key_from_bytes(key, bytes.data, bytes.len)) {
+    bool ok = arguments_prefix(text, raw, &bytes);
+    if (ok && key_from_bytes(key, bytes.data, bytes.len)) {
         output_error(
             "'%.100s' is no key: a key has 1 to %d bytes after its '/', none of them a NUL", text,
             KEY_MAX - 1);
-        good = false;
+        ok = false;
     }
     buf_free(&bytes);
-    return good;
+    return ok;
 }
 
 bool arguments_folder(const char *text, bool raw, struct buf *out)
@@ -123,27 +123,27 @@ static int by_name(const void *a, const void *b)
     return strcmp(tree_name(buf_text(a)), tree_name(buf_text(b)));
 }
 
-bool arguments_names_differ(char *const *texts, size_t count, bool raw)
+bool arguments_names_differ(char *const *args, size_t count, bool raw)
 {
     struct buf *paths = calloc(count, sizeof *paths);
     if (!paths) {
         output_error("out of memory");
         return false;
     }
-    bool good = true;
-    for (size_t i = 0; i < count && good; i++)
-        good = arguments_prefix(texts[i], raw, &paths[i]);
+    bool ok = true;
+    for (size_t i = 0; i < count && ok; i++)
+        ok = arguments_prefix(args[i], raw, &paths[i]);
     qsort(paths, count, sizeof *paths, by_name);
-    for (size_t i = 1; i < count && good; i++)
+    for (size_t i = 1; i < count && ok; i++)
         if (by_name(&paths[i - 1], &paths[i]) == 0) {
             output_file_error("two are named", tree_name(buf_text(&paths[i])),
                               "they would get the same key");
-            good = false;
+            ok = false;
         }
     for (size_t i = 0; i < count; i++)
         buf_free(&paths[i]);
     free(paths);
-    return good;
+    return ok;
 }
 
 bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1])
@@ -164,7 +164,7 @@ void arguments_scheme(const char *servers)
     url_scheme_set(strcasestr(servers, "https://") || (has_ca && !strcasestr(servers, "http://")));
 }
 
-static const char *file_of(const char *option, const char *variable)
+static const char *path_option(const char *option, const char *variable)
 {
     const char *path = option ? option : getenv(variable);
     return path && *path ? path : NULL;
@@ -208,8 +208,8 @@ static bool set_up_tls(const struct option_program *program, char *option)
 static bool set_up_signing(const char *credentials, const char *secret)
 {
     char why[SECRET_WHY];
-    if (secret_setup(file_of(secret, "LARDER_SECRET_FILE"), why))
-        return access_key_setup(file_of(credentials, "LARDER_CREDENTIALS"));
+    if (secret_setup(path_option(secret, "LARDER_SECRET_FILE"), why))
+        return access_key_setup(path_option(credentials, "LARDER_CREDENTIALS"));
     output_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);
     return false;
 }
@@ -229,17 +229,17 @@ enum options_result arguments_parse(const struct option_program *program, int ar
          "HTTP or SOCKS proxy; not for bench (default: LARDER_PROXY, otherwise none)"},
     };
     size_t shared_count = sizeof shared / sizeof *shared;
-    struct option_program whole = *program;
-    whole.count += shared_count;
-    struct option_spec *options = calloc(whole.count, sizeof *options);
+    struct option_program combined = *program;
+    combined.count += shared_count;
+    struct option_spec *options = calloc(combined.count, sizeof *options);
     if (!options) {
         output_error("out of memory");
         return OPTIONS_BAD;
     }
     memcpy(options, program->options, program->count * sizeof *options);
     memcpy(options + program->count, shared, sizeof shared);
-    whole.options = options;
-    enum options_result parsed = options_parse(&whole, argc, argv, rest);
+    combined.options = options;
+    enum options_result parsed = options_parse(&combined, argc, argv, rest);
     if (parsed == OPTIONS_OK &&
         !(set_up_tls(program, ca) && set_up_signing(credentials, secret) && proxy_setup(proxy)))
         parsed = OPTIONS_BAD;

@@ -28,7 +28,7 @@ void arguments_scheme(const char *servers);
 bool arguments_fit(const char *command, int count, int min, int max) MUST_CHECK;
 
 /* What a command does with its arguments, which are not read yet; returns the exit status. */
-typedef int arguments_work(void *arg, char *const *texts, int count);
+typedef int arguments_work(void *arg, char *const *args, int count);
 
 /* Parses the command line, runs it with `min` to `max` arguments where the usage is right, and
  * returns the exit status. */
@@ -55,7 +55,7 @@ const char *arguments_join(const struct buf *prefix, const char *rest, struct ke
 
 /* Of keys, or paths (`raw`), that go into one folder. False (said) where two have the same last
  * part. */
-bool arguments_names_differ(char *const *texts, size_t count, bool raw) MUST_CHECK;
+bool arguments_names_differ(char *const *args, size_t count, bool raw) MUST_CHECK;
 
 /* Makes a volume's name of a VOLUME; false (said) where it is none. */
 bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;

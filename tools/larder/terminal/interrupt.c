@@ -15,14 +15,14 @@
 /* Lock-free, so a signal handler may store it. */
 static atomic_bool seen;
 
-static void signal_came(int number UNUSED)
+static void on_signal(int number UNUSED)
 {
     atomic_store(&seen, true);
 }
 
 void interrupt_watch(void)
 {
-    struct sigaction action = {.sa_handler = signal_came, .sa_flags = (int)SA_RESETHAND};
+    struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
     (void)sigemptyset(&action.sa_mask);
     http_fetch_until(interrupt_seen); /* no server that is silent keeps the process */
     (void)sigaction(SIGINT, &action, NULL);

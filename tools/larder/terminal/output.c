@@ -19,7 +19,7 @@
 #include "tools/larder/terminal/control_filter.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static bool line_stands; /* a transient line is on the terminal; under `lock` */
+static bool transient_shown; /* a transient line is on the terminal; under `lock` */
 
 bool output_is_terminal(void)
 {
@@ -27,21 +27,21 @@ bool output_is_terminal(void)
 }
 
 /* Back to the beginning of the line, and clear up to its end (ECMA-48). */
-static void wipe_locked(void)
+static void erase_locked(void)
 {
-    if (line_stands)
+    if (transient_shown)
         (void)fputs("\r\033[K", stderr);
-    line_stands = false;
+    transient_shown = false;
 }
 
 /* The answer is cached, because `larder ls` writes millions of lines. */
 static bool is_terminal_locked(const FILE *stream)
 {
     static int known[] = {-1, -1};
-    int *answer = &known[stream == stdout];
-    if (*answer < 0)
-        *answer = isatty(stream == stdout ? STDOUT_FILENO : STDERR_FILENO);
-    return *answer;
+    int *cached = &known[stream == stdout];
+    if (*cached < 0)
+        *cached = isatty(stream == stdout ? STDOUT_FILENO : STDERR_FILENO);
+    return *cached;
 }
 
 /* Keys, metadata and the messages of servers may contain control characters. They are left as they
@@ -82,7 +82,7 @@ void output_error(const char *format, ...)
     va_list args;
     va_start(args, format);
     (void)pthread_mutex_lock(&lock);
-    wipe_locked();
+    erase_locked();
     (void)fputs("larder: ", stderr);
     print_locked(stderr, format, args);
     (void)fputc('\n', stderr);
@@ -105,7 +105,7 @@ void say(const char *format, ...)
     va_list args;
     va_start(args, format);
     (void)pthread_mutex_lock(&lock);
-    wipe_locked();
+    erase_locked();
     print_locked(stdout, format, args);
     (void)pthread_mutex_unlock(&lock);
     va_end(args);
@@ -114,7 +114,7 @@ void say(const char *format, ...)
 void output_bytes(const void *bytes, size_t len)
 {
     (void)pthread_mutex_lock(&lock);
-    wipe_locked();
+    erase_locked();
     write_locked(stdout, bytes, len);
     (void)pthread_mutex_unlock(&lock);
 }
@@ -124,10 +124,10 @@ void output_transient(const char *line)
     if (!output_is_terminal())
         return;
     (void)pthread_mutex_lock(&lock);
-    wipe_locked();
+    erase_locked();
     write_locked(stderr, line, strlen(line));
     (void)fflush(stderr);
-    line_stands = *line != 0;
+    transient_shown = *line != 0;
     (void)pthread_mutex_unlock(&lock);
 }
 
@@ -135,7 +135,7 @@ void output_transient(const char *line)
 void output_note(const char *line)
 {
     (void)pthread_mutex_lock(&lock);
-    wipe_locked();
+    erase_locked();
     write_locked(stderr, line, strlen(line));
     (void)fputc('\n', stderr);
     (void)pthread_mutex_unlock(&lock);
@@ -144,10 +144,10 @@ void output_note(const char *line)
 /* ferror() too: an earlier write may have failed where nobody asked. */
 bool output_flush(void)
 {
-    bool good = fflush(stdout) == 0 && !ferror(stdout);
-    if (!good)
+    bool ok = fflush(stdout) == 0 && !ferror(stdout);
+    if (!ok)
         output_error("could not write the result to standard output: %s", strerror(errno));
-    return good;
+    return ok;
 }
 
 /* --- progress --- */
@@ -160,7 +160,7 @@ struct progress {
     pthread_mutex_t lock; /* over all below */
     struct progress_figures figures;
     uint64_t started_ms; /* of loop_now_ms(), as said_ms */
-    uint64_t said_ms;    /* when the last line was written */
+    uint64_t printed_ms; /* when the last line was written */
     unsigned every_ms;   /* says, too, which kind of output it is */
 };
 
@@ -172,7 +172,7 @@ struct progress *progress_new(const char *label, const char *unit, uint64_t tota
     (void)pthread_mutex_init(&progress->lock, NULL);
     progress->figures =
         (struct progress_figures){.label = label, .unit = unit, .total = total, .part = -1};
-    progress->started_ms = progress->said_ms = loop_now_ms();
+    progress->started_ms = progress->printed_ms = loop_now_ms();
     progress->every_ms = output_is_terminal() ? TERMINAL_EVERY_MS : PLAIN_EVERY_MS;
     return progress;
 }
@@ -193,12 +193,12 @@ void progress_free(struct progress *progress)
 }
 
 /* Callers come often, on many threads; most leave at the first comparison. */
-static void tell_locked(struct progress *progress)
+static void show_if_due_locked(struct progress *progress)
 {
     uint64_t now = loop_now_ms();
-    if (now - progress->said_ms < progress->every_ms)
+    if (now - progress->printed_ms < progress->every_ms)
         return;
-    progress->said_ms = now;
+    progress->printed_ms = now;
     progress->figures.elapsed_ms = now - progress->started_ms;
     struct buf line = BUF_INIT;
     progress_text(&line, &progress->figures);
@@ -213,7 +213,7 @@ void progress_add(struct progress *progress, uint64_t count)
 {
     (void)pthread_mutex_lock(&progress->lock);
     progress->figures.done += count;
-    tell_locked(progress);
+    show_if_due_locked(progress);
     (void)pthread_mutex_unlock(&progress->lock);
 }
 
@@ -232,7 +232,7 @@ void progress_set(struct progress *progress, uint64_t done, uint64_t total)
     (void)pthread_mutex_lock(&progress->lock);
     progress->figures.done = done;
     progress->figures.total = total;
-    tell_locked(progress);
+    show_if_due_locked(progress);
     (void)pthread_mutex_unlock(&progress->lock);
 }
 

@@ -16,9 +16,9 @@
 #include "common/base/loop.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum { QUEUE = 64 }; /* items; enough that no thread waits for the giver's next page */
+enum { QUEUE_SIZE = 64 }; /* items; enough that no thread waits for the giver's next page */
 
-struct member {
+struct worker {
     struct workers *workers;
     pthread_t thread;
     void *state; /* what begin() made */
@@ -26,14 +26,14 @@ struct member {
 
 struct workers {
     struct workers_work work;
-    unsigned begun;       /* members that have a state */
+    unsigned prepared;    /* members that have a state */
     unsigned started;     /* and a thread */
     pthread_mutex_t lock; /* over all below */
     pthread_cond_t changed;
-    void *queue[QUEUE];
+    void *queue[QUEUE_SIZE];
     size_t first, count;
     bool closed; /* there will be no more items */
-    struct member members[];
+    struct worker list[];
 };
 
 /* Waits for an item. NULL at the end: closed, and nothing left; items that were given are always
@@ -46,7 +46,7 @@ static void *next_item(struct workers *workers)
         (void)pthread_cond_wait(&workers->changed, &workers->lock);
     if (workers->count) {
         item = workers->queue[workers->first];
-        workers->first = (workers->first + 1) % QUEUE;
+        workers->first = (workers->first + 1) % QUEUE_SIZE;
         workers->count--;
         (void)pthread_cond_broadcast(&workers->changed);
     }
@@ -54,12 +54,12 @@ static void *next_item(struct workers *workers)
     return item;
 }
 
-static void *member_run(void *arg)
+static void *worker_run(void *arg)
 {
-    struct member *member = arg;
+    struct worker *worker = arg;
     void *item;
-    while ((item = next_item(member->workers)))
-        member->workers->work.work(member->state, item);
+    while ((item = next_item(worker->workers)))
+        worker->workers->work.work(worker->state, item);
     return NULL;
 }
 
@@ -67,23 +67,23 @@ static void *member_run(void *arg)
  * what one cannot get (memory, a connection) is the operator's business. */
 struct workers *workers_new(unsigned threads, const struct workers_work *work)
 {
-    struct workers *workers = calloc(1, sizeof *workers + threads * sizeof(struct member));
+    struct workers *workers = calloc(1, sizeof *workers + threads * sizeof(struct worker));
     if (!workers)
         return NULL;
     workers->work = *work;
     (void)pthread_mutex_init(&workers->lock, NULL);
     (void)pthread_cond_init(&workers->changed, NULL);
-    while (workers->begun < threads) {
-        struct member *member = &workers->members[workers->begun];
-        member->workers = workers;
-        member->state = work->begin(work->arg);
-        if (!member->state)
+    while (workers->prepared < threads) {
+        struct worker *worker = &workers->list[workers->prepared];
+        worker->workers = workers;
+        worker->state = work->begin(work->arg);
+        if (!worker->state)
             break;
-        workers->begun++;
+        workers->prepared++;
     }
-    while (workers->begun == threads && workers->started < threads) {
-        struct member *member = &workers->members[workers->started];
-        if (pthread_create(&member->thread, NULL, member_run, member))
+    while (workers->prepared == threads && workers->started < threads) {
+        struct worker *worker = &workers->list[workers->started];
+        if (pthread_create(&worker->thread, NULL, worker_run, worker))
             break;
         workers->started++;
     }
@@ -96,9 +96,9 @@ struct workers *workers_new(unsigned threads, const struct workers_work *work)
 void workers_give(struct workers *workers, void *item)
 {
     (void)pthread_mutex_lock(&workers->lock);
-    while (workers->count == QUEUE)
+    while (workers->count == QUEUE_SIZE)
         (void)pthread_cond_wait(&workers->changed, &workers->lock);
-    workers->queue[(workers->first + workers->count++) % QUEUE] = item;
+    workers->queue[(workers->first + workers->count++) % QUEUE_SIZE] = item;
     (void)pthread_cond_broadcast(&workers->changed);
     (void)pthread_mutex_unlock(&workers->lock);
 }
@@ -124,9 +124,9 @@ void workers_finish(struct workers *workers)
     (void)pthread_cond_broadcast(&workers->changed);
     (void)pthread_mutex_unlock(&workers->lock);
     for (unsigned i = 0; i < workers->started; i++)
-        (void)pthread_join(workers->members[i].thread, NULL);
-    for (unsigned i = 0; i < workers->begun; i++)
-        workers->work.end(workers->members[i].state);
+        (void)pthread_join(workers->list[i].thread, NULL);
+    for (unsigned i = 0; i < workers->prepared; i++)
+        workers->work.end(workers->list[i].state);
     (void)pthread_cond_destroy(&workers->changed);
     (void)pthread_mutex_destroy(&workers->lock);
     free(workers);
