@@ -19,32 +19,32 @@ struct command {
 };
 
 static const struct command commands[] = {
-    {"put", "stores a value, files, or a directory", put_run},
-    {"get", "reads a value, or a folder of them", get_run},
-    {"sync", "stores what is new or changed in a directory", sync_run},
-    {"cp", "copies values within the store", cp_run},
-    {"mv", "gives values other keys", mv_run},
-    {"rm", "deletes keys", rm_run},
-    {"unlink", "hides keys, and keeps their values", unlink_run},
-    {"ls", "lists keys", ls_run},
-    {"du", "adds up sizes, by folder", du_run},
-    {"stat", "shows where a key's copies are, and whether they are there", stat_run},
-    {"status", "shows the state of the master and its volumes", status_run},
-    {"console", "shows the store in a browser", console_run},
-    {"add-volume", "gives the master another volume", addvolume_run},
-    {"drain", "moves everything off a volume", drain_run},
-    {"remove-volume", "takes a volume out of the store", removevolume_run},
-    {"remove-shard", "hands a shard's keys to the others, and takes it out", removeshard_run},
-    {"repair", "makes the copies that keys lack", repair_run},
-    {"scrub", "has all values read and compared, and repaired", scrub_run},
-    {"watch", "prints what happens to keys", watch_run},
-    {"backup", "writes the index of a running master to a file", backup_run},
-    {"restore", "makes an index of a backup", restore_run},
-    {"rebuild", "makes a new index from the volumes", rebuild_run},
-    {"rebalance", "moves values to where placement wants them", rebalance_run},
-    {"verify", "compares the index with the volumes", verify_run},
-    {"reload", "reloads the credentials and certificates of a local server", reload_run},
-    {"bench", "loads a store with requests, and measures", bench_run},
+    {"put", "store a file, a directory or standard input", put_run},
+    {"get", "download an object or a folder", get_run},
+    {"sync", "store the new and changed files of a directory", sync_run},
+    {"cp", "copy objects within the store", cp_run},
+    {"mv", "rename objects", mv_run},
+    {"rm", "delete objects", rm_run},
+    {"unlink", "hide objects, but keep their data (soft delete)", unlink_run},
+    {"ls", "list keys", ls_run},
+    {"du", "show the size of each folder", du_run},
+    {"stat", "show the location and state of an object's replicas", stat_run},
+    {"status", "show the health of the store and its volumes", status_run},
+    {"console", "show the store in a web browser", console_run},
+    {"add-volume", "add a volume server to the store", addvolume_run},
+    {"drain", "move all replicas off a volume", drain_run},
+    {"remove-volume", "remove an empty or lost volume from the store", removevolume_run},
+    {"remove-shard", "remove a shard, after moving its keys", removeshard_run},
+    {"repair", "add replicas to under-replicated objects", repair_run},
+    {"scrub", "read every replica, and replace missing and corrupt ones", scrub_run},
+    {"watch", "print changes to keys as they happen", watch_run},
+    {"backup", "save the index of a running master to a file", backup_run},
+    {"restore", "restore the index from a backup", restore_run},
+    {"rebuild", "create a new index from the files on the volumes", rebuild_run},
+    {"rebalance", "move objects to the volumes they belong on", rebalance_run},
+    {"verify", "compare the index with the volumes", verify_run},
+    {"reload", "make a local server reload its credentials and certificates", reload_run},
+    {"bench", "measure the performance of a store", bench_run},
 };
 enum { COMMANDS = sizeof commands / sizeof commands[0] };
 
@@ -61,19 +61,23 @@ static const struct command *find_command(const char *name)
 static int help(void)
 {
     say("Usage: larder [-m URL] COMMAND [ARGUMENT]...\n"
-        "The command-line tool of a larder blob store.\n\nCommands:\n");
+        "Stores and fetches objects, and administers a larder store.\n\n"
+        "Commands:\n");
     for (size_t i = 0; i < COMMANDS; i++)
         say("  %-13s %s\n", commands[i].name, commands[i].summary);
-    say("  %-13s %s\n", "help", "this text; 'larder help COMMAND' tells more");
-    say("\nThe master is given by -m URL, or in the environment as LARDER_MASTER, else it is\n"
-        "http://127.0.0.1:3000; several, with commas between, are tried one after the other.\n"
-        "For https:// the system's authorities are trusted, or --tls-ca FILE (LARDER_TLS_CA).\n"
-        "Requests are signed with LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or --credentials FILE;\n"
-        "volumes that have a secret need --secret FILE (LARDER_SECRET_FILE).\n"
-        "To connect through a proxy, use --proxy URL (LARDER_PROXY); http_proxy is ignored.\n"
-        "KEY is written as in a URL: %%XX is the byte XX, every other byte stands for itself; its\n"
-        "leading '/' may be left off.\n"
-        "Exit status: 0 all went well, 1 it failed, 2 wrong usage.\n");
+    say("  %-13s %s\n", "help", "print this list, or the details with 'larder help COMMAND'");
+    say("\n"
+        "Options for connecting, and the environment variables that set their defaults:\n"
+        "  -m, --master URL        LARDER_MASTER       default: http://127.0.0.1:3000\n"
+        "      --tls-ca FILE       LARDER_TLS_CA       CA certificates to trust\n"
+        "      --credentials FILE  LARDER_CREDENTIALS  access key for signing requests\n"
+        "      --secret FILE       LARDER_SECRET_FILE  cluster secret, for volume servers\n"
+        "      --proxy URL         LARDER_PROXY        proxy (http_proxy is ignored)\n"
+        "You can list several masters, separated by commas; the first that responds is used.\n"
+        "Instead of --credentials, you can set LARDER_ACCESS_KEY and LARDER_SECRET_KEY.\n\n"
+        "Write a KEY as in a URL: %%XX is the hexadecimal byte XX. The leading '/' is "
+        "optional.\n"
+        "Exit status: 0 success, 1 failure, 2 usage error.\n");
     return output_flush() ? EXIT_OK : EXIT_FAILED;
 }
 

@@ -19,8 +19,9 @@ enum { TIMEOUT_MS = 300 * 1000, BYTES_PER_MS = 1000, CONDITION_SIZE = 128 };
 
 static const struct http_call_spec head_spec = {.method = "HEAD", .timeout_ms = TIMEOUT_MS};
 
-static const char no_key[] = "there is no such key; a folder needs -r, a local file 'larder put'";
-static const char replaced[] = "it was replaced while it was copied; both keys stay";
+static const char no_key[] =
+    "there is no such key; use -r for a folder, or 'larder put' for a local file";
+static const char replaced[] = "the source was replaced during the copy, so both keys were kept";
 static const char other_headers[] =
     "the destination exists with the same content but different headers, and this master runs "
     "without --overwrite. Delete the destination with 'larder rm', and run the command again";
@@ -57,9 +58,9 @@ static const char *new_key(const struct copy *copy, const struct key *from, stru
                                          : "";
     const char *why = arguments_join(&copy->to, rest, to);
     if (!why && strcmp(from->bytes, to->bytes) == 0)
-        return "it would go onto itself";
+        return "the source and the destination are the same key";
     if (!why && copy->recursive && is_below(to->bytes, &copy->from))
-        return "its new key would be among the originals; go by way of another prefix";
+        return "the new key would be inside the source folder; use a temporary prefix first";
     return why;
 }
 
@@ -184,7 +185,7 @@ static enum batch_result delete_source(struct batch_job *job, const char *condit
         return batch_fail(job, "move", replaced);
     if (http == 204 || http == 404 || http == 412)
         return BATCH_DONE;
-    return batch_explain(job, st, "delete, after it was copied,", key);
+    return batch_explain(job, st, "delete the already copied source", key);
 }
 
 static enum batch_result copy_item(void *arg, struct batch_job *job)
@@ -220,7 +221,7 @@ static bool read_arguments(struct copy *copy, const char *last)
     if (copy->count > 1 && (copy->recursive || !copy->to_folder)) {
         output_error("there are too many arguments; %s",
                      copy->recursive ? "-r takes two prefixes"
-                                     : "behind several keys stands a PREFIX/, with its '/'");
+                                     : "with several keys, the destination must end in '/'");
         return false;
     }
     if (copy->recursive) {
@@ -229,7 +230,8 @@ static bool read_arguments(struct copy *copy, const char *last)
             return false;
         if (!is_below(buf_text(&copy->to), &copy->from))
             return true;
-        output_error("'%s' cannot go into itself, '%s'", copy->keys[0], last);
+        output_error("the folder '%s' cannot be copied or moved into itself ('%s')", copy->keys[0],
+                     last);
         return false;
     }
     for (size_t i = 0; i < copy->count + !copy->to_folder; i++)
@@ -265,7 +267,7 @@ static int run(bool moves, const char *synopsis, const char *summary, int argc, 
     const struct option_spec options[] = {
         BATCH_OPTIONS(copy.options),
         {"recursive", 'r', OPTION_FLAG, &copy.recursive, 0, 0, NULL, NULL,
-         "all keys below PREFIX/"},
+         "work on all keys under PREFIX/"},
     };
     const struct option_program program = {moves ? "larder mv" : "larder cp", synopsis, summary,
                                            options, sizeof options / sizeof options[0]};
@@ -274,16 +276,19 @@ static int run(bool moves, const char *synopsis, const char *summary, int argc, 
 
 int cp_run(int argc, char **argv)
 {
-    return run(false, "KEY NEW\n   or: larder cp KEY... NEW/\n   or: larder cp -r PREFIX/ NEW/",
-               "Copies values within the store, with their fields.\n"
-               "Exit status: 0 copied, 1 not (all) copied, 2 wrong usage.",
-               argc, argv);
+    return run(
+        false, "KEY NEW\n   or: larder cp KEY... NEW/\n   or: larder cp -r PREFIX/ NEW/",
+        "Copies objects, with their stored headers, within the store. An existing object is\n"
+        "replaced only if the master runs with --overwrite.\n"
+        "Exit status: 0 everything was copied, 1 something failed, 2 usage error.",
+        argc, argv);
 }
 
 int mv_run(int argc, char **argv)
 {
     return run(true, "KEY NEW\n   or: larder mv KEY... NEW/\n   or: larder mv -r PREFIX/ NEW/",
-               "Copies values within the store, and deletes each original that has not changed.\n"
-               "Exit status: 0 moved, 1 not (all) moved, 2 wrong usage.",
+               "Renames objects by copying them and then deleting the sources. A source that is\n"
+               "replaced during the copy is not deleted.\n"
+               "Exit status: 0 everything was moved, 1 something failed, 2 usage error.",
                argc, argv);
 }

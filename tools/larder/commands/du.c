@@ -85,15 +85,15 @@ int du_run(int argc, char **argv)
 {
     struct du du = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &du.master, 0, 0, NULL, "URL", "the master"},
-        {"bytes", 'b', OPTION_FLAG, &du.in_bytes, 0, 0, NULL, NULL, "sizes in bytes"},
-        {"raw", 0, OPTION_FLAG, &du.raw, 0, 0, NULL, NULL, "keys are not percent-encoded"},
+        {"master", 'm', OPTION_TEXT, &du.master, 0, 0, NULL, "URL", "address of the master"},
+        {"bytes", 'b', OPTION_FLAG, &du.in_bytes, 0, 0, NULL, NULL, "print sizes in bytes"},
+        {"raw", 0, OPTION_FLAG, &du.raw, 0, 0, NULL, NULL, "do not percent-encode keys"},
     };
     const struct option_program program = {
         "larder du", "[PREFIX/]",
-        "Prints size and number of the values in each folder of PREFIX/, and last of all of it.\n"
-        "A value counts once, however many copies it has.\n"
-        "Exit status: 0 counted, 1 not, 2 wrong usage.",
+        "Prints the size and number of objects in each folder under PREFIX/, and then the\n"
+        "total. Each object is counted once, however many replicas it has.\n"
+        "Exit status: 0 success, 1 the listing is incomplete, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 1, du_prefix, &du);
 }

@@ -83,9 +83,10 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
     struct stat file;
     if (fstatat(dir, name, &file, AT_SYMLINK_NOFOLLOW) != 0) {
         if (errno != ENOENT)
-            return batch_fail(job, "make a file of", strerror(errno));
+            return batch_fail(job, "create a file for", strerror(errno));
     } else if (!S_ISREG(file.st_mode)) {
-        return batch_fail(job, "make a file of", "a directory, link or device has its name");
+        return batch_fail(job, "create a file for",
+                          "a directory, link or device with that name already exists");
     } else if ((uint64_t)file.st_size == object->size && *object->md5 &&
                has_md5(dir, name, object->md5)) {
         return BATCH_SAME;
@@ -114,18 +115,18 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
 /* An empty value whose key ends in '/' is how S3's clients keep a folder. */
 static enum batch_result get_item(void *arg, struct batch_job *job)
 {
-    static const char no_path[] = "with '.', '..', '//' or a '/' at its end it is no path; read it "
-                                  "with 'larder get KEY FILE'";
+    static const char no_path[] = "the key is not a valid path, because it contains '.', '..' or "
+                                  "'//' or ends in '/'; download it with 'larder get KEY FILE'";
     struct get *get = arg;
     const struct key *key = &job->value->key;
     const char *name;
     if (key->bytes[key->len - 1] == '/' && job->value->size)
-        return batch_fail(job, "make a file of", no_path);
+        return batch_fail(job, "create a file for", no_path);
     int dir = tree_enter(get->dir_fd, key->bytes + get->prefix.len, &name);
     if (dir < 0)
-        return batch_fail(job, "make a file of",
+        return batch_fail(job, "create a file for",
                           errno == EINVAL    ? no_path
-                          : errno == ENOTDIR ? "a file or a link has the name of its directory"
+                          : errno == ENOTDIR ? "one of its parent directories is a file or a link"
                                              : strerror(errno));
     enum batch_result result = *name ? get_file(get, job, dir, name) : BATCH_DONE;
     (void)close(dir);
@@ -141,13 +142,13 @@ static int get_objects(void *arg, char *const *args, int count)
         !arguments_folder(args[0], get->options.raw, &get->prefix))
         return EXIT_TROUBLE;
     if (strcmp(args[1], "-") == 0) {
-        output_error("get: a folder cannot go to standard output; give a directory");
+        output_error("get: a folder cannot be written to standard output; specify a directory");
         return EXIT_TROUBLE;
     }
     get->directory = args[1];
     get->dir_fd = tree_make(get->directory);
     if (get->dir_fd < 0) {
-        output_file_error("could not make the directory", get->directory, strerror(errno));
+        output_file_error("could not create the directory", get->directory, strerror(errno));
         return EXIT_FAILED;
     }
     const struct batch_plan plan = {.options = &get->options,
@@ -169,13 +170,13 @@ int get_run(int argc, char **argv)
     const struct option_spec options[] = {
         BATCH_OPTIONS(get.options),
         {"recursive", 'r', OPTION_FLAG, &get.recursive, 0, 0, NULL, NULL,
-         "all values below PREFIX/ become files below DIR"},
+         "download all objects under PREFIX/ into DIR"},
     };
     const struct option_program program = {
         "larder get", "KEY [FILE|-]\n   or: larder get -r PREFIX/ DIR",
-        "Reads the value of KEY into FILE, or to standard output, and checks its MD5. FILE is\n"
-        "there whole afterwards, or as it was. Copies that fail or are damaged are passed over.\n"
-        "Exit status: 0 read, 1 not (all) read, 2 wrong usage.",
+        "Downloads the object KEY to FILE, or to standard output, and verifies its MD5. FILE\n"
+        "is replaced only by a complete download. Unreadable and corrupt replicas are skipped.\n"
+        "Exit status: 0 everything was downloaded, 1 something failed, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 1, 2, get_objects, &get);
     buf_free(&get.prefix);

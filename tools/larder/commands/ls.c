@@ -197,30 +197,29 @@ static int list_keys(void *arg, char *const *args, int count)
 }
 
 static const char summary[] =
-    "Lists the keys that begin with PREFIX (without one: all), in bytewise order, a line each.\n"
-    "Keys are printed percent-encoded, just as the other commands and URLs take them, so they\n"
-    "have no spaces, quotes or line ends. --raw prints their bytes; give them back with --raw.\n"
-    "With --long a line is: STATE GENERATION MD5 COPIES KEY; MD5 is '-' where it is not known,\n"
-    "and if too few replicas can be read, COPIES is their number followed by '!'.\n"
-    "With --sizes: BYTES DATE TIME KEY.\n"
-    "With --json: {\"keys\": [{\"key\":encoded, \"state\":\"live\"|\"unlinked\", "
+    "Lists the keys that start with PREFIX (default: all keys), one per line, in byte order.\n"
+    "Keys are percent-encoded as in a URL, so you can pass them to other commands as they are.\n\n"
+    "--long prints STATE GENERATION MD5 COPIES KEY. MD5 is '-' if it is not known. If too\n"
+    "few replicas can be read, COPIES is their number followed by '!'.\n"
+    "--sizes prints BYTES DATE TIME KEY.\n"
+    "--json prints {\"keys\": [{\"key\":encoded, \"state\":\"live\"|\"unlinked\", "
     "\"generation\":N,\n"
-    "\"md5\":hex or \"\", \"volumes\":[...], \"few\":true|false, \"size\":N, \"time\":ms}, ...]}\n"
-    "Exit status: 0, also where there is no such key; 1 the list is not complete; 2 wrong usage.";
+    "\"md5\":hex or \"\", \"volumes\":[...], \"few\":true|false, \"size\":N, \"time\":ms}, "
+    "...]}\n\n"
+    "Exit status: 0 success (even with no keys), 1 the listing is incomplete, 2 usage error.";
 
 int ls_run(int argc, char **argv)
 {
     struct ls ls = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &ls.master, 0, 0, NULL, "URL", "the master"},
-        {"unlinked", 'u', OPTION_FLAG, &ls.unlinked, 0, 0, NULL, NULL, "unlinked keys instead"},
-        {"long", 'l', OPTION_FLAG, &ls.long_format, 0, 0, NULL, NULL, "more about each key"},
-        {"sizes", 's', OPTION_FLAG, &ls.sizes, 0, 0, NULL, NULL,
-         "sizes, and when they were stored"},
-        {"json", 'j', OPTION_FLAG, &ls.json, 0, 0, NULL, NULL, "one JSON document"},
-        {"raw", 0, OPTION_FLAG, &ls.raw, 0, 0, NULL, NULL, "keys as they are, also PREFIX"},
+        {"master", 'm', OPTION_TEXT, &ls.master, 0, 0, NULL, "URL", "address of the master"},
+        {"unlinked", 'u', OPTION_FLAG, &ls.unlinked, 0, 0, NULL, NULL, "list only unlinked keys"},
+        {"long", 'l', OPTION_FLAG, &ls.long_format, 0, 0, NULL, NULL, "print details of each key"},
+        {"sizes", 's', OPTION_FLAG, &ls.sizes, 0, 0, NULL, NULL, "print sizes, dates and times"},
+        {"json", 'j', OPTION_FLAG, &ls.json, 0, 0, NULL, NULL, "print one JSON document"},
+        {"raw", 0, OPTION_FLAG, &ls.raw, 0, 0, NULL, NULL, "do not percent-encode keys"},
         {"null", '0', OPTION_FLAG, &ls.null, 0, 0, NULL, NULL,
-         "as --raw, with a NUL at the end of a key (for xargs -0)"},
+         "like --raw, with a NUL after each key (for xargs -0)"},
     };
     const struct option_program program = {"larder ls", "[PREFIX] [OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};

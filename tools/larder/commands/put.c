@@ -36,7 +36,7 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
 {
     if (upload->length == 0) { /* mostly what a failed program has left */
         output_file_error("could not store", upload->file,
-                          "it is empty; 'larder put FILE PREFIX/' takes empty files, too");
+                          "it is empty; to store an empty file, use 'larder put FILE PREFIX/'");
         return false;
     }
     uint64_t total = upload->length > 0 ? (uint64_t)upload->length : 0;
@@ -48,8 +48,9 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     client_find_leader(client); /* standard input cannot be sent twice */
     bool interactive = isatty(upload->fd);
     if (interactive)
-        output_error("reading the value from the keyboard; Ctrl-D ends it, Ctrl-C stores nothing.\n"
-                     "A file is stored by 'larder put KEY FILE' or 'larder put FILE PREFIX/'.");
+        output_error(
+            "reading the object from the keyboard; press Ctrl-D to finish or Ctrl-C to cancel.\n"
+            "To store a file, use 'larder put KEY FILE' or 'larder put FILE PREFIX/'.");
     share = (struct progress_share){.progress =
                                         interactive ? NULL : progress_of_bytes("storing", total)};
     enum status st;
@@ -91,11 +92,11 @@ static bool add_file(void *arg, const struct tree_entry *entry)
     if (entry->error)
         return batch_leave_out(put->batch, BATCH_FAILED, entry->path, strerror(entry->error));
     if (!S_ISREG(mode))
-        return batch_leave_out(
-            put->batch, put->recursive ? BATCH_SKIPPED : BATCH_FAILED, entry->path,
-            S_ISDIR(mode)   ? "it is a directory; 'larder put -r DIR PREFIX/' stores one"
-            : S_ISLNK(mode) ? "it is a symbolic link"
-                            : "it is a socket, a pipe or a device");
+        return batch_leave_out(put->batch, put->recursive ? BATCH_SKIPPED : BATCH_FAILED,
+                               entry->path,
+                               S_ISDIR(mode) ? "it is a directory; use 'larder put -r DIR PREFIX/'"
+                               : S_ISLNK(mode) ? "it is a symbolic link"
+                                               : "it is a socket, a pipe or a device");
     struct listed object = {.size = (uint64_t)entry->is.st_size};
     const char *why = arguments_join(&put->prefix, entry->below, &object.key);
     return why ? batch_leave_out(put->batch, BATCH_FAILED, entry->path, why)
@@ -182,7 +183,7 @@ static enum batch_result put_item(void *arg, struct batch_job *job)
     if (!upload_open(&upload, AT_FDCWD, job->path, O_NONBLOCK | (put->recursive ? O_NOFOLLOW : 0)))
         result = BATCH_FAILED;
     else if (upload.length < 0)
-        result = batch_fail(job, "store", "it is no file any more");
+        result = batch_fail(job, "store", "it is no longer a regular file");
     else if (put->syncs)
         result = compare(job, &upload);
     if (result == BATCH_SAME)
@@ -223,7 +224,7 @@ static bool check_type(const char *type)
 {
     for (; type && *type; type++)
         if ((unsigned char)*type < ' ' || *type == 0x7f) {
-            output_error("put: --type has a control character in it");
+            output_error("put: --type must not contain control characters");
             return false;
         }
     return true;
@@ -239,8 +240,7 @@ static int put_objects(void *arg, char *const *args, int count)
         return put_many(put, args, count);
     if (count <= 2)
         return put_one(put, args[0], count == 2 ? args[1] : "-");
-    output_error(
-        "put: there are too many arguments; behind several files stands a PREFIX/, with its '/'");
+    output_error("put: there are too many arguments; with several files, PREFIX/ must end in '/'");
     return EXIT_TROUBLE;
 }
 
@@ -250,17 +250,18 @@ int put_run(int argc, char **argv)
     const struct option_spec options[] = {
         BATCH_OPTIONS(put.options),
         {"recursive", 'r', OPTION_FLAG, &put.recursive, 0, 0, NULL, NULL,
-         "all files below DIR become values below PREFIX/"},
+         "store all files under DIR, including subdirectories"},
         {"type", 't', OPTION_TEXT, &put.type, 0, 0, NULL, "TYPE",
-         "the Content-Type (default: by the name)"},
+         "Content-Type to store (default: from the extension)"},
         {"md5", 0, OPTION_FLAG, &put.with_md5, 0, 0, NULL, NULL,
-         "send the MD5 of a file along (default; --no-md5: read it only once)"},
+         "send each file's MD5 (default); --no-md5 reads the file only once"},
     };
     const struct option_program program = {
         "larder put",
         "KEY [FILE|-]\n   or: larder put FILE... PREFIX/\n   or: larder put -r DIR PREFIX/",
-        "Stores FILE, or standard input, as the value of KEY; or files by their names below\n"
-        "PREFIX/. Exit status: 0 stored, 1 not (all) stored, 2 wrong usage.",
+        "Stores FILE, or standard input, as the object KEY. If the last argument ends in '/',\n"
+        "stores each FILE under its own name in that folder.\n"
+        "Exit status: 0 everything was stored, 1 something failed, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, argc, put_objects, &put);
 }
@@ -274,9 +275,9 @@ int sync_run(int argc, char **argv)
     };
     const struct option_program program = {
         "larder sync", "DIR PREFIX/",
-        "Stores the files below DIR that PREFIX/ lacks, or has with another size or MD5, and\n"
-        "prints their keys. It deletes nothing; changed files need a master with --overwrite.\n"
-        "Exit status: 0 all files are there, 1 not all, 2 wrong usage.",
+        "Stores the files under DIR that are missing from PREFIX/ or differ in size or MD5, and\n"
+        "prints their keys. Nothing is deleted. Changed files require a master with --overwrite.\n"
+        "Exit status: 0 all files are in the store, 1 something failed, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 2, 2, put_many, &put);
 }

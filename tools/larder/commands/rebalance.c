@@ -225,7 +225,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
 
 static enum status count_keys(struct rebalance *rebalance, struct client *client)
 {
-    rebalance->progress = progress_new("looking", "keys", 0);
+    rebalance->progress = progress_new("checking", "keys", 0);
     enum status st = rebalance->progress ? scan_keys(rebalance, client, NULL) : ST_NO_MEMORY;
     progress_free(rebalance->progress);
     return st;
@@ -270,11 +270,10 @@ static bool volumes_agree(const struct rebalance *rebalance, struct client *clie
         const struct inventory_volume *volume = inventory_volume(volumes, i);
         if (strcmp(volume->state, "draining") == 0 || is_listed(&rebalance->volumes, volume))
             continue;
-        output_error(
-            "%s is not in --volumes, but the store uses it, so nothing was moved. To take it "
-            "away, start the master and run 'larder drain %s', which moves its values, then "
-            "'larder remove-volume %s'; to keep it, add it to --volumes",
-            volume->name, volume->name, volume->name);
+        output_error("%s is not in --volumes, but the store uses it, so nothing was moved. To "
+                     "remove it, run 'larder drain %s' and then 'larder remove-volume %s'. To keep "
+                     "it, add it to --volumes",
+                     volume->name, volume->name, volume->name);
         agree = false;
     }
     inventory_free(volumes);
@@ -287,14 +286,18 @@ static void print_summary(const struct rebalance *rebalance)
 {
     struct buf text = BUF_INIT;
     progress_counts(&text,
-                    rebalance->all ? "# keys, # of them to be looked at"
-                                   : "# keys, # of them to be moved",
+                    rebalance->all ? "Found # key~; # selected for a replica check."
+                                   : "Checked # key~; # selected for moving.",
                     (uint64_t[]){rebalance->checked, rebalance->selected});
     if (!rebalance->dry_run)
         progress_counts(
             &text,
-            ": # moved (# bytes), # in order without, # left (where they belong is down "
-            "or full), # deleted meanwhile, # failed",
+            "\n"
+            "  # moved (# bytes)\n"
+            "  # did not need moving\n"
+            "  # left misplaced or under-replicated (volumes are down, full or too few)\n"
+            "  # deleted during the rebalance\n"
+            "  # failed",
             (uint64_t[]){rebalance->counts[OUTCOME_MOVED], rebalance->bytes,
                          rebalance->counts[OUTCOME_IN_PLACE], rebalance->counts[OUTCOME_LEFT],
                          rebalance->counts[OUTCOME_DELETED], rebalance->counts[OUTCOME_FAILED]});
@@ -312,7 +315,7 @@ static int rebalance_result(const struct rebalance *rebalance, enum status st)
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
     if (interrupt_seen())
-        output_error("interrupted; what was moved stands right. Run it again to go on");
+        output_error("interrupted; run the command again to move the remaining objects");
     if (rebalance->unreachable)
         return EXIT_TROUBLE;
     bool incomplete = rebalance->counts[OUTCOME_FAILED] || rebalance->counts[OUTCOME_LEFT];
@@ -348,36 +351,31 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
 }
 
 static const char summary[] =
-    "Moves values to the volumes on which placement wants them, after volumes were added, and "
-    "makes\n"
-    "copies where there are too few. Goes through the running master while clients go on. Can be\n"
-    "interrupted, and is resumed by running it again: what stands right is passed over.\n"
-    "\n"
-    "Output: one line, how many keys there are, were moved, left, deleted meanwhile, or failed. "
-    "With\n"
-    "--dry-run a line for each key that would be moved: KEY (percent-encoded), the volumes it is\n"
-    "on, and those it should be on, both with commas between.\n"
-    "Exit status: 0 every key is in place, or --dry-run has listed the moves, 1 some keys could\n"
-    "not be moved or remain under-replicated, 2 wrong usage, or the master cannot be reached.";
+    "Moves objects to the volumes they belong on, for example after you add a volume, and\n"
+    "adds replicas to under-replicated objects. Clients can keep using the store. You can\n"
+    "interrupt a rebalance and run it again; objects that are already in place are skipped.\n\n"
+    "Prints a summary. With --dry-run, prints KEY CURRENT-VOLUMES WANTED-VOLUMES for each\n"
+    "object that would be moved.\n"
+    "Exit status: 0 every object is in place (or --dry-run has listed the moves), 1 some are\n"
+    "still misplaced or under-replicated, 2 usage error, or the master cannot be reached.";
 
 int rebalance_run(int argc, char **argv)
 {
     struct rebalance rebalance = {.jobs = 16, .waits = true};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &rebalance.master, 0, 0, NULL, "URL", "the master"},
+        {"master", 'm', OPTION_TEXT, &rebalance.master, 0, 0, NULL, "URL", "address of the master"},
         {"rate", 0, OPTION_SIZE, &rebalance.rate, 0, 0, NULL, "BYTES",
-         "move at most so many bytes a second"},
+         "maximum bytes to move per second (default: no limit)"},
         {"jobs", 0, OPTION_UNSIGNED, &rebalance.jobs, 1, 256, NULL, "N",
-         "values that are moved at the same time (default 16)"},
+         "objects to move at a time (default: 16)"},
         {"dry-run", 'n', OPTION_FLAG, &rebalance.dry_run, 0, 0, NULL, NULL,
          "only list what would be moved"},
         {"all", 'a', OPTION_FLAG, &rebalance.all, 0, 0, NULL, NULL,
-         "look at every key, also at those that stand right: copies that are not there any more, "
-         "as after a volume was replaced, are made anew"},
+         "also check correctly placed objects, and recreate missing replicas"},
         {"volumes", 'v', OPTION_LIST, &rebalance.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
-         "the volumes that are to have all values: refuses where the store uses others"},
+         "refuse to run if the store uses a volume that is not listed"},
         {"wait", 'w', OPTION_FLAG, &rebalance.waits, 0, 0, NULL, NULL,
-         "wait (30 s at most) until old copies are gone (default; --no-wait: do not)"},
+         "wait up to 30s until the old replicas are deleted (default: on)"},
     };
     const struct option_program program = {"larder rebalance", "[OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};

@@ -50,9 +50,9 @@ int reload_run(int argc, char **argv)
     static const struct option_spec none[1];
     const struct option_program program = {
         "larder reload", "PID",
-        "Tells the master or volume server with this process ID to reload its credentials and\n"
+        "Makes the master or volume server with this process ID reload its credentials and\n"
         "certificates, as SIGHUP does, and waits for the result.\n"
-        "Exit status: 0 it was reloaded, 1 the reload failed, 2 wrong usage.",
+        "Exit status: 0 the files were reloaded, 1 the reload failed, 2 usage error.",
         none, 0};
     return arguments_run(&program, argc, argv, 1, 1, run, NULL);
 }

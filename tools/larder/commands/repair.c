@@ -64,7 +64,7 @@ static enum watch_end wait_for_all_keys(struct repair_task *task, const char *pa
     while ((end = watch_wait(task->client, job, state)) == WATCH_DONE && state->disturbed) {
         task->corrupt += state->audit_suspects;
         interrupt_sleep(RESTART_PAUSE_MS);
-        if (!start_job(task, path, "begin again"))
+        if (!start_job(task, path, "restart the check"))
             return interrupt_seen() ? WATCH_INTERRUPTED : WATCH_FAILED;
     }
     return end;
@@ -155,11 +155,11 @@ static enum watch_end wait_for_queue(const struct repair_task *task)
 static enum watch_end repair(struct repair_task *task)
 {
     struct watch_state state;
-    const struct watch_job sweep = {.label = "looking", .unit = "keys", .left = left_to_sweep};
-    if (!start_job(task, "/admin/repair", "begin the repair"))
+    const struct watch_job sweep = {.label = "checking", .unit = "keys", .left = left_to_sweep};
+    if (!start_job(task, "/admin/repair", "start the repair"))
         return WATCH_FAILED;
     if (!task->waits) {
-        say("the repair has begun; 'larder status' shows how far it is\n");
+        say("the repair has started; 'larder status' shows its progress\n");
         return WATCH_DONE;
     }
     enum watch_end end = WATCH_DONE;
@@ -172,7 +172,7 @@ static enum watch_end repair(struct repair_task *task)
         /* Keys with a replica on a disk that is down are not flagged, but they are counted. */
         uint64_t under_replicated =
             state.below > state.sweep_flagged ? state.below : state.sweep_flagged;
-        progress_say("# keys, # of them with too few copies",
+        progress_say("checked # key~; # under-replicated",
                      (uint64_t[]){state.sweep_keys, under_replicated});
         end = wait_for_queue(task);
         if (end == WATCH_DONE)
@@ -181,7 +181,7 @@ static enum watch_end repair(struct repair_task *task)
     if (end == WATCH_DONE)
         say("no key needs repair any more\n");
     if (end == WATCH_INTERRUPTED)
-        output_error("interrupted; the master goes on with the repair");
+        output_error("interrupted; the master continues the repair");
     return end;
 }
 
@@ -231,7 +231,7 @@ static void report_if_unavailable(void *arg, const char *disk, const struct json
     /* The master no longer counts on a lost volume, and recreates its replicas elsewhere. */
     bool lost = !strcmp(state, "lost");
     if (!lost || !check->scrub->lost_reported)
-        output_error("%s%s%s is %s: it is not scrubbed", check->volume, *disk ? "/" : "", disk,
+        output_error("%s%s%s is %s, so it is not scrubbed", check->volume, *disk ? "/" : "", disk,
                      state);
     check->scrub->incomplete = check->scrub->incomplete || !lost;
 }
@@ -242,7 +242,7 @@ static bool report_unavailable(struct repair_task *scrub)
 {
     enum status st = client_request(scrub->client, "GET", "/admin/volumes");
     if (st || client_status(scrub->client) != 200) {
-        client_explain(scrub->client, st, "ask for the volumes", NULL);
+        client_explain(scrub->client, st, "list the volumes", NULL);
         return false;
     }
     struct json *json = client_json(scrub->client);
@@ -276,13 +276,14 @@ static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
         return false;
     if (is_unavailable(state)) {
         if (!scrub->incomplete) /* Otherwise note_unavailable() has named it. */
-            output_error("%s is %s: it is not scrubbed", name, state);
+            output_error("%s is %s, so it is not scrubbed", name, state);
         scrub->incomplete = true;
     } else if (strcmp(volume->kind, "larder") != 0) {
-        output_error("%s is not larder's: it cannot scrub; 'larder verify --deep' reads its values",
-                     name);
+        output_error(
+            "%s is a WebDAV volume, which cannot scrub; check it with 'larder verify --deep'",
+            name);
     } else if ((st = volume_scrub(fetcher, volume->address, true, &json, why)) == ST_NOT_FOUND) {
-        output_error("%s is an older larder-volume, which cannot scrub: passed over", name);
+        output_error("%s is an older larder-volume, which cannot scrub; it is skipped", name);
     } else if (st) {
         output_error("%s is not scrubbed: %s", name, why);
         scrub->incomplete = true;
@@ -327,8 +328,8 @@ static void poll_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
         }
     } else if (loop_now_ms() - scan->failing_since_ms >= RESPONSE_TIMEOUT_MS ||
                st == ST_NOT_FOUND) {
-        output_error("%s: its scrub cannot be watched any more: %s", scan->volume->name,
-                     st && st != ST_NOT_FOUND ? why : "its answer is not understood");
+        output_error("could not get the progress of the scrub on %s: %s", scan->volume->name,
+                     st && st != ST_NOT_FOUND ? why : "its response is not valid");
         scan->finished = scrub->incomplete = true;
     }
     json_free(json);
@@ -380,7 +381,7 @@ static enum watch_end wait_for_volumes(struct repair_task *scrub, struct volume_
     enum watch_end end = watch_wait(NULL, &job, &none);
     /* Of all copies: a value that has three is counted three times. */
     if (end != WATCH_FAILED)
-        progress_say("volumes: # values read (# bytes), # damaged",
+        progress_say("volumes: # replica~ read (# bytes), # corrupt",
                      (uint64_t[]){sum->replicas, sum->bytes, sum->corrupt});
     scrub->corrupt += sum->corrupt;
     scrub->unreported = sum->unreported;
@@ -430,17 +431,16 @@ static enum watch_end scrub_master(struct repair_task *scrub)
     struct watch_state state;
     const struct watch_job audit = {
         .label = "comparing", .unit = "keys and files", .left = left_to_compare};
-    if (!start_job(scrub, "/admin/scrub", "begin the comparison of index and volumes"))
+    if (!start_job(scrub, "/admin/scrub", "start the comparison of the index with the volumes"))
         return WATCH_FAILED;
     if (!scrub->waits)
         return WATCH_DONE;
     enum watch_end end = wait_for_all_keys(scrub, "/admin/scrub", &audit, &state);
     if (end == WATCH_DONE) {
-        progress_say(
-            "index: # keys compared, # with a missing or wrong copy; # files, # of them in "
-            "no record, and removed",
-            (uint64_t[]){state.audit_keys, state.audit_suspects, state.audit_files,
-                         state.audit_orphans});
+        progress_say("index: # keys compared, # with a missing or wrong replica; # files checked, "
+                     "# unreferenced and removed",
+                     (uint64_t[]){state.audit_keys, state.audit_suspects, state.audit_files,
+                                  state.audit_orphans});
         scrub->corrupt += state.audit_suspects;
     }
     return end;
@@ -456,13 +456,13 @@ static enum watch_end wait_for_repairs(const struct repair_task *scrub)
         return WATCH_DONE;
     enum watch_end end = wait_for_queue(scrub);
     if (end == WATCH_DONE && scrub->only_volumes && scrub->unreported) {
-        output_error("%" PRIu64 " damaged values could not be told to the master, and are not "
-                     "repaired: 'larder scrub --master-only' finds them",
+        output_error("%" PRIu64 " corrupt replicas could not be reported to the master; run "
+                     "'larder scrub --master-only' to repair them",
                      scrub->unreported);
         return WATCH_STUCK;
     }
     if (end == WATCH_DONE)
-        say("all that was found is repaired\n");
+        say("all problems that were found have been repaired\n");
     return end;
 }
 
@@ -478,9 +478,9 @@ static enum watch_end scrub(struct repair_task *scrub)
     if (end == WATCH_DONE)
         end = wait_for_repairs(scrub);
     if (end == WATCH_INTERRUPTED)
-        output_error("interrupted; what was begun goes on in the volumes and the master");
+        output_error("interrupted; the servers continue the work that has already started");
     if (end == WATCH_DONE && !scrub->waits)
-        say("the scrub has begun\n");
+        say("the scrub has started\n");
     /* A disk may have failed in the meantime. */
     if (end == WATCH_DONE && scrub->waits && !scrub->incomplete && !report_unavailable(scrub))
         return WATCH_FAILED;
@@ -497,7 +497,7 @@ static int run_work(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     struct repair_task *task = arg;
     if (task->only_volumes && task->only_master) {
-        output_error("--volumes-only and --master-only exclude each other");
+        output_error("--volumes-only and --master-only cannot be used together");
         return EXIT_TROUBLE;
     }
     task->client = client_new(task->master);
@@ -517,16 +517,16 @@ static int run(bool scrubs, const char *summary, int argc, char **argv)
     struct repair_task task = {
         .scrubs = scrubs, .waits = output_is_terminal(), .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &task.master, 0, 0, NULL, "URL", "the master"},
+        {"master", 'm', OPTION_TEXT, &task.master, 0, 0, NULL, "URL", "address of the master"},
         {"wait", 'w', OPTION_FLAG, &task.waits, 0, 0, NULL, NULL,
-         "wait until all is repaired (on a terminal that is the default; --no-wait: do not)"},
+         "wait for the result (default: only on a terminal)"},
         {"patience", 0, OPTION_DURATION, &task.patience_ms, 1, 0xffffffff, NULL, "TIME",
-         "give up waiting where nothing changes for so long (1m)"},
+         "stop waiting after this long without progress (default: 1m)"},
         /* Only scrub has the last two options. */
         {"volumes-only", 0, OPTION_FLAG, &task.only_volumes, 0, 0, NULL, NULL,
-         "only have the volumes read their values"},
+         "only make the volumes read and check their replicas"},
         {"master-only", 0, OPTION_FLAG, &task.only_master, 0, 0, NULL, NULL,
-         "only have the master compare index and volumes"},
+         "only compare the index with the volumes"},
     };
     const struct option_program program = {scrubs ? "larder scrub" : "larder repair", "[OPTION]...",
                                            summary, options,
@@ -535,17 +535,13 @@ static int run(bool scrubs, const char *summary, int argc, char **argv)
 }
 
 static const char repair_summary[] =
-    "Has the master look through its index for keys with too few copies, now, and make the\n"
-    "missing ones from the others. It does so by itself, too, whenever there is reason.\n"
-    "That includes the copies on a disk that was replaced. Copies on a volume or disk that is\n"
-    "down are replaced only after --down-after; until then, --wait reports them and exits with "
-    "1.\n"
-    "Single files that are missing or corrupt are repaired if 'larder verify' has reported "
-    "them;\n"
-    "'larder scrub' finds and repairs them in one step.\n"
-    "Interrupting it ends the waiting, not the repair.\n"
-    "Exit status: 0 the repair has begun (with --wait: all keys have their copies), 1 not, 2 "
-    "wrong\nusage.";
+    "Makes the master search its index for under-replicated objects and add replicas now.\n"
+    "The master also does this automatically. Interrupting this command does not stop it.\n\n"
+    "Replicas on a volume or disk that is down are replaced only after the master's\n"
+    "--down-after; until then, --wait reports them and fails. To find individual files that\n"
+    "are missing or corrupt, run 'larder scrub' instead, or run 'larder verify' first.\n"
+    "Exit status: 0 the repair has started (with --wait: every object has all its replicas),\n"
+    "1 it failed, 2 usage error.";
 
 int repair_run(int argc, char **argv)
 {
@@ -553,18 +549,13 @@ int repair_run(int argc, char **argv)
 }
 
 static const char scrub_summary[] =
-    "Has every volume read all its values now and compare them with their MD5s, at full speed; "
-    "what\n"
-    "is damaged is laid aside. Then has the master compare its index with the volumes: missing "
-    "copies\n"
-    "are made anew from good ones, files in no record are removed (when they are older than\n"
-    "--orphan-after). Both happen by themselves, too, at a slow pace.\n"
-    "Output: what was looked at and found, a line for each part. Interrupting it ends the "
-    "waiting,\n"
-    "not the scrub.\n"
-    "Exit status: 0 nothing was found, or all is repaired (without --wait: it has begun), 1 not "
-    "all\nis repaired, or it was interrupted, 2 wrong usage, the master cannot be reached, or "
-    "a\nvolume or disk was skipped because it is unavailable or refused the request.";
+    "Makes every volume server read its replicas at full speed and quarantine corrupt ones.\n"
+    "The master then compares its index with the volumes, replaces missing replicas, and\n"
+    "deletes unreferenced files that are older than its --orphan-after. The servers also do\n"
+    "this automatically, but more slowly. Interrupting this command does not stop them.\n"
+    "Exit status: 0 the scrub has started (with --wait: no problems remain), 1 problems remain\n"
+    "or the wait was interrupted, 2 usage error, the master cannot be reached, or a volume,\n"
+    "disk or file could not be checked.";
 
 int scrub_run(int argc, char **argv)
 {

@@ -75,7 +75,7 @@ static bool read_folder(const struct deletion *deletion, const char *text, struc
         return false;
     if (prefix->len > 1 || deletion->all || deletion->dry_run)
         return true;
-    output_error("'%s' is every key of the store; add --all if you mean that", text);
+    output_error("'%s' matches every key in the store; add --all if you mean that", text);
     return false;
 }
 
@@ -113,7 +113,7 @@ static int delete_all(void *arg, char *const *args, int count)
         return delete_folders(deletion, args, count);
     if (!deletion->dry_run && !deletion->all)
         return delete_keys(deletion, args, count);
-    output_error("--dry-run and --all go with -r");
+    output_error("--dry-run and --all require -r");
     return EXIT_TROUBLE;
 }
 
@@ -123,11 +123,11 @@ static int run(const struct verb *verb, const char *summary, int argc, char **ar
     const struct option_spec options[] = {
         BATCH_OPTIONS(deletion.options),
         {"recursive", 'r', OPTION_FLAG, &deletion.recursive, 0, 0, NULL, NULL,
-         "all keys below PREFIX/"},
+         "work on all keys under PREFIX/"},
         {"dry-run", 'n', OPTION_FLAG, &deletion.dry_run, 0, 0, NULL, NULL,
-         "with -r: only print the keys"},
+         "with -r, only print the keys"},
         {"all", 0, OPTION_FLAG, &deletion.all, 0, 0, NULL, NULL,
-         "with -r: PREFIX/ may be /, the whole store"},
+         "with -r, allow the prefix /, which is the whole store"},
     };
     const struct option_program program = {verb->command, "KEY... | -r PREFIX/...", summary,
                                            options, sizeof options / sizeof options[0]};
@@ -138,12 +138,11 @@ int rm_run(int argc, char **argv)
 {
     static const struct verb verb = {"larder rm", "DELETE",  "delete",
                                      "deleting",  "deleted", "would be deleted"};
-    return run(&verb,
-               "Deletes keys and their values. Under a master's --protect a key must be\n"
-               "unlinked first.\n"
-               "Exit status: 0 all are deleted, 1 some could not be (or were not there),\n"
-               "2 wrong usage.",
-               argc, argv);
+    return run(
+        &verb,
+        "Deletes objects. If the master runs with --protect, you must 'larder unlink' them first.\n"
+        "Exit status: 0 all were deleted, 1 some failed or did not exist, 2 usage error.",
+        argc, argv);
 }
 
 int unlink_run(int argc, char **argv)
@@ -152,8 +151,8 @@ int unlink_run(int argc, char **argv)
                                      "hiding",        "hidden", "would be hidden"};
     return run(
         &verb,
-        "Hides keys: readers do not find them any more, their values are kept until 'larder rm'.\n"
-        "'larder ls --unlinked' lists them.\n"
-        "Exit status: 0 all are hidden, 1 some could not be (or were not there), 2 wrong usage.",
+        "Hides objects from readers (a soft delete). Their data stays on the volumes until you\n"
+        "delete it with 'larder rm'. 'larder ls --unlinked' lists the hidden keys.\n"
+        "Exit status: 0 all were hidden, 1 some failed or did not exist, 2 usage error.",
         argc, argv);
 }

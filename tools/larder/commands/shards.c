@@ -36,7 +36,7 @@ static bool fetch_report(struct client *client, struct shard_report *report)
     bool valid = shard_report_read(report, json);
     json_free(json);
     if (!valid)
-        client_explain(client, st, "ask for the shards", NULL);
+        client_explain(client, st, "list the shards", NULL);
     return valid;
 }
 
@@ -47,15 +47,15 @@ static unsigned ask_name(const struct shard_report *store, const char *address)
     struct client *client = client_new(address);
     unsigned name = 0;
     if (!client || client_request(client, "GET", "/admin/health"))
-        output_error("the store has no shard at %s, and no master answers there; 'larder status' "
+        output_error("the store has no shard at %s, and no master responds there; 'larder status' "
                      "lists the shards",
                      address);
     else if (fetch_report(client, &report) && !strcmp(report.store, store->store) &&
              report.map->self)
         name = report.map->self;
     else if (report.map)
-        output_error("the master at %s is no shard of the store at %s; is -m right?", address,
-                     store->address);
+        output_error("the master at %s is not a shard of the store at %s; check the -m option",
+                     address, store->address);
     free(report.map);
     client_free(client);
     return name;
@@ -71,9 +71,9 @@ static unsigned find_name(const struct shard_report *store, const char *text)
     for (size_t i = 0; text[i] && i < sizeof url - 1; i++)
         url[i] = (char)tolower((unsigned char)text[i]);
     if (!*rest || strchr(text, ',') || placement_volume_name(url, strlen(url), address)) {
-        output_error("the store has no shard '%s': give its number or its master's URL, as 'larder "
-                     "status' lists them",
-                     text);
+        output_error(
+            "the store has no shard '%s'; use a shard number or master URL from 'larder status'",
+            text);
         return 0;
     }
     for (size_t i = 0; i < map->count; i++)
@@ -168,15 +168,15 @@ static int run(void *arg, char *const *args, int count UNUSED)
     bool started = removal->name && start_removal(removal);
     bool ended = started && wait_for_end(removal);
     if (ended)
-        say("shard %u is removed, and the others have its keys. Its master can be stopped, once "
-            "clients and volumes are given another\n",
+        say("shard %u is removed, and the other shards have its keys. You can stop its master once "
+            "no client or volume server uses that address\n",
             removal->name);
     else if (started)
-        output_error("the shard goes on leaving: keep its master running. 'larder remove-shard %u' "
-                     "watches it again",
+        output_error("the shard is still moving its keys, so keep its master running. To wait for "
+                     "it again, run 'larder remove-shard %u'",
                      removal->name);
     else if (interrupt_seen())
-        output_error("interrupted; give the command again to go on");
+        output_error("interrupted; run the command again to continue");
     free(store.map);
     client_free(removal->client);
     return output_flush() && ended ? EXIT_OK : EXIT_FAILED;
@@ -189,12 +189,15 @@ int removeshard_run(int argc, char **argv)
         {"master", 'm', OPTION_TEXT, &removal.master, 0, 0, NULL, "URL", "any master of the store"},
     };
     const struct option_program program = {
-        "larder remove-shard", "[OPTION]... URL|NAME",
-        "Has a shard hand its keys to the others while clients go on, and takes it out of the\n"
-        "store. Give its master's URL, or its number in 'larder status'. No value is moved.\n"
-        "Waits for shards that are down, and for the end: then its master can be stopped.\n"
-        "Interrupting it ends the watching, not the move. 'larder-master --join URL' adds one.\n"
-        "Exit status: 0 it is out (also where it was before), 1 it is not, 2 wrong usage.",
+        "larder remove-shard", "[OPTION]... URL|NUMBER",
+        "Moves a shard's keys to the other shards and removes it from the store. Identify the\n"
+        "shard by its master's URL or by its number in 'larder status'. No replicas are moved, "
+        "and\n"
+        "clients can keep using the store. The command waits for shards that are down, and "
+        "returns\n"
+        "when you can stop the shard's master. Interrupting it does not stop the move.\n"
+        "To add a shard, start 'larder-master --join URL'.\n"
+        "Exit status: 0 the shard is removed (or already was), 1 it is not, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &removal);
 }

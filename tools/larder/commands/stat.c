@@ -220,24 +220,20 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
 }
 
 static const char summary[] =
-    "Shows what the index knows of KEY, a 'NAME: VALUE' a line, then a line for each copy: "
-    "its\n"
-    "place and what the volume says of it: 'there' and its size, 'MISSING', 'DAMAGED' "
-    "(another\n"
-    "MD5 or size than the index has), or 'unreachable', and where the volume is reached if that is "
-    "not\n"
-    "its name. Then, where there is any: where the copies "
-    "are\n"
-    "wanted, the tombstone, and copies that are to be removed.\n"
-    "Exit status: 0 all copies are there, 1 some are not, or there is no such key, 2 wrong\n"
-    "usage.";
+    "Prints the index's record of KEY as 'NAME: VALUE' lines, and then each replica's\n"
+    "location and state: 'there', 'MISSING', 'DAMAGED' (wrong size or MD5, or reported as\n"
+    "corrupt) or 'unreachable'. The replicas' contents are not read. Any pending work comes\n"
+    "last: where the replicas belong, a tombstone, and old replicas that will be removed.\n"
+    "Exit status: 0 all replicas are 'there', 1 some are not or the key does not exist,\n"
+    "2 usage error.";
 
 int stat_run(int argc, char **argv)
 {
     struct stat_options stat_options = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &stat_options.master, 0, 0, NULL, "URL", "the master"},
-        {"raw", 0, OPTION_FLAG, &stat_options.raw, 0, 0, NULL, NULL, "KEY is not percent-encoded"},
+        {"master", 'm', OPTION_TEXT, &stat_options.master, 0, 0, NULL, "URL",
+         "address of the master"},
+        {"raw", 0, OPTION_FLAG, &stat_options.raw, 0, 0, NULL, NULL, "do not percent-decode KEY"},
     };
     const struct option_program program = {"larder stat", "KEY", summary, options,
                                            sizeof options / sizeof options[0]};

@@ -94,7 +94,7 @@ static bool remove_volume(struct change *change)
     bool ok = post(change, change->lost ? "/admin/remove-volume?lost" : "/admin/remove-volume",
                    "remove the volume");
     if (!ok && !change->lost && client_status(change->client) == 409)
-        output_error("'larder drain %s' moves them away; with --lost they are given up",
+        output_error("run 'larder drain %s' to move its replicas, or use --lost to give them up",
                      change->name);
     return ok;
 }
@@ -121,7 +121,7 @@ static int64_t count_keys(struct change *change)
         !st && client_status(change->client) == 200 ? client_json(change->client) : NULL;
     int64_t count = json_int(json_member(json, "keys"), -1);
     if (count < 0)
-        client_explain(change->client, st, "count the keys of the volume", NULL);
+        client_explain(change->client, st, "count the keys on the volume", NULL);
     json_free(json);
     return count;
 }
@@ -169,13 +169,13 @@ static bool wait_until_empty(struct change *drain)
     if (end == WATCH_DONE)
         end = watch_settle(drain->client, SETTLE_MS);
     if (end == WATCH_INTERRUPTED)
-        output_error("interrupted; the master goes on. 'larder drain %s' watches it again, with "
-                     "--stop it is taken back",
+        output_error("interrupted; the master continues the drain. Run 'larder drain %s' to wait "
+                     "again, or add --stop to cancel it",
                      drain->name);
     if ((end != WATCH_DONE && end != WATCH_STUCK) || count_keys(drain) != 0)
         return false; /* said, if only by watch_wait() */
-    say("no key has a copy on %s any more; 'larder remove-volume %s' takes it out\n", drain->name,
-        drain->name);
+    say("no key has a replica on %s any more; remove it with 'larder remove-volume %s'\n",
+        drain->name, drain->name);
     return true;
 }
 
@@ -183,7 +183,7 @@ static bool wait_until_empty(struct change *drain)
 static bool drain_volume(struct change *drain)
 {
     if (drain->stops)
-        return post(drain, "/admin/drain?stop", "keep");
+        return post(drain, "/admin/drain?stop", "cancel the drain of");
     int64_t keys = drain->waits ? count_keys(drain) : 0;
     if (keys < 0 || !post(drain, "/admin/drain", "drain"))
         return false;
@@ -212,18 +212,18 @@ int addvolume_run(int argc, char **argv)
 {
     struct change change = {.run = add_volume};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "the master"},
+        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
         {"replace", 0, OPTION_FLAG, &change.replace, 0, 0, NULL, NULL,
-         "what answers there now is the volume from now on, whatever it was before"},
+         "accept the server at this address, even if its identity changed"},
     };
     const struct option_program program = {
-        "larder add-volume", "[OPTION]... BASE",
-        "Gives the master another volume, BASE being its host:port[/path]. New values go there at\n"
-        "once; 'larder rebalance' moves old ones. Prints what the master says.\n"
-        "A volume whose disks were lost or exchanged is 'foreign' in 'larder status', and is not\n"
-        "used: --replace accepts it as it is now, and the master copies back what it lacks.\n"
-        "'larder repair --wait' waits for that.\n"
-        "Exit status: 0 it has it (also where it had it before), 1 it has not, 2 wrong usage.",
+        "larder add-volume", "[OPTION]... HOST:PORT[/PATH]",
+        "Adds a volume server to the store. New objects are stored on it immediately; run\n"
+        "'larder rebalance' to move existing ones.\n\n"
+        "A volume whose disks were lost or swapped is 'foreign' in 'larder status' and is not\n"
+        "used. With --replace, the master accepts it and copies back the replicas that it lacks.\n"
+        "'larder repair --wait' waits for that to finish.\n"
+        "Exit status: 0 the volume was added (or already in the store), 1 failure, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
 }
@@ -232,43 +232,40 @@ int removevolume_run(int argc, char **argv)
 {
     struct change change = {.run = remove_volume};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "the master"},
+        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
         {"lost", 0, OPTION_FLAG, &change.lost, 0, 0, NULL, NULL,
-         "also while keys have copies there: they are made anew from the other copies"},
+         "give up the replicas on it, and recreate them from other volumes"},
     };
     const struct option_program program = {
         "larder remove-volume", "[OPTION]... VOLUME",
-        "Takes a volume out of the store. Refused while keys have copies there: 'larder drain' "
-        "moves\n"
-        "them away. Leave the volume out of the master's --volumes afterwards. 'larder "
-        "add-volume'\n"
-        "takes it back; until then, it cannot register itself again.\n"
+        "Removes an empty volume from the store; run 'larder drain' first to empty it. "
+        "Afterwards,\n"
+        "remove it from the master's --volumes. It can rejoin only through 'larder add-volume'.\n\n"
         "'--lost VOLUME/svXX' gives up only one disk, which must be down. That disk is used again\n"
         "as soon as it, or a replacement, is mounted.\n"
-        "Exit status: 0 it is out, 1 it is not, 2 wrong usage.",
+        "Exit status: 0 the volume was removed, 1 it was not, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
 }
 
 static const char drain_summary[] =
-    "Moves all copies of a volume to the others while clients go on; it takes no new values\n"
-    "meanwhile. The master remembers it, over a restart, too, and does it by itself; this shows "
-    "how\n"
-    "far it is. Interrupting it ends the watching, not the draining. Then 'larder remove-volume'.\n"
-    "Exit status: 0 the draining has begun (with --wait: no key has a copy there any more), 1 not, "
-    "or\nsome keys cannot be moved because no other volume can take them, 2 wrong usage.";
+    "Moves all replicas off a volume, so that 'larder remove-volume' can remove it. The volume\n"
+    "receives no new objects, and clients can keep using the store. The master does the work,\n"
+    "and continues if it is restarted or if you interrupt this command.\n"
+    "Exit status: 0 the drain has started (with --wait: the volume is empty), 1 it failed or\n"
+    "no other volume can accept the remaining replicas, 2 usage error.";
 
 int drain_run(int argc, char **argv)
 {
     struct change change = {
         .run = drain_volume, .waits = output_is_terminal(), .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "the master"},
-        {"stop", 0, OPTION_FLAG, &change.stops, 0, 0, NULL, NULL, "take it back: the volume stays"},
+        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
+        {"stop", 0, OPTION_FLAG, &change.stops, 0, 0, NULL, NULL, "cancel the drain"},
         {"wait", 'w', OPTION_FLAG, &change.waits, 0, 0, NULL, NULL,
-         "wait until it is empty (on a terminal that is the default; --no-wait: do not)"},
+         "wait until the volume is empty (default: only on a terminal)"},
         {"patience", 0, OPTION_DURATION, &change.patience_ms, 1, 0xffffffff, NULL, "TIME",
-         "give up waiting where nothing changes for so long (1m)"},
+         "stop waiting after this long without progress (default: 1m)"},
     };
     const struct option_program program = {"larder drain", "[OPTION]... VOLUME", drain_summary,
                                            options, sizeof options / sizeof options[0]};

@@ -170,12 +170,12 @@ static void explain_gone(const struct watcher *watcher)
     char number[24];
     (void)snprintf(number, sizeof number, "%" PRId64, json_int(now, 0));
     if (now)
-        output_error(
-            "the changes after %s are not kept any more; list the keys, then watch with --since %s",
-            watcher->last_id, json_text(now) ? json_text(now) : number);
+        output_error("the master no longer has the changes after %s; list the keys, then watch "
+                     "with --since %s",
+                     watcher->last_id, json_text(now) ? json_text(now) : number);
     else
-        output_error("fell behind after %s: what follows is not kept any more; list the keys, and "
-                     "watch anew",
+        output_error("fell behind: the master no longer has the changes after %s; list the keys, "
+                     "then watch again",
                      watcher->last_id);
     json_free(json);
 }
@@ -196,11 +196,12 @@ static bool should_reconnect(struct watcher *watcher, enum status st)
     if (watcher->finished || interrupt_seen())
         return false;
     if (watcher->malformed)
-        output_error("what came is no stream of events; is this a larder master?");
+        output_error(
+            "the response is not an event stream; check that the server is a larder master");
     else if (watcher->behind || http == 410)
         explain_gone(watcher);
     else if (http == 401 || http == 403)
-        output_error("could not watch: the master answered %d: %.*s", http, reason_len(watcher),
+        output_error("could not watch: the master returned %d: %.*s", http, reason_len(watcher),
                      buf_text(&watcher->error_body));
     else if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || (st && !*watcher->last_id))
         client_explain(watcher->client, st, "watch", NULL);
@@ -219,7 +220,7 @@ static int watch_all(struct watcher *watcher)
             return watcher->finished ? EXIT_OK : EXIT_FAILED;
         int len = reason_len(watcher);
         if (!watcher->outage_reported && st)
-            output_error("the connection is lost; trying again");
+            output_error("the connection was lost; trying again");
         else if (!watcher->outage_reported && len)
             output_error("waiting to watch: %.*s", len, buf_text(&watcher->error_body));
         watcher->outage_reported = watcher->outage_reported || st || len;
@@ -236,7 +237,7 @@ static int watch_prefix(void *arg, char *const *args, int count)
     (void)snprintf(watcher->last_id, sizeof watcher->last_id, "%s",
                    watcher->since ? watcher->since : "");
     if (watcher->since && !watch_id_parse(&id, watcher->since)) {
-        output_error("watch: --since takes the number of a change");
+        output_error("watch: --since must be the number of a change");
         return EXIT_TROUBLE;
     }
     if (!arguments_prefix(count ? args[0] : "", false, &bytes))
@@ -259,22 +260,21 @@ int watch_run(int argc, char **argv)
 {
     struct watcher watcher = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &watcher.master, 0, 0, NULL, "URL", "the master"},
+        {"master", 'm', OPTION_TEXT, &watcher.master, 0, 0, NULL, "URL", "address of the master"},
         {"since", 's', OPTION_TEXT, &watcher.since, 0, 0, NULL, "N",
-         "what has happened after the change with this number, too"},
-        {"json", 'j', OPTION_FLAG, &watcher.json, 0, 0, NULL, NULL, "one JSON object a line"},
-        {"count", 'n', OPTION_SIZE, &watcher.remaining, 0, 0, NULL, "N", "ends after N events"},
+         "start after change N (default: print only new changes)"},
+        {"json", 'j', OPTION_FLAG, &watcher.json, 0, 0, NULL, NULL,
+         "print one JSON object per line"},
+        {"count", 'n', OPTION_SIZE, &watcher.remaining, 0, 0, NULL, "N", "exit after N events"},
     };
     const struct option_program program = {
         "larder watch", "[PREFIX]",
-        "Prints what happens to keys that begin with PREFIX (percent-encoded; all keys without "
-        "it),\n"
-        "a line each: NUMBER EVENT KEY, for values SIZE, and their MD5 where it is known. EVENT "
-        "is\n"
-        "put, overwrite, delete or unlink. Where the connection breaks off it connects again, and\n"
-        "goes on behind the last event.\n"
-        "Exit status: 0 as many events as wanted, 1 the master does not keep what is missing any\n"
-        "more (list the keys, and watch again), or cannot be reached, 2 wrong usage.",
+        "Prints changes to the keys that start with PREFIX (default: all keys) as they happen.\n"
+        "Each line is NUMBER EVENT KEY, followed by the size and MD5 if they are known. EVENT is\n"
+        "put, overwrite, delete or unlink. If the connection is lost, the command reconnects and\n"
+        "resumes after the last event.\n"
+        "Exit status: 0 --count events were printed, 1 the master cannot be reached, refuses the\n"
+        "request or no longer has the changes that were missed, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 0, 1, watch_prefix, &watcher);
     return output_flush() ? result : EXIT_FAILED;

@@ -68,7 +68,7 @@ static bool read_environment(void)
     (void)read_word(secret, getenv("LARDER_SECRET_KEY"), 0);
     if (!*name == !*secret)
         return true;
-    output_error("LARDER_ACCESS_KEY and LARDER_SECRET_KEY go together, and %s is not set",
+    output_error("LARDER_ACCESS_KEY and LARDER_SECRET_KEY must be set together, but %s is not set",
                  *name ? "LARDER_SECRET_KEY" : "LARDER_ACCESS_KEY");
     return false;
 }

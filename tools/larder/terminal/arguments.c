@@ -56,10 +56,9 @@ bool arguments_prefix(const char *text, bool raw, struct buf *out)
         buf_add(out, text, len);
     bool ok = raw || add_decoded(out, text, len);
     if (!ok)
-        output_error(
-            "'%s' is no key: a %% must be followed by two hex digits. Write a %% itself as "
-            "%%25, or use --raw",
-            text);
+        output_error("'%s' is not a valid key: a %% must be followed by two hex digits. Write %%25 "
+                     "for a literal %%, or use --raw",
+                     text);
     return ok && buf_ok(out);
 }
 
@@ -70,8 +69,8 @@ bool arguments_key(const char *text, bool raw, struct key *key)
     bool ok = arguments_prefix(text, raw, &bytes);
     if (ok && key_from_bytes(key, bytes.data, bytes.len)) {
         output_error(
-            "'%.100s' is no key: a key has 1 to %d bytes after its '/', none of them a NUL", text,
-            KEY_MAX - 1);
+            "'%.100s' is not a valid key: it must have 1 to %d bytes after the '/', and no NUL",
+            text, KEY_MAX - 1);
         ok = false;
     }
     buf_free(&bytes);
@@ -97,9 +96,9 @@ bool arguments_target(const char *text, bool raw)
     if (raw || tree_is_plain(text + (*text == '/')))
         return true;
     output_file_error(
-        "nothing is stored at", text,
-        "'.', '..' and '//' would become part of the keys. Name a place in the store, like "
-        "photos/ or /, or insist with --raw; 'larder get' writes local files");
+        "cannot store objects at", text,
+        "'.', '..' or '//' would become part of the keys. Use a prefix such as photos/ or /, or "
+        "add --raw if you want such keys. To write local files, use 'larder get'");
     return false;
 }
 
@@ -111,10 +110,9 @@ const char *arguments_join(const struct buf *prefix, const char *rest, struct ke
     enum status st = buf_ok(&bytes) ? key_from_bytes(key, bytes.data, bytes.len) : ST_NO_MEMORY;
     buf_free(&bytes);
     if (st)
-        return st == ST_NO_MEMORY ? status_text(st)
-                                  : "a key has 2 to 1024 bytes, none of them a NUL";
+        return st == ST_NO_MEMORY ? status_text(st) : "a key must have 2 to 1024 bytes and no NUL";
     if (key_is_admin(key->bytes, key->len))
-        return "keys that begin with /admin/ are reserved; give another prefix";
+        return "keys that begin with /admin/ are reserved; use another prefix";
     return NULL;
 }
 
@@ -136,7 +134,7 @@ bool arguments_names_differ(char *const *args, size_t count, bool raw)
     qsort(paths, count, sizeof *paths, by_name);
     for (size_t i = 1; i < count && ok; i++)
         if (by_name(&paths[i - 1], &paths[i]) == 0) {
-            output_file_error("two are named", tree_name(buf_text(&paths[i])),
+            output_file_error("two sources are named", tree_name(buf_text(&paths[i])),
                               "they would get the same key");
             ok = false;
         }
@@ -220,13 +218,13 @@ enum options_result arguments_parse(const struct option_program *program, int ar
     char *ca = NULL, *credentials = NULL, *secret = NULL, *proxy = NULL;
     const struct option_spec shared[] = {
         {"tls-ca", 0, OPTION_TEXT, &ca, 0, 0, NULL, "FILE",
-         "the authorities to trust (default: LARDER_TLS_CA, else the system's)"},
+         "CA certificates (default: LARDER_TLS_CA, otherwise the system's)"},
         {"credentials", 0, OPTION_TEXT, &credentials, 0, 0, NULL, "FILE",
-         "a line ACCESS-KEY SECRET (default: LARDER_ACCESS_KEY, LARDER_SECRET_KEY)"},
+         "file with the line ACCESS-KEY SECRET (default: LARDER_CREDENTIALS)"},
         {"secret", 0, OPTION_TEXT, &secret, 0, 0, NULL, "FILE",
-         "the secret of masters and volumes (default: LARDER_SECRET_FILE)"},
+         "file with the cluster secret (default: LARDER_SECRET_FILE)"},
         {"proxy", 0, OPTION_TEXT, &proxy, 0, 0, NULL, "URL",
-         "HTTP or SOCKS proxy; not for bench (default: LARDER_PROXY, otherwise none)"},
+         "HTTP or SOCKS proxy; not for bench (default: LARDER_PROXY)"},
     };
     size_t shared_count = sizeof shared / sizeof *shared;
     struct option_program combined = *program;
