@@ -1,4 +1,7 @@
-/* larder: `larder COMMAND …`; main.c knows the commands by name, and nothing of what they do. */
+/*
+ * The entry point of `larder`. This file handles the options that precede the command, prints
+ * `larder help`, and calls the command by its name.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -11,7 +14,7 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
-/* A row of the help, and what is called. */
+/* A command, with its one-line summary for `larder help`. */
 struct command {
     const char *name;
     const char *summary;
@@ -48,7 +51,8 @@ static const struct command commands[] = {
 };
 enum { COMMANDS = sizeof commands / sizeof commands[0] };
 
-/* By the whole name: an abbreviation would mean something else when a command is added. */
+/* Returns the command with exactly this name, or NULL. Abbreviations are not accepted, because
+ * adding a command could change their meaning. */
 static const struct command *find_command(const char *name)
 {
     for (size_t i = 0; i < COMMANDS; i++)
@@ -57,7 +61,7 @@ static const struct command *find_command(const char *name)
     return NULL;
 }
 
-/* To standard output, as it was asked for; a wrong usage goes to standard error. */
+/* Prints `larder help` to standard output, and returns the exit status. */
 static int help(void)
 {
     say("Usage: larder [-m URL] COMMAND [ARGUMENT]...\n"
@@ -81,7 +85,8 @@ static int help(void)
     return output_flush() ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Not the whole help: the message would scroll away. */
+/* Reports an unknown command or option. It does not print the whole help, which would scroll the
+ * error off the screen. */
 static int reject_unknown(const char *name)
 {
     if (*name == '-')
@@ -92,7 +97,8 @@ static int reject_unknown(const char *name)
     return EXIT_TROUBLE;
 }
 
-/* The command gets its title as argv[0], which getopt puts before its messages. */
+/* Runs the named command. argv[0] becomes "larder COMMAND", which getopt prints before its error
+ * messages. */
 static int run(const char *name, int argc, char **argv)
 {
     const struct command *command = find_command(name);
@@ -104,7 +110,7 @@ static int run(const char *name, int argc, char **argv)
     return command->run(argc, argv);
 }
 
-/* `larder help put` is `larder put --help`. */
+/* Runs `larder help [COMMAND]`. `larder help put` is the same as `larder put --help`. */
 static int run_help(int argc, char **argv)
 {
     char option[] = "--help";
@@ -113,7 +119,9 @@ static int run_help(int argc, char **argv)
     return run(argv[1], 2, (char *[]){argv[1], option, NULL});
 }
 
-/* Some options may stand before the command, too. Returns how many arguments the first took. */
+/* Parses argv[1] if it is one of the options that may precede the command, and passes its value on
+ * through the corresponding environment variable. Returns the number of arguments consumed, or 0 if
+ * there is no such option. */
 static int parse_global_option(int argc, char **argv)
 {
     static const struct {
@@ -139,8 +147,9 @@ static int parse_global_option(int argc, char **argv)
     return 0;
 }
 
-/* A closed standard stream must not become a file that is opened later: what is said would go into
- * the index. Opened the wrong way round, so that its use is an error. */
+/* Opens /dev/null on any standard descriptor that is closed. Otherwise a file opened later, such as
+ * part of an index, could get that descriptor and receive messages. Each is opened in the wrong
+ * direction, so using it still fails. */
 static void reserve_standard_fds(void)
 {
     for (int fd = 0; fd <= 2; fd++)
@@ -148,12 +157,10 @@ static void reserve_standard_fds(void)
             (void)!open("/dev/null", fd == 0 ? O_WRONLY : O_RDONLY);
 }
 
-/* What comes before the command is taken here (-m, --version, --help); all else is the command's
- * own to parse. */
 int main(int argc, char **argv)
 {
     reserve_standard_fds();
-    (void)signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is an error that can be told */
+    (void)signal(SIGXFSZ, SIG_IGN); /* Report the file size limit as a write error. */
     for (int consumed; (consumed = parse_global_option(argc, argv)) > 0;) {
         argc -= consumed;
         argv += consumed;

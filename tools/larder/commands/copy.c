@@ -1,6 +1,7 @@
 /*
- * larder cp and larder mv. The master makes the copy, so no value comes this way. mv notes the
- * entity tag of the original before, and deletes it afterwards only if it has that still.
+ * Implements `larder cp` and `larder mv`. The master copies each object, so its data does not pass
+ * through this program. `mv` reads the source's ETag before the copy, and deletes the source
+ * afterwards only if the ETag is unchanged.
  */
 #include <limits.h>
 #include <stdio.h>
@@ -14,7 +15,8 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 
-/* The master says nothing until a copy is whole: it gets minutes, and a second for each MB. */
+/* The master does not respond until a copy is complete, so the timeout is five minutes plus one
+ * second per MB. */
 enum { TIMEOUT_MS = 300 * 1000, BYTES_PER_MS = 1000, CONDITION_SIZE = 128 };
 
 static const struct http_call_spec head_spec = {.method = "HEAD", .timeout_ms = TIMEOUT_MS};
@@ -29,7 +31,7 @@ static const char other_headers[] =
 struct copy {
     struct batch_options options;
     bool moves, recursive;
-    bool to_folder; /* else `to` is the new key */
+    bool to_folder; /* Whether `to` is a folder rather than the new key. */
     char *const *keys;
     size_t count;
     struct buf from, to;
@@ -50,7 +52,9 @@ static bool is_below(const char *key, const struct buf *prefix)
     return strncmp(key, buf_text(prefix), prefix->len) == 0;
 }
 
-/* NULL, or why it can have none. From a/b/ to a/, a/b/b/x would replace a/b/x. */
+/* Computes the destination key for `from`. Returns NULL on success, or the reason why the object
+ * cannot be copied. A destination inside the source folder is refused: when a/b/ is copied to a/,
+ * for example, a/b/b/x would replace the source a/b/x. */
 static const char *new_key(const struct copy *copy, const struct key *from, struct key *to)
 {
     const char *rest = copy->recursive   ? from->bytes + copy->from.len
@@ -77,8 +81,9 @@ static enum batch_result read_etag(struct batch_job *job, char condition[CONDITI
     return BATCH_DONE;
 }
 
-/* Gives the MD5 of the copy. The original is looked up anew: a list may be older than the tag that
- * mv has noted. */
+/* Asks the master to copy the job's object to `to`, and sets `md5` to the MD5 of the copy. The
+ * source is looked up again, because its entry in the listing may be older than the ETag that `mv`
+ * has read. */
 static enum batch_result copy_object(struct batch_job *job, const struct key *to,
                                      char md5[MD5_HEX + 1])
 {
@@ -110,7 +115,8 @@ static enum batch_result copy_object(struct batch_job *job, const struct key *to
     return created ? BATCH_DONE : batch_not_stored(job, st, to, md5);
 }
 
-/* Appends the stored headers of an object as lines. Every line is between two line breaks. */
+/* Appends the stored headers of an object to `lines`, with a newline before and after each header.
+ * Returns BATCH_SAME on success. */
 static enum batch_result read_headers(struct batch_job *job, const struct key *key,
                                       struct buf *lines)
 {
@@ -126,7 +132,7 @@ static enum batch_result read_headers(struct batch_job *job, const struct key *k
     return complete ? BATCH_SAME : batch_fail(job, "copy", status_text(ST_NO_MEMORY));
 }
 
-/* The order of the lines does not matter. */
+/* Returns whether every line of `lines` also occurs in `text`, in any order. */
 static bool has_lines(const struct buf *text, const struct buf *lines)
 {
     for (const char *at = buf_text(lines), *end; (end = strchr(at + 1, '\n')); at = end)
@@ -135,7 +141,8 @@ static bool has_lines(const struct buf *text, const struct buf *lines)
     return true;
 }
 
-/* A destination with the same bytes counts as a copy only if its headers are the same, too. */
+/* Returns BATCH_SAME if the source and the destination have the same stored headers. An existing
+ * destination counts as a copy only if both its content and its headers match. */
 static enum batch_result compare_headers(struct batch_job *job, const char *doing,
                                          const struct key *to)
 {
@@ -156,8 +163,8 @@ static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED
     return true;
 }
 
-/* So far only the index has said that the destination has the same bytes. Its replicas may be lost,
- * and a HEAD would not reach them, so it is read before the source is deleted. */
+/* Reads an existing destination before `mv` deletes the source. A matching MD5 in the index does
+ * not prove that the replicas still exist, and a HEAD request would not reach them. */
 static enum batch_result check_present(struct batch_job *job, const struct key *to)
 {
     const struct http_call_spec spec = {.method = "GET", .write = discard, .stall_ms = TIMEOUT_MS};
@@ -167,11 +174,13 @@ static enum batch_result check_present(struct batch_job *job, const struct key *
     return batch_explain(job, st, "read the existing destination", to);
 }
 
-/* A 412 is also the answer where the key is gone, as after a try whose answer was lost. */
+/* Deletes the source if it still matches `condition`, an If-Match header. The master also returns
+ * 412 if the key no longer exists, for example if the response to an earlier attempt was lost. */
 static enum batch_result delete_source(struct batch_job *job, const char *condition,
                                        const char *md5)
 {
-    /* A tag without a '-' is an MD5, and comes back where the same bytes do. */
+    /* An ETag without a '-' is an MD5. It would match again if the source was replaced during the
+     * copy and then changed back, so also check that it is the MD5 of the copy. */
     if (!strchr(condition + strlen("If-Match"), '-') && !strstr(condition, md5))
         return batch_fail(job, "move", replaced);
     const struct key *key = &job->value->key;
@@ -210,7 +219,8 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     return result;
 }
 
-/* False: said. */
+/* Parses the sources and the destination, `last`. Prints an error and returns false if they are not
+ * valid. */
 static bool read_arguments(struct copy *copy, const char *last)
 {
     bool raw = copy->options.raw;

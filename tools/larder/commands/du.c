@@ -1,4 +1,7 @@
-/* larder du: sizes by folder. Keys come in order, so one folder is added up at a time. */
+/*
+ * Implements `larder du`, which prints the size of each folder. Keys are listed in order, so only
+ * one folder has to be summed at a time.
+ */
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,4 +1,6 @@
-/* larder get: one value into a file or to standard output, or all below a prefix into a directory.
+/*
+ * Implements `larder get`, which downloads one object to a file or standard output, or all objects
+ * under a prefix to a directory.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,13 +23,16 @@ struct get {
     bool recursive;
     struct buf prefix;
     const char *directory;
-    int dir_fd;                  /* that, open */
-    atomic_bool gave_up_waiting; /* for the volumes of one key; the other keys do not wait */
+    int dir_fd; /* An open descriptor of `directory`. */
+    /* Set once a download has waited for offline volumes without success. Later downloads do not
+     * wait. */
+    atomic_bool gave_up_waiting;
 };
 
-/* --- one value --- */
+/* --- Downloading one object --- */
 
-/* Not where the value goes to the terminal, or to a program that may write there. */
+/* Returns a progress indicator, or NULL if none should be shown. None is shown if the object goes
+ * to the terminal or to a pipe, whose reader may write to the terminal. */
 static struct progress *progress_for(const struct download *download)
 {
     struct listed object;
@@ -39,7 +44,8 @@ static struct progress *progress_for(const struct download *download)
     return progress_of_bytes("reading", sized ? object.size : 0);
 }
 
-/* `file` NULL: it was left off. */
+/* Downloads one object and returns the exit status. `file` is NULL if the FILE argument was
+ * omitted. */
 static int get_one(const struct get *get, const char *text, const char *file)
 {
     struct key key;
@@ -47,7 +53,7 @@ static int get_one(const struct get *get, const char *text, const char *file)
     int result = EXIT_TROUBLE;
     if (!arguments_key(text, get->options.raw, &key))
         return EXIT_TROUBLE;
-    interrupt_watch(); /* so that no half file is left */
+    interrupt_watch(); /* Catch signals, so that the partial file can be removed. */
     const struct download download = {.client = client_new(get->options.master),
                                       .fetcher = http_fetcher_new(),
                                       .key = &key,
@@ -66,7 +72,7 @@ static int get_one(const struct get *get, const char *text, const char *file)
     return result;
 }
 
-/* --- a folder --- */
+/* --- Downloading a folder --- */
 
 static bool has_md5(int dir, const char *name, const char *md5)
 {
@@ -105,14 +111,15 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
     buf_free(&path);
     if (got == DOWNLOAD_DONE)
         return BATCH_DONE;
-    /* While the master answers, other keys may well be read. */
+    /* If the master responded and the local disk has space, other downloads may still succeed. */
     int http = client_status(job->client);
     if (http == 503)
         get->gave_up_waiting = true;
     return http && got != DOWNLOAD_NO_ROOM ? BATCH_FAILED : BATCH_TROUBLE;
 }
 
-/* An empty value whose key ends in '/' is how S3's clients keep a folder. */
+/* Downloads one object of the folder. An empty object whose key ends in '/' becomes a directory,
+ * because that is how S3 clients represent folders. */
 static enum batch_result get_item(void *arg, struct batch_job *job)
 {
     static const char no_path[] = "the key is not a valid path, because it contains '.', '..' or "

@@ -1,9 +1,12 @@
 /*
- * larder ls: the keys that begin with a prefix, in bytewise order.
+ * Implements `larder ls`, which lists the keys that start with a prefix, in byte order.
  *
- * States and places are in /admin/keys, sizes and times in the list that any reader may ask for;
- * both come in pages, so memory does not grow. Output is in one form for scripts: a key a line,
- * encoded, so neither line ends nor spaces in keys can break it.
+ * It uses two listings. /admin/keys has each key's record, with its state and replica locations.
+ * The ordinary object listing has sizes and times, and needs no admin permission. Both arrive in
+ * pages, so memory use is constant.
+ *
+ * By default, each key is printed percent-encoded on its own line, so that spaces and newlines in
+ * keys cannot confuse a script.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -27,16 +30,16 @@ struct ls {
     bool long_format;
     bool sizes;
     bool json;
-    bool raw;       /* keys as bytes, in the output and in PREFIX */
-    bool null;      /* raw, each with a NUL behind it */
-    uint64_t count; /* printed so far; the commas of JSON hang on it */
+    bool raw;       /* Keys in the output and in PREFIX are not percent-encoded. */
+    bool null;      /* Like `raw`, but each key is followed by a NUL. */
+    uint64_t count; /* The number of keys printed so far. */
     struct values objects;
     enum status objects_st;
     struct listed object;
-    bool sized; /* `value` is of the key that is being printed */
+    bool sized; /* Whether `object` describes the key that is being printed. */
 };
 
-/* Encoded keys need no escapes of JSON. */
+/* Appends a key as a JSON object. A percent-encoded key needs no JSON escaping. */
 static void add_json(const struct ls *ls, const struct info *info, struct buf *out)
 {
     const struct record *record = &info->record;
@@ -66,7 +69,7 @@ static void add_size(const struct ls *ls, struct buf *out)
         buf_addf(out, "%13s %10s %8s ", "-", "-", "-");
 }
 
-/* Columns of fixed width first, the key last: it may have any length. */
+/* Appends a key as a line of text. The key is the last column, because its length varies. */
 static void add_line(const struct ls *ls, const struct info *info, struct buf *out)
 {
     const struct record *record = &info->record;
@@ -84,7 +87,7 @@ static void add_line(const struct ls *ls, const struct info *info, struct buf *o
     buf_addc(out, ls->null ? '\0' : '\n');
 }
 
-/* Counts, too; the first key has no comma before it. */
+/* Prints one key and counts it. In JSON, every key except the first is preceded by a comma. */
 static enum status print_key(struct ls *ls, const struct info *info)
 {
     struct buf line = BUF_INIT;
@@ -101,7 +104,8 @@ static enum status print_key(struct ls *ls, const struct info *info)
     return st;
 }
 
-/* Both lists are in the same order. */
+/* Advances the object listing to `key`, and sets `sized` if the key is there. This works because
+ * both listings are in the same order. */
 static void find_size(struct ls *ls, const struct key *key)
 {
     while (!ls->objects_st && strcmp(ls->object.key.bytes, key->bytes) < 0)
@@ -109,7 +113,8 @@ static void find_size(struct ls *ls, const struct key *key)
     ls->sized = !ls->objects_st && !strcmp(ls->object.key.bytes, key->bytes);
 }
 
-/* Every failure has been said by the lists, but for lack of memory. */
+/* Prints the keys from /admin/keys. The listings print their own errors, except for
+ * ST_NO_MEMORY. */
 static enum status print_records(struct ls *ls, struct client *client, const struct buf *prefix)
 {
     struct keylist *list = keylist_new(client, prefix->data, prefix->len);
@@ -119,7 +124,7 @@ static enum status print_records(struct ls *ls, struct client *client, const str
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = keylist_next(list, &info))) {
         if (info.key.len < prefix->len || memcmp(info.key.bytes, prefix->data, prefix->len) != 0)
-            break; /* the list begins at the prefix, so this is behind all that have it */
+            break; /* The listing starts at the prefix, so no later key matches. */
         if (info.record.state != wanted || key_is_internal(info.key.bytes, info.key.len))
             continue;
         if ((ls->sizes || ls->json) && !ls->unlinked)
@@ -147,8 +152,9 @@ static enum status print_objects(struct ls *ls)
     return st;
 }
 
-/* The master gives out the records of an incomplete index, because the recovery tools need them.
- * Only an ordinary list is refused then. */
+/* Returns true, and prints the reason, if the master refuses to list keys because its index may be
+ * incomplete. /admin/keys does not reveal this, because it still serves the recovery commands in
+ * that case. */
 static bool is_refused(struct client *client)
 {
     bool refused = !client_request(client, "GET", "/?list&limit=1") && client_status(client) == 503;
@@ -157,7 +163,9 @@ static bool is_refused(struct client *client)
     return refused;
 }
 
-/* Records take the right `admin`; names alone come without a question to any volume that way. */
+/* Returns whether to list from /admin/keys, which requires the `admin` permission. It is preferred
+ * even for a plain list of keys, because the master serves it without contacting any volume
+ * server. */
 static bool use_records(const struct ls *ls, struct client *client)
 {
     if (ls->long_format || ls->unlinked)
@@ -168,8 +176,8 @@ static bool use_records(const struct ls *ls, struct client *client)
            (client_status(client) != 401 && client_status(client) != 403);
 }
 
-/* The JSON document is closed also after a failure: the exit status tells, and the reader gets what
- * there is. */
+/* Runs the command. The JSON document is closed even after a failure, so that the partial result
+ * can be parsed; the exit status reports the failure. */
 static int list_keys(void *arg, char *const *args, int count)
 {
     struct ls *ls = arg;

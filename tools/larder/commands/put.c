@@ -1,5 +1,7 @@
-/* larder put and larder sync: a file, standard input, several files or a directory become values.
- * sync is put -r that first asks, of each file, whether the store has it so. */
+/*
+ * Implements `larder put` and `larder sync`, which store standard input, files or a directory as
+ * objects. `sync` is like `put -r`, but skips files that the store already has.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -17,7 +19,7 @@ struct put {
     struct batch_options options;
     char *type;
     bool with_md5, recursive, syncs, dry_run;
-    char *const *paths; /* the files, or the one directory */
+    char *const *paths; /* The files to store, or a single directory. */
     size_t count;
     struct buf prefix;
     struct batch *batch;
@@ -29,12 +31,12 @@ static const char *type_of(const struct put *put, const struct key *key, const c
     return type ? type : media_type(file);
 }
 
-/* --- one value --- */
+/* --- Storing one object --- */
 
 static bool send_one(const struct put *put, struct upload *upload, struct client *client,
                      const struct key *key)
 {
-    if (upload->length == 0) { /* mostly what a failed program has left */
+    if (upload->length == 0) { /* An empty file is often the output of a failed program. */
         output_file_error("could not store", upload->file,
                           "it is empty; to store an empty file, use 'larder put FILE PREFIX/'");
         return false;
@@ -45,7 +47,7 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     progress_free(share.progress);
     if (!ok)
         return false;
-    client_find_leader(client); /* standard input cannot be sent twice */
+    client_find_leader(client); /* Standard input cannot be sent again after a redirect. */
     bool interactive = isatty(upload->fd);
     if (interactive)
         output_error(
@@ -55,7 +57,7 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
                                         interactive ? NULL : progress_of_bytes("storing", total)};
     enum status st;
     unsigned tries = 0;
-    do /* the key may have moved to another shard just now */
+    do /* Retry if the key has just moved to another shard. */
         st = upload_send(upload, client, key, type_of(put, key, upload->file), &share);
     while (!st && client_status(client) == 307 && upload->length > 0 &&
            client_again(client, st, &tries));
@@ -66,7 +68,8 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     return ok;
 }
 
-/* The client before the file: a URL that is none is found before a long read. */
+/* Stores one object and returns the exit status. The client is created first, so that an invalid
+ * master URL is reported before any of the file is read. */
 static int put_one(const struct put *put, const char *text, const char *file)
 {
     struct key key;
@@ -83,7 +86,7 @@ static int put_one(const struct put *put, const char *text, const char *file)
     return ok ? EXIT_OK : EXIT_FAILED;
 }
 
-/* --- many --- */
+/* --- Storing several files --- */
 
 static bool add_file(void *arg, const struct tree_entry *entry)
 {
@@ -119,7 +122,9 @@ static void list_files(void *arg, struct batch *batch)
     }
 }
 
-/* BATCH_DONE: it differs. Where the store knows no MD5 the time decides. */
+/* Compares a file with its object. Returns BATCH_SAME if they match, and BATCH_DONE if the file has
+ * to be stored. If the index has no MD5, a file of the same size matches if it is older than the
+ * object. */
 static enum batch_result compare(struct batch_job *job, struct upload *upload)
 {
     struct listed stored;
@@ -140,7 +145,8 @@ static enum batch_result compare(struct batch_job *job, struct upload *upload)
     return strcmp(upload->md5, stored.md5) == 0 ? BATCH_SAME : BATCH_DONE;
 }
 
-/* An object with the same bytes does not count as stored if it lacks the type given with --type. */
+/* Returns BATCH_SAME if an existing object has the type given with --type. Otherwise the object
+ * does not count as stored, even though its content matches. */
 static enum batch_result compare_type(struct batch_job *job, const char *wanted)
 {
     enum status st = client_key_request(job->client, "HEAD", &job->value->key, "?relay");
@@ -174,7 +180,8 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
     return result == BATCH_SAME && put->type && *put->type ? compare_type(job, put->type) : result;
 }
 
-/* The flags are for what has taken the place of a file since it was listed. */
+/* Stores one file. O_NONBLOCK and O_NOFOLLOW guard against a pipe or a symbolic link that has
+ * replaced the file since it was listed. */
 static enum batch_result put_item(void *arg, struct batch_job *job)
 {
     const struct put *put = arg;
@@ -217,9 +224,9 @@ static int put_many(void *arg, char *const *args, int count)
     return result;
 }
 
-/* --- the commands --- */
+/* --- The commands --- */
 
-/* A line end in it would make another header. */
+/* Checks the value of --type. A newline in it would start another header. */
 static bool check_type(const char *type)
 {
     for (; type && *type; type++)
@@ -230,7 +237,8 @@ static bool check_type(const char *type)
     return true;
 }
 
-/* No FILE ends in '/', so that tells `FILE PREFIX/` from `KEY FILE`. */
+/* Chooses the form of `put`. A file name cannot end in '/', which distinguishes `FILE PREFIX/` from
+ * `KEY FILE`. */
 static int put_objects(void *arg, char *const *args, int count)
 {
     struct put *put = arg;

@@ -1,13 +1,14 @@
 /*
- * larder rebalance: through the running master, every value goes to where placement wants it.
+ * Implements `larder rebalance`, which asks a running master to move each object to the volumes it
+ * belongs on.
  *
- *   go_through     the list of keys is read once, to know how many stand wrong (all that --dry-run
- *                  does, which prints them), then again; keys that stand wrong go to several
- * threads move_key       a thread asks the master to move one; again, where clients are at work on
- * it
+ * The command lists all keys twice. The first pass counts the keys to move; --dry-run prints them
+ * and stops there. The second pass hands those keys to worker threads, which send a REBALANCE
+ * request for each.
  *
- * The master does the moving: it copies, compares the MD5, commits, then deletes. So this can be
- * interrupted anywhere: what was moved stands right, and is passed over the next time.
+ * The master copies the object, checks its MD5, commits the new record, and only then deletes the
+ * old replicas. The command can therefore be interrupted at any point, and the next run skips the
+ * objects that are already in place.
  */
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -31,22 +32,23 @@
 #include "tools/larder/terminal/workers.h"
 
 enum {
-    TRIES = 6,      /* for a key on which clients are at work: 8 s in all */
-    PAUSE_MS = 250, /* before the second; doubled for each further one */
+    TRIES = 6,      /* Attempts for a busy key; the pauses add up to 8 seconds. */
+    PAUSE_MS = 250, /* The pause before the first retry; it doubles each time. */
     FAILURES_SHOWN = 20,
-    TIMEOUT_MS = 6 * 3600 * 1000, /* a large value takes long to copy */
-    SETTLE_MS = 30 * 1000         /* for old copies to be removed */
+    TIMEOUT_MS = 6 * 3600 * 1000, /* Copying a large object can take hours. */
+    SETTLE_MS = 30 * 1000         /* The longest wait for old replicas to be deleted. */
 };
 
-/* What became of a key that was handed to the master; each is counted once. */
+/* The result for one key. Each key is counted once. */
 enum outcome {
     OUTCOME_MOVED,
-    OUTCOME_IN_PLACE, /* nothing had to be moved */
-    OUTCOME_LEFT,     /* a volume on which it belongs is down or full, or there are too few */
-    OUTCOME_DELETED,  /* deleted meanwhile */
+    OUTCOME_IN_PLACE, /* Nothing had to be moved. */
+    /* The key is still misplaced or under-replicated, because volumes are down, full or too few. */
+    OUTCOME_LEFT,
+    OUTCOME_DELETED, /* The key was deleted after it was listed. */
     OUTCOME_FAILED,
     OUTCOMES,
-    OUTCOME_RETRY = OUTCOMES /* none yet */
+    OUTCOME_RETRY = OUTCOMES /* There is no result yet. This value is not counted. */
 };
 
 struct rebalance {
@@ -54,25 +56,25 @@ struct rebalance {
     unsigned long long rate;
     unsigned jobs;
     bool dry_run, all;
-    bool waits;                 /* until the old copies are gone */
-    struct option_list volumes; /* that are to have all values; empty: those of the store */
+    bool waits;                 /* Whether to wait until the old replicas are deleted. */
+    struct option_list volumes; /* The value of --volumes, or empty if it was not given. */
 
-    struct throttle *throttle; /* has a lock of its own, as has progress */
+    struct throttle *throttle; /* The throttle and the progress indicator are thread-safe. */
     struct progress *progress;
     uint64_t checked, selected;
 
-    atomic_bool unreachable; /* no master answers: nothing more can be done */
-    _Atomic uint64_t bytes;  /* moved */
+    atomic_bool unreachable; /* Set when no master responds, which stops the work. */
+    _Atomic uint64_t bytes;  /* The number of bytes moved. */
     _Atomic uint64_t counts[OUTCOMES];
 };
 
-/* What a worker's thread has. */
+/* The state of one worker thread. */
 struct mover {
     struct rebalance *rebalance;
     struct client *client;
 };
 
-/* --- one key --- */
+/* --- Moving one key --- */
 
 static void mover_end(void *state)
 {
@@ -81,7 +83,8 @@ static void mover_end(void *state)
     free(mover);
 }
 
-/* Each thread its own client: a client has one request at a time. */
+/* Creates the state of a worker thread. Each thread needs its own client, because a client sends
+ * one request at a time. */
 static void *mover_begin(void *arg)
 {
     struct rebalance *rebalance = arg;
@@ -95,7 +98,8 @@ static void *mover_begin(void *arg)
     return NULL;
 }
 
-/* What the master moved nothing of stands right, or cannot be moved now: its record tells. */
+/* Finds out why the master moved no bytes. The key's record shows whether the object is already in
+ * place or cannot be moved now. */
 static enum outcome why_not_moved(struct mover *mover, const struct key *key)
 {
     struct info info;
@@ -109,7 +113,8 @@ static enum outcome why_not_moved(struct mover *mover, const struct key *key)
     return outcome;
 }
 
-/* The first failures are told one by one, all of them are counted. */
+/* Returns OUTCOME_FAILED. It prints the error, unless FAILURES_SHOWN keys have already failed or
+ * the master was already unreachable. */
 static enum outcome fail(struct mover *mover, const struct key *key, enum status st)
 {
     struct rebalance *rebalance = mover->rebalance;
@@ -120,9 +125,9 @@ static enum outcome fail(struct mover *mover, const struct key *key, enum status
     return OUTCOME_FAILED;
 }
 
-/* *bytes is what the master moved. A connection that broke off says nothing about the move, so the
- * key is tried again, as one is that clients work on: where it was moved, the second answer says
- * that nothing had to be. */
+/* Sends one REBALANCE request, and sets `*bytes` to the number of bytes moved. Unless `is_last` is
+ * set, it returns OUTCOME_RETRY if the key is busy or the connection broke. A retry is safe: if the
+ * first request did move the object, the second has nothing to do. */
 static enum outcome request_move(struct mover *mover, const struct key *key, bool is_last,
                                  uint64_t *bytes)
 {
@@ -146,13 +151,14 @@ static enum outcome request_move(struct mover *mover, const struct key *key, boo
     return *bytes ? OUTCOME_MOVED : why_not_moved(mover, key);
 }
 
-/* Asked before each key. What is under way then goes to its end. */
+/* Returns whether to stop. This is checked before each request. */
 static bool must_stop(struct rebalance *rebalance)
 {
     return rebalance->unreachable || interrupt_seen();
 }
 
-/* Owns the item. A key that was not begun, or not ended for an interruption, counts as nothing. */
+/* Moves one key on a worker thread, and frees `item`. If the command stops before the key has a
+ * result, the key is not counted. */
 static void move_key(void *state, void *item)
 {
     struct mover *mover = state;
@@ -174,7 +180,7 @@ static void move_key(void *state, void *item)
         throttle_moved(rebalance->throttle, bytes);
 }
 
-/* --- all keys --- */
+/* --- Scanning all keys --- */
 
 static void add_locations(struct buf *out, char *const *locations, size_t count)
 {
@@ -194,9 +200,10 @@ static void print_move(const struct info *info)
     buf_free(&line);
 }
 
-/* Gives the workers what is to be moved, or counts it where there are none. With --all the master
- * looks whether the copies of keys that stand right are really there. The list goes on while keys
- * move; one that has moved already is met again as right, and passed over. */
+/* Lists all keys, and hands those that need work to `workers`. If `workers` is NULL, it only counts
+ * them. With --all, correctly placed keys are selected too, so that the master checks that their
+ * replicas exist. Objects move while the listing is in progress; one that is already in place when
+ * it is listed is skipped. */
 static enum status scan_keys(struct rebalance *rebalance, struct client *client,
                              struct workers *workers)
 {
@@ -242,7 +249,7 @@ static enum status move_keys(struct rebalance *rebalance, struct client *client)
     return st;
 }
 
-/* --- all of it --- */
+/* --- The command --- */
 
 static bool is_listed(const struct option_list *volumes, const struct inventory_volume *volume)
 {
@@ -254,8 +261,9 @@ static bool is_listed(const struct option_list *volumes, const struct inventory_
     return false;
 }
 
-/* The store keeps using a volume until it is drained: whoever left it out of the list wants to take
- * it away, and would find its values gone with it. */
+/* Returns whether --volumes, if given, lists every volume that is not being drained. A user who
+ * omits a volume probably means to retire it. The store keeps using that volume until it is
+ * drained, so retiring it after the rebalance would lose replicas. */
 static bool volumes_agree(const struct rebalance *rebalance, struct client *client)
 {
     struct inventory *volumes;
@@ -280,8 +288,8 @@ static bool volumes_agree(const struct rebalance *rebalance, struct client *clie
     return agree;
 }
 
-/* The numbers add up to those that were to be moved, unless it was interrupted, or no master
- * answered any more: keys that were not begun are in none. */
+/* Prints the number of keys with each result. These add up to the number of selected keys, unless
+ * the command was interrupted or the master became unreachable. */
 static void print_summary(const struct rebalance *rebalance)
 {
     struct buf text = BUF_INIT;
@@ -301,7 +309,7 @@ static void print_summary(const struct rebalance *rebalance)
             (uint64_t[]){rebalance->counts[OUTCOME_MOVED], rebalance->bytes,
                          rebalance->counts[OUTCOME_IN_PLACE], rebalance->counts[OUTCOME_LEFT],
                          rebalance->counts[OUTCOME_DELETED], rebalance->counts[OUTCOME_FAILED]});
-    /* The dry run's standard output is a list. */
+    /* With --dry-run, standard output contains only the list of keys. */
     if (rebalance->dry_run)
         output_note(buf_text(&text));
     else
@@ -309,7 +317,8 @@ static void print_summary(const struct rebalance *rebalance)
     buf_free(&text);
 }
 
-/* An interruption is a failure for a script: not everything stands right. */
+/* Returns the exit status. An interruption counts as a failure, because some objects may still be
+ * misplaced. */
 static int rebalance_result(const struct rebalance *rebalance, enum status st)
 {
     if (st == ST_NO_MEMORY)
@@ -322,7 +331,7 @@ static int rebalance_result(const struct rebalance *rebalance, enum status st)
     return st || incomplete || interrupt_seen() ? EXIT_FAILED : EXIT_OK;
 }
 
-/* Threads run within move_keys() only; all else is done by this one, without the lock. */
+/* Runs the command. Worker threads exist only during move_keys(). */
 static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     struct rebalance *rebalance = arg;

@@ -1,4 +1,7 @@
-/* larder reload: tells a server on this machine to reload its files, and reports the result. */
+/*
+ * Implements `larder reload`, which makes a server on this machine reload its credentials and
+ * certificates, and reports the result.
+ */
 #include "common/base/reload.h"
 
 #include <fcntl.h>
@@ -13,7 +16,8 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
-/* SIGHUP terminates most programs, so a mistyped process ID must not receive it. */
+/* Returns whether the process is a larder server. SIGHUP terminates most programs, so it must not
+ * be sent to a mistyped process ID. */
 static bool is_server(long pid)
 {
     char path[48];

@@ -1,11 +1,16 @@
 /*
- * larder repair and larder scrub: the master, and for a scrub the volumes before it, are told to
- * begin, and do it by themselves; the rest is watching.
+ * Implements `larder repair` and `larder scrub`. The servers do the work; these commands only start
+ * it and poll for its progress.
  *
- * A repair is a sweep of the index, and the queue of what that found. A scrub: the volumes read
- * their values; what they find damaged they lay aside, so that the comparison of index and volumes,
- * which comes after, meets it as missing, even where a volume could not tell the master; then the
- * repair of all that was found.
+ * A repair starts a sweep, in which the master searches its index for under-replicated keys and
+ * adds them to its repair queue. The command then waits for the queue to empty.
+ *
+ * A scrub has three phases:
+ *
+ * 1. Each volume server reads its replicas and quarantines the corrupt ones.
+ * 2. The master runs an audit, which compares the index with the volumes. The audit finds a
+ *    quarantined replica missing, even if the volume server could not report it.
+ * 3. The master repairs everything that was found.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -27,25 +32,31 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    RESTART_PAUSE_MS = 500, /* for all shards to hear of the end of a move */
-    RECOUNTS_MAX = 10       /* the master starts its count over whenever a volume comes or goes */
+    /* The pause before a job is restarted, so that all shards learn that a move has ended. */
+    RESTART_PAUSE_MS = 500,
+    /* How often the master may restart its count of replicas, which it does whenever a volume goes
+     * down or comes back. */
+    RECOUNTS_MAX = 10
 };
 
-/* One run of either. */
+/* The options and state of one run of either command. */
 struct repair_task {
     char *master;
     bool scrubs, waits;
     unsigned patience_ms;
-    bool only_volumes, only_master; /* parts of a scrub */
+    bool only_volumes, only_master; /* --volumes-only and --master-only. */
     struct client *client;
-    uint64_t corrupt;    /* values that volumes laid aside, and keys that lack a copy */
-    uint64_t unreported; /* of those, values that no volume could tell its master of */
-    bool incomplete;     /* a volume or disk was unavailable, so a scrub skipped it */
-    bool lost_reported;  /* lost volumes have been named */
+    /* The number of quarantined replicas plus the number of keys that the audit found a problem
+     * with. */
+    uint64_t corrupt;
+    /* The number of corrupt replicas that volume servers could not report to the master. */
+    uint64_t unreported;
+    bool incomplete;    /* Set if the scrub skipped a volume, a disk or a file. */
+    bool lost_reported; /* Set once the lost volumes have been printed. */
 };
 
-/* POSTs are answered at once; from then on /admin/status says that it is running, so the first look
- * cannot miss it. `doing` is "begin the repair". */
+/* Starts a background job on the master, or prints "could not DOING" and returns false. As soon as
+ * the master responds, /admin/status shows the job as running, so the first poll cannot miss it. */
 static bool start_job(const struct repair_task *task, const char *path, const char *doing)
 {
     enum status st = client_post(task->client, path, NULL);
@@ -55,8 +66,8 @@ static bool start_job(const struct repair_task *task, const char *path, const ch
     return false;
 }
 
-/* For what begin() has begun. It may have missed keys that moved between shards meanwhile, and a
- * shard that is restarted forgets it: then it is begun again. */
+/* Waits for a job that start_job() has started. The job is started again if keys moved between
+ * shards or a shard restarted in the meantime, because it may then have missed keys. */
 static enum watch_end wait_for_all_keys(struct repair_task *task, const char *path,
                                         const struct watch_job *job, struct watch_state *state)
 {
@@ -70,9 +81,9 @@ static enum watch_end wait_for_all_keys(struct repair_task *task, const char *pa
     return end;
 }
 
-/* --- repair --- */
+/* --- Repair --- */
 
-/* What it finds is the queue's. */
+/* Returns nonzero while the sweep is in progress or keys are moving between shards. */
 static int64_t left_to_sweep(void *arg UNUSED, const struct watch_state *state,
                              struct progress *progress)
 {
@@ -80,14 +91,15 @@ static int64_t left_to_sweep(void *arg UNUSED, const struct watch_state *state,
     return state->sweeping || state->moving;
 }
 
-/* A wait for the count of replicas that `larder status` shows. */
+/* The state of a wait for the master's count of replicas, which `larder status` shows. */
 struct recount {
     uint64_t began_ms;
     uint64_t counted;
     unsigned restarts;
 };
 
-/* A count that finds under-replicated keys is believed only if it began after the repairs ended. */
+/* Returns 1 while the count is not final, 0 when it is, and -1 if it has restarted too often. A
+ * count that finds under-replicated keys is final only if it began after the repairs ended. */
 static int64_t left_to_count(void *arg, const struct watch_state *state, struct progress *progress)
 {
     struct recount *recount = arg;
@@ -104,8 +116,8 @@ static int64_t left_to_count(void *arg, const struct watch_state *state, struct 
     return !state->sweeping && (state->counting || (state->below && !current));
 }
 
-/* Prints the master's own findings, so that the numbers and the advice are those of `larder
- * status`. */
+/* Prints the problems that the master reports, so that the numbers and the advice match those of
+ * `larder status`. */
 static void explain_problems(struct client *client)
 {
     struct json *status;
@@ -121,9 +133,9 @@ static void explain_problems(struct client *client)
     json_free(status);
 }
 
-/* An empty queue does not prove that all replicas exist, because those on a disk that is down are
- * not queued before --down-after. Sets `*again` if another sweep has run since `swept`, as it does
- * when the master notices a replaced disk. */
+/* Checks that no key is under-replicated. An empty queue does not prove that, because replicas on a
+ * disk that is down are not queued until --down-after has passed. Sets `*again` if another sweep
+ * has started since `swept`, which happens when the master detects a replaced disk. */
 static enum watch_end confirm_repaired(struct repair_task *task, const struct watch_state *swept,
                                        bool *again)
 {
@@ -140,8 +152,8 @@ static enum watch_end confirm_repaired(struct repair_task *task, const struct wa
     return WATCH_STUCK;
 }
 
-/* Waits until the repair queue is empty. If it gets stuck, prints what the master knows about it.
- */
+/* Waits until the repair queue is empty. If the queue stops shrinking, it prints the problems that
+ * the master reports. */
 static enum watch_end wait_for_queue(const struct repair_task *task)
 {
     enum watch_end end = watch_repairs(task->client, task->patience_ms);
@@ -150,8 +162,8 @@ static enum watch_end wait_for_queue(const struct repair_task *task)
     return end;
 }
 
-/* A sweep flags keys; the janitor repairs them. The two are waited for one after the other, since
- * the queue is whole only after the sweep. */
+/* Runs `larder repair`. It waits for the sweep first and then for the queue, because the queue is
+ * complete only after the sweep. */
 static enum watch_end repair(struct repair_task *task)
 {
     struct watch_state state;
@@ -169,7 +181,8 @@ static enum watch_end repair(struct repair_task *task)
             break;
         if (!state.sweep_keys && !info_confirm_empty(task->client, "repair"))
             return WATCH_STUCK;
-        /* Keys with a replica on a disk that is down are not flagged, but they are counted. */
+        /* The sweep does not flag keys with a replica on a disk that is down, but `below` includes
+         * them. */
         uint64_t under_replicated =
             state.below > state.sweep_flagged ? state.below : state.sweep_flagged;
         progress_say("checked # key~; # under-replicated",
@@ -185,33 +198,39 @@ static enum watch_end repair(struct repair_task *task)
     return end;
 }
 
-/* --- scrub: the volumes --- */
+/* --- Scrub: reading the replicas on the volume servers --- */
 
 enum {
-    IDLE_POLLS = 3, /* looks at which it is not at it: a scrub may take a moment to begin */
-    RESPONSE_TIMEOUT_MS = 30 * 1000 /* without a response, after which a volume is given up */
+    /* The number of consecutive idle polls after which a volume's scrub counts as finished. */
+    IDLE_POLLS = 3,
+    RESPONSE_TIMEOUT_MS = 30 * 1000 /* How long polls of a volume may fail before it is given up. */
 };
 
-/* What a volume has read, or all of them. */
+/* The progress of the scrub on one volume, or the sum over all volumes. */
 struct scan_totals {
     uint64_t replicas, bytes, corrupt;
-    uint64_t total;      /* bytes that there are; 0 where one does not know */
-    uint64_t unreported; /* damaged values of which no master knows yet */
+    uint64_t total;      /* The estimated number of bytes to read, or 0 if unknown. */
+    uint64_t unreported; /* Corrupt replicas not yet reported to a master. */
 };
 
-/* A volume that has begun. Whether it has ended is not to be seen from one answer: it may take a
- * moment to begin, be started again in its midst, and one that scrubs all the time at its own pace
- * is always `running`. So the scrub that was asked for (`forced`) counts, and only several quiet
- * looks in a row are an end. */
+/*
+ * A volume on which the scrub has been started.
+ *
+ * One poll cannot show that the scrub has finished, because it may take a moment to start, and the
+ * volume server may restart in the middle. Only IDLE_POLLS idle polls in a row count as the end. A
+ * volume is idle if it is not running the requested scrub (`forced`); `running` alone may refer to
+ * its slow background scrub.
+ */
 struct volume_scan {
     const struct inventory_volume *volume;
     bool finished;
-    unsigned idle_polls;       /* looks in a row at which it is not at it */
-    uint64_t failing_since_ms; /* 0 if it responded to the last request */
-    struct scan_totals totals; /* as it said last */
+    unsigned idle_polls;       /* The number of consecutive idle polls. */
+    uint64_t failing_since_ms; /* When polls began to fail, or 0 if the last one succeeded. */
+    struct scan_totals totals; /* The numbers from the last successful poll. */
 };
 
-/* A foreign volume responds, but belongs to another store. */
+/* Returns whether a volume or disk in this state cannot be scrubbed. A foreign volume responds, but
+ * its identity is not the expected one. */
 static bool is_unavailable(const char *state)
 {
     return state && (!strcmp(state, "down") || !strcmp(state, "lost") || !strcmp(state, "foreign"));
@@ -228,7 +247,8 @@ static void report_if_unavailable(void *arg, const char *disk, const struct json
     const char *state = json_text(json_member(json, "state"));
     if (!is_unavailable(state) || json_bool(json_member(json, "given_up"), false))
         return;
-    /* The master no longer counts on a lost volume, and recreates its replicas elsewhere. */
+    /* A lost volume does not make the scrub incomplete, because the master recreates its replicas
+     * elsewhere. */
     bool lost = !strcmp(state, "lost");
     if (!lost || !check->scrub->lost_reported)
         output_error("%s%s%s is %s, so it is not scrubbed", check->volume, *disk ? "/" : "", disk,
@@ -236,8 +256,8 @@ static void report_if_unavailable(void *arg, const char *disk, const struct json
     check->scrub->incomplete = check->scrub->incomplete || !lost;
 }
 
-/* Names the volumes and disks that both parts of a scrub skip. Returns false if the master cannot
- * be asked. */
+/* Prints the volumes and disks that the scrub and the audit will skip. Returns false if the request
+ * to the master fails. */
 static bool report_unavailable(struct repair_task *scrub)
 {
     enum status st = client_request(scrub->client, "GET", "/admin/volumes");
@@ -261,8 +281,8 @@ static bool report_unavailable(struct repair_task *scrub)
     return true;
 }
 
-/* Starts the volume's scrub. If that is not possible, it prints the reason and returns false. A
- * server that has no scrub at all does not make the scrub incomplete. */
+/* Starts the scrub on one volume, and returns whether it did. A server that does not support
+ * scrubbing is reported, but does not make the scrub incomplete. */
 static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
                        const struct inventory_volume *volume)
 {
@@ -271,11 +291,11 @@ static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
     char why[VOLUME_WHY];
     struct json *json = NULL;
     enum status st = ST_BAD_REQUEST;
-    /* An older master reports no kind or state. note_unavailable() has reported lost volumes. */
+    /* An older master reports no kind or state. report_unavailable() has reported lost volumes. */
     if (!*volume->kind || !*state || !strcmp(state, "lost"))
         return false;
     if (is_unavailable(state)) {
-        if (!scrub->incomplete) /* Otherwise note_unavailable() has named it. */
+        if (!scrub->incomplete) /* Otherwise report_unavailable() has printed it. */
             output_error("%s is %s, so it is not scrubbed", name, state);
         scrub->incomplete = true;
     } else if (strcmp(volume->kind, "larder") != 0) {
@@ -299,7 +319,7 @@ static void update_scan(struct volume_scan *scan, const struct json *json)
                                         .corrupt = watch_number(json, "damaged"),
                                         .total = watch_number(json, "total_bytes_estimate"),
                                         .unreported = watch_number(json, "untold")};
-    /* After the one that was asked for it goes on at its own slow pace, some day. */
+    /* The volume's slow background scrub also sets `running`, but not `forced`. */
     bool running = json_bool(json_member(json, "running"), false);
     bool forced = json_bool(json_member(json, "forced"), running);
     scan->failing_since_ms = 0;
@@ -307,8 +327,9 @@ static void update_scan(struct volume_scan *scan, const struct json *json)
     scan->finished = scan->idle_polls >= IDLE_POLLS;
 }
 
-/* One that is away is taken for running for a while, then told and given up. One that does not know
- * the question any more was exchanged for an older one. */
+/* Polls one volume. A volume that does not respond counts as still scrubbing until
+ * RESPONSE_TIMEOUT_MS has passed. ST_NOT_FOUND ends the wait immediately, because it means that an
+ * older version has replaced the server. */
 static void poll_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
                       struct volume_scan *scan)
 {
@@ -335,7 +356,7 @@ static void poll_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
     json_free(json);
 }
 
-/* All volumes that have begun. */
+/* All volumes on which the scrub has been started. */
 struct volume_scans {
     struct repair_task *scrub;
     struct http_fetcher *fetcher;
@@ -344,8 +365,8 @@ struct volume_scans {
     struct scan_totals sum;
 };
 
-/* How many are at it still. Where one of those does not know how much it has to read, no total is
- * told. */
+/* Polls the volumes, and returns how many are still scrubbing. The progress shows a total only if
+ * each of those has an estimate of its size. */
 static int64_t left_to_read(void *arg, const struct watch_state *state UNUSED,
                             struct progress *progress)
 {
@@ -371,7 +392,8 @@ static int64_t left_to_read(void *arg, const struct watch_state *state UNUSED,
     return running;
 }
 
-/* An interrupted wait prints what was read so far: the volumes go on by themselves. */
+/* Waits for the volumes, and prints how much they have read. It prints that after an interruption
+ * too; the volumes continue to scrub. */
 static enum watch_end wait_for_volumes(struct repair_task *scrub, struct volume_scans *scans)
 {
     const struct scan_totals *sum = &scans->sum;
@@ -379,7 +401,7 @@ static enum watch_end wait_for_volumes(struct repair_task *scrub, struct volume_
         .label = "reading", .unit = "bytes", .left = left_to_read, .arg = scans};
     struct watch_state none;
     enum watch_end end = watch_wait(NULL, &job, &none);
-    /* Of all copies: a value that has three is counted three times. */
+    /* An object with three replicas is counted three times. */
     if (end != WATCH_FAILED)
         progress_say("volumes: # replica~ read (# bytes), # corrupt",
                      (uint64_t[]){sum->replicas, sum->bytes, sum->corrupt});
@@ -388,8 +410,8 @@ static enum watch_end wait_for_volumes(struct repair_task *scrub, struct volume_
     return end;
 }
 
-/* Done, too, where no volume could be asked: each has been named, and the comparison is of use all
- * the same. */
+/* Runs the first phase of a scrub. It returns WATCH_DONE even if no volume could be scrubbed,
+ * because each failure has been printed and the audit is still useful. */
 static enum watch_end scrub_volumes(struct repair_task *scrub)
 {
     struct inventory *volumes;
@@ -407,7 +429,7 @@ static enum watch_end scrub_volumes(struct repair_task *scrub)
         if (start_scan(scrub, scans.fetcher, inventory_volume(volumes, i)))
             scans.list[scans.count++].volume = inventory_volume(volumes, i);
     if (!scans.count && scrub->only_volumes)
-        scrub->incomplete = true; /* Nothing at all is checked. */
+        scrub->incomplete = true; /* Nothing is checked at all. */
     if (scans.count && scrub->waits)
         end = wait_for_volumes(scrub, &scans);
     free(scans.list);
@@ -416,9 +438,10 @@ static enum watch_end scrub_volumes(struct repair_task *scrub)
     return end;
 }
 
-/* --- scrub: the master --- */
+/* --- Scrub: the master's audit --- */
 
-/* Nobody knows beforehand how many keys and files there are, so there is no total. */
+/* Returns nonzero while the audit is in progress or keys are moving between shards. The progress
+ * has no total, because the number of keys and files is not known in advance. */
 static int64_t left_to_compare(void *arg UNUSED, const struct watch_state *state,
                                struct progress *progress)
 {
@@ -446,10 +469,10 @@ static enum watch_end scrub_master(struct repair_task *scrub)
     return end;
 }
 
-/* --- scrub: all of it --- */
+/* --- Scrub: all phases --- */
 
-/* Repairs are waited for only where anything was found. What no volume could tell a master the
- * comparison finds; without it nobody repairs it. */
+/* Waits for the repairs, if the scrub found any problems. A corrupt replica that could not be
+ * reported to the master is found only by the audit, so --volumes-only leaves it unrepaired. */
 static enum watch_end wait_for_repairs(const struct repair_task *scrub)
 {
     if (!scrub->corrupt)
@@ -466,8 +489,8 @@ static enum watch_end wait_for_repairs(const struct repair_task *scrub)
     return end;
 }
 
-/* One after the other, for the order matters: what the volumes lay aside is what the comparison
- * must find. */
+/* Runs `larder scrub`. The audit must run after the volumes have finished, so that it finds the
+ * replicas that they have quarantined. */
 static enum watch_end scrub(struct repair_task *scrub)
 {
     enum watch_end end = report_unavailable(scrub) ? WATCH_DONE : WATCH_FAILED;
@@ -491,7 +514,7 @@ static enum watch_end scrub(struct repair_task *scrub)
     return WATCH_FAILED;
 }
 
-/* --- the commands --- */
+/* --- The commands --- */
 
 static int run_work(void *arg, char *const *none UNUSED, int count UNUSED)
 {

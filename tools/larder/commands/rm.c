@@ -1,6 +1,7 @@
 /*
- * larder rm and larder unlink: DELETE or UNLINK of each key, or of all below a prefix. Only the
- * method, and what it is called, differ.
+ * Implements `larder rm` and `larder unlink`, which send DELETE or UNLINK for the given keys, or
+ * for all keys under a prefix. The two commands differ only in the HTTP method and in their
+ * messages.
  */
 #include <stdbool.h>
 #include <stddef.h>
@@ -26,9 +27,9 @@ struct deletion {
     bool recursive, dry_run, all;
 };
 
-/* All of them are tried, also after one has failed: a list of keys from a script should be done as
- * far as it can be. A wrong KEY outweighs a failure in the exit status, since it is the caller's
- * fault. */
+/* Deletes the given keys and returns the exit status. It continues after a failure, so that as much
+ * as possible of a script's list is deleted. An invalid key is a usage error, which takes
+ * precedence over other failures in the exit status. */
 static int delete_keys(const struct deletion *deletion, char *const *args, int count)
 {
     struct client *client = client_new(deletion->options.master);
@@ -40,7 +41,8 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
             continue;
         }
         enum status st = client_key_request(client, deletion->verb->method, &key, "");
-        if (!st && client_status(client) == 204) /* a 202 or a 200 would be another server's */
+        /* A larder master never returns 200 or 202 here. */
+        if (!st && client_status(client) == 204)
             continue;
         client_explain(client, st, deletion->verb->action, &key);
         if (client_status(client) == 404 && arguments_is_folder(key.bytes))
@@ -52,7 +54,8 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
     return result;
 }
 
-/* 404: another was faster, or a try whose answer was lost. */
+/* Deletes one key of a folder. A 404 counts as success: either another client deleted the key, or
+ * an earlier attempt did and its response was lost. */
 static enum batch_result delete_item(void *arg, struct batch_job *job)
 {
     const struct deletion *deletion = arg;
@@ -67,7 +70,8 @@ static enum batch_result delete_item(void *arg, struct batch_job *job)
     return batch_explain(job, st, deletion->verb->action, &job->value->key);
 }
 
-/* All of the store is what a shell's variable that is not set comes to. False: said. */
+/* Parses a prefix, or prints an error and returns false. Deleting the whole store requires --all,
+ * because an unset shell variable would otherwise select every key. */
 static bool read_folder(const struct deletion *deletion, const char *text, struct buf *prefix)
 {
     buf_clear(prefix);
@@ -79,7 +83,8 @@ static bool read_folder(const struct deletion *deletion, const char *text, struc
     return false;
 }
 
-/* Nothing is deleted where any of the prefixes is wrong. */
+/* Deletes the given folders and returns the exit status. Nothing is deleted if any prefix is
+ * invalid. */
 static int delete_folders(struct deletion *deletion, char *const *args, int count)
 {
     const struct verb *verb = deletion->verb;
@@ -93,7 +98,7 @@ static int delete_folders(struct deletion *deletion, char *const *args, int coun
                                     .arg = deletion};
     int result = EXIT_OK;
     if (deletion->dry_run)
-        deletion->options.jobs = 1; /* keeps the order */
+        deletion->options.jobs = 1; /* A single thread prints the keys in order. */
     for (int i = 0; i < count; i++)
         if (!read_folder(deletion, args[i], &prefix))
             result = EXIT_TROUBLE;

@@ -1,6 +1,8 @@
 /*
- * larder remove-shard: the shard's name is found, the store is asked until it begins the move, and
- * the rest is watching. A name is never given again, so a second run cannot hit another shard.
+ * Implements `larder remove-shard`. The command finds the shard's number, asks the store to start
+ * moving the shard's keys, and waits for the move to end. A shard's number is called its name in
+ * the shard map. Numbers are never reused, so running the command twice cannot remove a different
+ * shard.
  */
 #include <ctype.h>
 #include <stdio.h>
@@ -23,11 +25,11 @@ struct removal {
     char *master;
     struct client *client;
     unsigned name;
-    uint64_t final_version;        /* number of a list without it */
-    char last_reason[REASON_SIZE]; /* why it waits */
+    uint64_t final_version; /* The version of the shard map from which the shard is absent. */
+    char last_reason[REASON_SIZE]; /* The reason for waiting that was printed last. */
 };
 
-/* --- which shard: false or 0 where it is said why that is not known --- */
+/* --- Finding the shard. On failure, these functions print an error and return false or 0. --- */
 
 static bool fetch_report(struct client *client, struct shard_report *report)
 {
@@ -40,7 +42,8 @@ static bool fetch_report(struct client *client, struct shard_report *report)
     return valid;
 }
 
-/* For another spelling of its address, or a shard that has left. */
+/* Asks the master at `address` for its shard number. This is needed if the shard map spells the
+ * address differently, or if the shard has already left. */
 static unsigned ask_name(const struct shard_report *store, const char *address)
 {
     struct shard_report report = {0};
@@ -82,9 +85,9 @@ static unsigned find_name(const struct shard_report *store, const char *text)
     return ask_name(store, address);
 }
 
-/* --- the move --- */
+/* --- Moving the shard's keys --- */
 
-/* A reason is said once; NULL: there is none. */
+/* Sleeps briefly. First it prints `why`, unless that is NULL or the same as the previous reason. */
 static void pause_for(struct removal *removal, const char *why)
 {
     if (why && strncmp(removal->last_reason, why, REASON_SIZE - 1) != 0) {
@@ -94,7 +97,8 @@ static void pause_for(struct removal *removal, const char *why)
     interrupt_sleep(PAUSE_MS);
 }
 
-/* 404: it has left already. */
+/* Asks the store to remove the shard, and retries while the response is 503. Returns true if the
+ * removal has started, or if the shard has already left (404). */
 static bool start_removal(struct removal *removal)
 {
     struct client *client = removal->client;
@@ -123,7 +127,9 @@ static bool start_removal(struct removal *removal)
     return http == 200 || http == 404;
 }
 
-/* The master that is asked has that list too, also where it is the one that leaves. */
+/* Returns whether the shard is gone and every remaining shard has the final version of the shard
+ * map. The master that responded then has that version too, even if it belongs to the removed
+ * shard. */
 static bool has_ended(const struct removal *removal, const struct json *shards)
 {
     for (size_t i = 0; i < json_count(shards); i++) {

@@ -1,7 +1,8 @@
 /*
- * larder stat: what the index knows of a key, and what its volumes say. A request to the master,
- * then a HEAD for each copy: nothing is read whole, so a copy is DAMAGED here by what its volume
- * remembers of it. One thread; copies are asked for one after the other.
+ * Implements `larder stat`, which prints a key's record and the state of each replica. It fetches
+ * the record from the master, and then sends a HEAD request for each replica in turn. No content is
+ * read, so a replica is shown as DAMAGED only if the index marks it as corrupt, or if its size or
+ * recorded MD5 is wrong.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -23,16 +24,17 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
-/* What is known of one of the copies. */
+/* The result of probing one replica. */
 struct replica {
-    char address[INVENTORY_PLACE]; /* where it was asked for */
+    char address[INVENTORY_PLACE]; /* The address to which the request was sent. */
     struct volume_copy copy;
     bool responded;
-    bool corrupt; /* according to the index */
+    bool corrupt; /* Whether the index marks the replica as corrupt. */
     char why[VOLUME_WHY];
 };
 
-/* A copy that was not asked for with success is unreachable; that is no verdict on it. */
+/* Sends a HEAD request for one replica, and fills in `replica`, which must be zeroed. If the
+ * request fails, the replica is shown as unreachable, but it may still be intact. */
 static void probe_replica(struct http_fetcher *fetcher, const struct inventory *volumes,
                           const struct info *info, const char *location, struct replica *replica)
 {
@@ -44,7 +46,7 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
                              record->naming, &replica->copy, replica->why) == ST_OK;
 }
 
-/* Returns the size that the index has for this version, or -1 if it cannot tell. */
+/* Returns the size that the index has for this version, or -1 if it is not known. */
 static int64_t find_size(struct client *client, const struct info *info)
 {
     struct listed object;
@@ -60,7 +62,7 @@ static bool has_wrong_size(const struct replica *replica, int64_t size)
     return replica->copy.there && size >= 0 && replica->copy.size != (uint64_t)size;
 }
 
-/* "there", or what is wrong. */
+/* Returns the word that describes a replica's state. "there" means that no problem was found. */
 static const char *replica_state(const struct replica *replica, const char *md5, int64_t size)
 {
     if (!replica->responded)
@@ -73,7 +75,7 @@ static const char *replica_state(const struct replica *replica, const char *md5,
     return "there";
 }
 
-/* True where the copy is as it should be. */
+/* Prints the line for one replica, and returns whether its state is "there". */
 static bool print_replica(const struct replica *replica, const char *location, const char *md5,
                           int64_t size)
 {
@@ -103,7 +105,8 @@ static bool sizes_differ(const struct replica *replicas, size_t count)
     return false;
 }
 
-/* Places in the order of the record, which is that of placement. */
+/* Probes and prints all replicas, in the order of the record. Returns whether no problem was
+ * found. */
 static bool print_replicas(struct http_fetcher *fetcher, const struct inventory *volumes,
                            const struct info *info, int64_t size)
 {
@@ -115,10 +118,11 @@ static bool print_replicas(struct http_fetcher *fetcher, const struct inventory 
     }
     say("copies:     %zu%s\n", info->record.place_count,
         info->record.few_copies ? " (fewer than wanted)" : "");
-    (void)fflush(stdout); /* A volume may take seconds. */
+    (void)fflush(stdout); /* A volume server may take seconds to respond. */
     for (size_t i = 0; i < record->place_count; i++)
         probe_replica(fetcher, volumes, info, record->places[i], &replicas[i]);
-    /* The index cannot settle a difference, because it may have its size from the bad replica. */
+    /* If the sizes differ, the index cannot decide which is right, because its size may have come
+     * from the corrupt replica. */
     bool differ = sizes_differ(replicas, record->place_count);
     bool ok = !differ;
     for (size_t i = 0; i < record->place_count; i++)
@@ -129,7 +133,7 @@ static bool print_replicas(struct http_fetcher *fetcher, const struct inventory 
     return ok;
 }
 
-/* Nothing at all where the list is empty, not even its title. */
+/* Prints a title and a list, or nothing if the list is empty. */
 static void print_list(const char *title, char *const *list, size_t count)
 {
     if (count)
@@ -138,7 +142,8 @@ static void print_list(const char *title, char *const *list, size_t count)
         say("  %s\n", list[i]);
 }
 
-/* Keys in other states have neither generation nor MD5 that mean anything. */
+/* Prints the key and its state. The generation and MD5 are meaningful only for live and unlinked
+ * keys. */
 static void print_record(const struct info *info)
 {
     const struct record *record = &info->record;
@@ -154,7 +159,8 @@ static void print_record(const struct info *info)
     }
 }
 
-/* What the janitor still has to do for the key. */
+/* Prints the work that remains for the key: moving replicas, handling its tombstone, and removing
+ * old replicas. */
 static void print_pending_work(const struct info *info)
 {
     const struct record *record = &info->record;
@@ -170,8 +176,9 @@ static void print_pending_work(const struct info *info)
             record->garbage.list[i].generation);
 }
 
-/* A restored index has no record of newer keys, although they may exist. Only an ordinary read
- * tells the two cases apart: it gets 503 instead of 404. */
+/* Prints the error for a key that has no record. If the index was restored from a backup, the key
+ * may exist anyway. Only an ordinary read distinguishes the two cases, by returning 503 instead of
+ * 404. */
 static void explain_missing(struct client *client, const char *master, const struct key *key)
 {
     struct client *reader = client_new(master);

@@ -1,12 +1,11 @@
 /*
- * larder add-volume, remove-volume and drain: each posts a volume's name to the master, which does
- * it all. It answers with a sentence for people, which is passed on word for word: it knows whether
- * a volume was new, there, or has moved.
+ * Implements `larder add-volume`, `remove-volume` and `drain`. Each command posts a volume's name
+ * to the master, which does the work. The master's response is a sentence for the user, and is
+ * printed unchanged.
  *
- * Of a drain the rest is watching. A volume is empty when no record names it any more, which only a
- * scan of the index can tell: so the number of keys is counted by the master each time, and as
- * rarely as that costs it a tenth of its time. The queue of the master would not do: it says what
- * was found to be moved, not what should be.
+ * `drain --wait` then polls until no record refers to the volume. The master has to scan its whole
+ * index to count those records, so the command pauses between counts. The length of the repair
+ * queue would be cheaper to get, but it includes only the keys that the master has found so far.
  */
 #include <stdio.h>
 #include <string.h>
@@ -25,28 +24,29 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    SETTLE_MS = 30 * 1000,  /* for old copies, which stay a while for their readers */
-    SWEEP_MS = 3 * 1000,    /* without progress before the master is asked to look again */
-    COUNT_PAUSE_FACTOR = 10 /* counting takes the master at most such a part of the time */
+    SETTLE_MS = 30 * 1000,  /* The longest wait for old replicas to be deleted. */
+    SWEEP_MS = 3 * 1000,    /* The time without progress after which a new sweep is requested. */
+    COUNT_PAUSE_FACTOR = 10 /* The pause between counts is this multiple of a count's duration. */
 };
 
-/* One run of one of the commands. */
+/* The options and state of one run of any of the three commands. */
 struct change {
-    bool (*run)(struct change *change); /* true where it is done; else it has said why not */
+    /* Does the command's work. On failure, it prints an error and returns false. */
+    bool (*run)(struct change *change);
     char *master;
-    bool replace, lost, stops, waits; /* options of one command each */
+    bool replace, lost, stops, waits; /* --replace, --lost, --stop and --wait. */
     unsigned patience_ms;
     struct client *client;
     char name[VOLUME_NAME_MAX + 1];
-    /* of a drain: */
-    uint64_t initial_keys; /* keys that it had at the beginning */
-    uint64_t fewest_keys;  /* keys that it had so far */
-    uint64_t
-        idle_since_ms; /* since when there is no progress, or since the last demand for a sweep */
-    uint64_t count_ms; /* how long the master took to count, the last time */
+    /* The remaining members are used only by `drain`. */
+    uint64_t initial_keys;  /* The number of keys on the volume at the start. */
+    uint64_t fewest_keys;   /* The lowest count so far. */
+    uint64_t idle_since_ms; /* The time of the last progress or request for a sweep. */
+    uint64_t count_ms;      /* The duration of the last count. */
 };
 
-/* 404 and 409 have a meaning of their own here, which the general advice would miss. */
+/* Prints the error for a failed request. 404 and 409 are handled here, because the general advice
+ * of client_explain() does not apply to volumes. */
 static void explain(const struct change *change, enum status st, const char *doing)
 {
     struct buf reason = BUF_INIT;
@@ -63,8 +63,8 @@ static void explain(const struct change *change, enum status st, const char *doi
     buf_free(&reason);
 }
 
-/* Posts the name. `doing` is "add the volume". A line end is added where the master's sentence has
- * none. */
+/* Posts the volume's name to `path`, and prints the response with a final newline. On failure, it
+ * prints "could not DOING NAME" and returns false. */
 static bool post(struct change *change, const char *path, const char *doing)
 {
     enum status st = client_post(change->client, path, change->name);
@@ -80,15 +80,16 @@ static bool post(struct change *change, const char *path, const char *doing)
     return true;
 }
 
-/* With ?replace what answers there is accepted as the volume, whatever identity it shows. */
+/* Adds the volume. With ?replace, the master accepts the server at that address regardless of its
+ * identity. */
 static bool add_volume(struct change *change)
 {
     return post(change, change->replace ? "/admin/add-volume?replace" : "/admin/add-volume",
                 "add the volume");
 }
 
-/* The master refuses (409) while records name the volume, and says how many. With ?lost it has
- * those copies made anew from the others. */
+/* Removes the volume. The master returns 409 if records still refer to it. With ?lost, the master
+ * instead recreates those replicas from the other volumes. */
 static bool remove_volume(struct change *change)
 {
     bool ok = post(change, change->lost ? "/admin/remove-volume?lost" : "/admin/remove-volume",
@@ -99,10 +100,10 @@ static bool remove_volume(struct change *change)
     return ok;
 }
 
-/* --- drain --- */
+/* --- Draining --- */
 
-/* How many keys have a copy there; below 0: said why it is not known. The master looks through its
- * whole index for that. */
+/* Returns the number of keys that have a replica on the volume, or prints an error and returns -1.
+ * The master scans its whole index for this. */
 static int64_t count_keys(struct change *change)
 {
     struct buf path = BUF_INIT;
@@ -110,7 +111,7 @@ static int64_t count_keys(struct change *change)
     key_encode(&path, change->name, strlen(change->name));
     enum status st;
     unsigned tries = 0;
-    do { /* shards refuse a count during which a move has begun or ended */
+    do { /* With shards, a count fails if a move between shards starts or ends during it. */
         uint64_t began = loop_now_ms();
         st = buf_ok(&path) ? client_request(change->client, "GET", buf_text(&path)) : ST_NO_MEMORY;
         change->count_ms = loop_now_ms() - began;
@@ -126,8 +127,9 @@ static int64_t count_keys(struct change *change)
     return count;
 }
 
-/* A key that was being written while the master looked for what is to be moved was passed over.
- * Another look is of use only where nothing is queued and nothing moves. */
+/* Returns the number of keys left on the volume, or -1 on failure. The master's sweep skips keys
+ * that are being written, so another sweep is requested if the count has stopped falling while the
+ * master is idle. */
 static int64_t keys_left(void *arg, const struct watch_state *state, struct progress *progress)
 {
     struct change *drain = arg;
@@ -144,15 +146,19 @@ static int64_t keys_left(void *arg, const struct watch_state *state, struct prog
         drain->idle_since_ms = now;
     } else if (!state->queue && !state->sweeping && now - drain->idle_since_ms >= SWEEP_MS) {
         drain->idle_since_ms = now;
-        (void)!client_post(drain->client, "/admin/repair", NULL); /* or the next time */
+        /* If this request fails, a later call repeats it. */
+        (void)!client_post(drain->client, "/admin/repair", NULL);
     }
     return count;
 }
 
-/* At the end old copies are waited for as well: they stay a while for readers that were sent to
- * them, and an operator who unplugs the disk would cut those off. The last word is a count,
- * whatever the watching saw: copies that a volume which is away keeps elsewhere do not concern this
- * one. */
+/*
+ * Waits until the volume is empty, and returns whether it is.
+ *
+ * It also waits for the old replicas to be deleted. They stay for a while for readers that were
+ * redirected to them, and unplugging the disk would cut those readers off. That wait may time out
+ * because of work for other volumes that are offline, so a final count decides the result.
+ */
 static bool wait_until_empty(struct change *drain)
 {
     char what[VOLUME_NAME_MAX + 40];
@@ -173,13 +179,14 @@ static bool wait_until_empty(struct change *drain)
                      "again, or add --stop to cancel it",
                      drain->name);
     if ((end != WATCH_DONE && end != WATCH_STUCK) || count_keys(drain) != 0)
-        return false; /* said, if only by watch_wait() */
+        return false; /* The reason has already been printed. */
     say("no key has a replica on %s any more; remove it with 'larder remove-volume %s'\n",
         drain->name, drain->name);
     return true;
 }
 
-/* The number of keys is asked for before: afterwards some have gone already. */
+/* Starts or cancels a drain. The keys are counted before the drain starts, so that the progress has
+ * the full total. */
 static bool drain_volume(struct change *drain)
 {
     if (drain->stops)
@@ -192,9 +199,9 @@ static bool drain_volume(struct change *drain)
     return !drain->waits || wait_until_empty(drain);
 }
 
-/* --- the commands --- */
+/* --- The commands --- */
 
-/* A bad name or URL is found before anything is sent. */
+/* Runs one of the commands. The volume's name is validated before any request is sent. */
 static int run(void *arg, char *const *args, int count UNUSED)
 {
     struct change *change = arg;

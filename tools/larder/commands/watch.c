@@ -1,7 +1,7 @@
 /*
- * larder watch: prints what happens to keys, a line each, as it happens. The master sends it as
- * server-sent events (GET /prefix?watch); where the connection breaks off, or the master is away,
- * it connects again and goes on behind the last event: nothing is left out, nothing comes twice.
+ * Implements `larder watch`, which prints a line for each change to a key. The master sends the
+ * changes as server-sent events (GET /PREFIX?watch). If the connection is lost, the command
+ * reconnects and resumes after the last event, so no event is skipped or repeated.
  */
 #include <ctype.h>
 #include <inttypes.h>
@@ -22,34 +22,35 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    STALL_MS = 45 * 1000, /* a heartbeat comes every 15 s */
+    STALL_MS = 45 * 1000, /* The master sends a heartbeat every 15 seconds. */
     PAUSE_MS = 500,
     LINE_MAX = 16 * 1024
 };
 
 struct watcher {
-    char *master, *since; /* options */
+    char *master, *since; /* --master and --since. */
     struct client *client;
-    struct buf prefix; /* encoded, with its leading '/' */
+    struct buf prefix; /* Percent-encoded, with its leading '/'. */
     bool json;
-    unsigned long long remaining; /* events to print; 0: no end */
-    char last_id[WATCH_ID_TEXT];  /* "": not known yet */
-    bool outage_reported;         /* of a loss, and nothing new has come since */
-    /* of the stream: */
+    unsigned long long remaining; /* The number of events still to print, or 0 for no limit. */
+    char last_id[WATCH_ID_TEXT];  /* The ID from which to resume, or "" if there is none yet. */
+    /* Set when an outage is reported, and cleared by the next new event ID. */
+    bool outage_reported;
+    /* The remaining members are the state of the stream parser. */
     struct buf line;
     struct buf event, data;
     char id[WATCH_ID_TEXT];
     bool has_id;
-    bool finished;         /* enough was printed */
-    bool behind;           /* the master has told that events are missing */
-    bool malformed;        /* what came is no stream of events */
-    struct buf error_body; /* the text of an answer that is none */
+    bool finished;         /* Set when --count events have been printed. */
+    bool behind;           /* Set if the master reports that events were missed. */
+    bool malformed;        /* Set if the response is not a valid event stream. */
+    struct buf error_body; /* The body of a response whose status is not 200. */
 };
 
-/* --- events --- */
+/* --- Events --- */
 
-/* With --json the object is the master's own, with the name of the event put in front: so what a
- * newer master adds to it is passed on. */
+/* Prints the current event. With --json, it prints the master's JSON object with the event's name
+ * inserted at the front, so fields that a newer master adds are preserved. */
 static void print_event(struct watcher *watcher)
 {
     const struct buf *data = &watcher->data;
@@ -72,7 +73,8 @@ static void print_event(struct watcher *watcher)
         watcher->finished = true;
 }
 
-/* An empty line ends an event; what had no data was a comment, or an id alone. */
+/* Handles the empty line that ends an event. An event without data is a comment or only an ID, and
+ * is not printed. */
 static void end_event(struct watcher *watcher)
 {
     if (watcher->data.len && strcmp(buf_text(&watcher->event), "behind") == 0)
@@ -89,15 +91,17 @@ static void end_event(struct watcher *watcher)
     buf_clear(&watcher->data);
 }
 
-/* What follows the name on the line; NULL where it is another field. */
+/* Returns the text that follows `name` on the line, or NULL if the line does not start with
+ * `name`. */
 static const char *field_value(const char *line, const char *name)
 {
     size_t len = strlen(name);
     return strncmp(line, name, len) == 0 ? line + len : NULL;
 }
 
-/* Fields as our masters write them, with one space behind the colon; all else is passed over, as
- * the specification of event streams (WHATWG HTML, 9.2) wants it of what is unknown. */
+/* Parses one line of the stream. Fields are recognized only as the master writes them, with one
+ * space after the colon. Other lines are ignored, as the specification of event streams requires
+ * for unknown fields (WHATWG HTML, section 9.2). */
 static void parse_line(struct watcher *watcher, const char *line)
 {
     const char *value;
@@ -114,8 +118,8 @@ static void parse_line(struct watcher *watcher, const char *line)
     }
 }
 
-/* False ends the connection. An answer other than 200 is no stream: its text is kept, up to a
- * bound, for may_go_on(). */
+/* Handles a chunk of the response body. Returning false closes the connection. If the status is not
+ * 200, the start of the body is saved for the error message. */
 static bool on_body(void *arg, const char *data, size_t len)
 {
     struct watcher *watcher = arg;
@@ -132,14 +136,15 @@ static bool on_body(void *arg, const char *data, size_t len)
         parse_line(watcher, buf_text(&watcher->line));
         buf_clear(&watcher->line);
     }
-    /* Whoever reads the lines wants them now. */
+    /* Flush now, so that a program reading from a pipe sees each event immediately. */
     return output_flush() && !watcher->finished && !watcher->malformed && !interrupt_seen();
 }
 
-/* --- connections --- */
+/* --- Connections --- */
 
-/* One connection, from `seen` on, until it ends. What was begun of an event when the last one broke
- * off is dropped: it comes again, since `seen` is only set at the end of an event. */
+/* Connects and reads the events after `last_id` until the connection ends. A partial event from the
+ * previous connection is discarded. The master sends it again, because `last_id` is updated only at
+ * the end of an event. */
 static enum status watch_once(struct watcher *watcher)
 {
     struct buf path = BUF_INIT;
@@ -161,8 +166,9 @@ static enum status watch_once(struct watcher *watcher)
     return st;
 }
 
-/* A 410 says up to where the master is now, so whoever lists the keys can go on from there without
- * a gap; a stream that fell behind does not. */
+/* Prints the error for changes that the master no longer has. A 410 response includes the master's
+ * current position, from which the user can resume without a gap after listing the keys. A stream
+ * that fell behind includes no position. */
 static void explain_gone(const struct watcher *watcher)
 {
     struct json *json = json_parse(buf_text(&watcher->error_body), watcher->error_body.len, NULL);
@@ -180,7 +186,7 @@ static void explain_gone(const struct watcher *watcher)
     json_free(json);
 }
 
-/* Of the refusal's first line. */
+/* Returns the length of the first line of `error_body`. */
 static int reason_len(const struct watcher *watcher)
 {
     int len = 0;
@@ -189,7 +195,8 @@ static int reason_len(const struct watcher *watcher)
     return len;
 }
 
-/* True where another connection may do. */
+/* Returns whether to reconnect. If the connection ended with a permanent error, it prints the
+ * error. */
 static bool should_reconnect(struct watcher *watcher, enum status st)
 {
     int http = st ? 0 : client_status(watcher->client);
@@ -210,8 +217,8 @@ static bool should_reconnect(struct watcher *watcher, enum status st)
     return false;
 }
 
-/* A loss is told once, until something has come again: a master that is away for a day is one line.
- */
+/* Watches and reconnects until the command ends, and returns the exit status. Each outage is
+ * reported only once, however long it lasts. */
 static int watch_all(struct watcher *watcher)
 {
     for (;;) {

@@ -1,3 +1,7 @@
+/*
+ * Loads the user's access key and secret key from a file or the environment, and signs every HTTP
+ * request with them.
+ */
 #include "tools/larder/terminal/access_key.h"
 
 #include <errno.h>
@@ -28,7 +32,8 @@ static void sign(struct buf *lines, const struct http_head *head)
                    loop_wall_ms());
 }
 
-/* Copies the next word, which `stop` ends as well, and returns what follows it. NULL is fine. */
+/* Copies the next word of `text` to `word`, and returns the text after the word's delimiter. A word
+ * ends at white space or at `stop`. A NULL `text` is treated as empty. */
 static const char *read_word(char word[WORD_SIZE], const char *text, char stop)
 {
     size_t len = 0;
@@ -41,7 +46,9 @@ static const char *read_word(char word[WORD_SIZE], const char *text, char stop)
     return text + len + (text[len] != 0);
 }
 
-/* The first line with a key counts, so a line of the master's file will do. */
+/* Reads the first access key in a credentials file. Comments and lines whose secret is "-" are
+ * skipped, and further columns are ignored, so a line from the master's credentials file works
+ * too. */
 static bool read_file(const char *path)
 {
     struct buf raw = BUF_INIT, text = BUF_INIT;

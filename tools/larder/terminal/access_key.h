@@ -1,4 +1,4 @@
-/* The access key with which the tool signs its requests. */
+/* Sets up the access key with which `larder` signs its requests. */
 #ifndef LARDER_TOOLS_ACCESS_KEY_H
 #define LARDER_TOOLS_ACCESS_KEY_H
 
@@ -6,8 +6,9 @@
 
 #include "common/base/attr.h"
 
-/* Takes it from the file; for NULL from LARDER_ACCESS_KEY and LARDER_SECRET_KEY, where they are
- * set. Before there are threads. False: said. */
+/* Loads the access key from the file at `path`. If `path` is NULL, it uses LARDER_ACCESS_KEY and
+ * LARDER_SECRET_KEY, if they are set. Call this before any thread starts. On failure, it prints an
+ * error and returns false. */
 bool access_key_setup(const char *path) MUST_CHECK;
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * From what people type to the bytes of a key. Two rules meet here: on the command line a key is
- * what `larder ls` prints (percent-encoded, safe in any shell), and in the store it is bytes that
- * begin with '/'. All commands go through here, so all of them take a key alike.
+ * Parses the arguments and options that all commands share. On the command line, a key is
+ * percent-encoded, as `larder ls` prints it. In the store, a key is a string of bytes that starts
+ * with '/'. Every command converts keys here, so they all accept the same syntax.
  */
 #include "tools/larder/terminal/arguments.h"
 
@@ -22,8 +22,7 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
-/* The name of the command is put before the message without "larder ", which output_error() adds.
- */
+/* The message omits "larder " from the command's name, because output_error() adds "larder: ". */
 bool arguments_fit(const char *command, int count, int min, int max)
 {
     if (count >= min && count <= max)
@@ -33,8 +32,8 @@ bool arguments_fit(const char *command, int count, int min, int max)
     return false;
 }
 
-/* Appends the bytes that the text stands for; false for a broken escape, or without memory.
- * Decoding never makes it longer. */
+/* Appends the percent-decoded text. Returns false if an escape is invalid or memory runs out.
+ * Decoding never makes the text longer. */
 static bool add_decoded(struct buf *out, const char *text, size_t len)
 {
     char *decoded = malloc(len + 1);
@@ -45,7 +44,7 @@ static bool add_decoded(struct buf *out, const char *text, size_t len)
     return n >= 0;
 }
 
-/* "%2f" at the beginning is a slash as well: other tools may write it so. */
+/* A leading "%2f" also counts as the slash, because other tools may encode it. */
 bool arguments_prefix(const char *text, bool raw, struct buf *out)
 {
     size_t len = strlen(text);
@@ -62,7 +61,6 @@ bool arguments_prefix(const char *text, bool raw, struct buf *out)
     return ok && buf_ok(out);
 }
 
-/* What makes a key is common/key's to say; here is only the message. */
 bool arguments_key(const char *text, bool raw, struct key *key)
 {
     struct buf bytes = BUF_INIT;
@@ -153,7 +151,7 @@ bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1])
     return !why;
 }
 
-/* --- what all commands take --- */
+/* --- Options that all commands accept --- */
 
 static bool has_ca;
 
@@ -168,7 +166,8 @@ static const char *path_option(const char *option, const char *variable)
     return path && *path ? path : NULL;
 }
 
-/* Whom the command asks first: its masters, or without that option one of its volumes. */
+/* Returns the addresses that determine whether the command uses TLS: its masters, its --join URL,
+ * or else the first of its --volumes. */
 static const char *first_servers(const struct option_program *program)
 {
     const char *servers = "";
@@ -189,7 +188,8 @@ static const char *first_servers(const struct option_program *program)
     return servers;
 }
 
-/* False: said. */
+/* Chooses the URL scheme and loads the CA certificates. On failure, it prints an error and returns
+ * false. */
 static bool set_up_tls(const struct option_program *program, char *option)
 {
     char why[HTTP_TLS_WHY];
@@ -202,7 +202,7 @@ static bool set_up_tls(const struct option_program *program, char *option)
     return false;
 }
 
-/* False: said. */
+/* Loads the cluster secret and the access key. On failure, it prints an error and returns false. */
 static bool set_up_signing(const char *credentials, const char *secret)
 {
     char why[SECRET_WHY];

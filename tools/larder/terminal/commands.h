@@ -1,19 +1,17 @@
 /*
- * The commands of `larder`, one a file. Each gets its own command line, argv[0] being its name, and
- * returns the exit status of the program.
+ * Declares the commands of `larder`. Each function receives the command's own arguments, with its
+ * name in argv[0], and returns the program's exit status.
  *
- * Everything here blocks: threads, not event loops, and one HTTP client or fetcher a thread. Small
- * commands are a request or a few to the master. `drain`, `repair` and `scrub` start what the
- * master and the volumes do by themselves, and watch it. `rebuild` goes over the whole store
- * without a master, `rebalance` and `verify` through a running one.
+ * Commands use blocking calls instead of event loops. Those that work in parallel use threads, with
+ * one HTTP client or fetcher per thread.
  */
 #ifndef LARDER_TOOLS_COMMANDS_H
 #define LARDER_TOOLS_COMMANDS_H
 
 enum {
     EXIT_OK = 0,
-    EXIT_FAILED = 1, /* it failed; or there is something to report, for verify */
-    EXIT_TROUBLE = 2 /* wrong usage; or the work could not be done, for verify */
+    EXIT_FAILED = 1, /* The command failed, or `verify` found problems. */
+    EXIT_TROUBLE = 2 /* A usage error, or a check that could not be completed. */
 };
 
 int put_run(int argc, char **argv);
@@ -43,9 +41,9 @@ int verify_run(int argc, char **argv);
 int reload_run(int argc, char **argv);
 int bench_run(int argc, char **argv);
 
-/* larder verify --masters: whether all masters of a store have the same index. `masters`: as
- * client_new(). Names keys that differ. EXIT_FAILED: they do; EXIT_TROUBLE: it cannot be told
- * (said). */
+/* Implements `larder verify --masters`, which compares the indexes of all masters and prints the
+ * keys that differ. `masters` is passed to client_new(). Returns EXIT_FAILED if the indexes differ,
+ * and EXIT_TROUBLE, after printing an error, if they cannot be compared. */
 int masters_compare(const char *masters);
 
 #endif

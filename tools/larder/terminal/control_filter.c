@@ -1,3 +1,8 @@
+/*
+ * Filters control characters out of text for a terminal. Bytes that may start a colour sequence, a
+ * CRLF or a UTF-8 character are held back until the sequence is complete or turns out to be
+ * invalid.
+ */
 #include "tools/larder/terminal/control_filter.h"
 
 #include "common/base/buf.h"
@@ -10,7 +15,8 @@ static bool is_c1(unsigned char byte)
     return byte >= 0x80 && byte < 0xa0;
 }
 
-/* Appends a byte that is not part of a longer unit. Bytes from 0xA0 may be text in Latin-1. */
+/* Appends a single byte, in a visible form if it is a control character. Bytes from 0xA0 up are
+ * left unchanged, because they may be Latin-1 text. */
 static void add_byte(unsigned char byte, struct buf *out)
 {
     if (is_c1(byte))
@@ -21,7 +27,7 @@ static void add_byte(unsigned char byte, struct buf *out)
         buf_addc(out, (char)byte);
 }
 
-/* Gives up the held bytes, which did not become a colour, a line end or a character. */
+/* Appends the held bytes one by one, because they did not form a valid sequence. */
 static void release(struct control_filter *filter, struct buf *out)
 {
     for (size_t i = 0; i < filter->held_len; i++)
@@ -49,7 +55,8 @@ static bool is_reset(const struct control_filter *filter)
     return true;
 }
 
-/* gcc and grep follow each colour with "erase to the end of the line", which is dropped. */
+/* Appends the held bytes if they form a complete sequence. "Erase to the end of the line" (ESC [
+ * K), which gcc and grep print after each colour, is dropped. */
 static void pass_if_complete(struct control_filter *filter, struct buf *out)
 {
     unsigned char first = filter->held[0], last = filter->held[filter->held_len - 1];

@@ -1,7 +1,8 @@
 /*
- * Makes stored text safe to show on a terminal. Colours (SGR sequences), tabs and line ends pass.
- * Every other control character becomes visible text, such as "^[" or "<9B>", so that the terminal
- * prints the sequence that it begins instead of obeying it. The terminal is assumed to use UTF-8.
+ * Makes stored text safe to show on a terminal. Colours (SGR sequences), tabs and line ends are
+ * left unchanged. Every other control character is replaced by visible text, such as "^[" or
+ * "<9B>", so that the terminal displays escape sequences instead of executing them. The terminal is
+ * assumed to use UTF-8.
  */
 #ifndef LARDER_TOOLS_CONTROL_FILTER_H
 #define LARDER_TOOLS_CONTROL_FILTER_H
@@ -13,9 +14,9 @@ struct buf;
 
 /* A zeroed struct is ready for use. */
 struct control_filter {
-    unsigned char held[64]; /* the start of a sequence or a character that is not complete yet */
+    unsigned char held[64]; /* The start of an incomplete sequence or character. */
     size_t held_len;
-    bool coloured; /* the last SGR sequence was not a reset */
+    bool coloured; /* Set if the last SGR sequence was not a reset. */
 };
 
 /* Appends the filtered text to `out`. The result does not depend on how the input is split. */

@@ -1,3 +1,7 @@
+/*
+ * Classifies failed requests by searching their error messages. The strings here must match the
+ * messages in common/http.
+ */
 #include "tools/larder/terminal/failure.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Classifies a failed request by a message that contains the text of http_fetch_why(). */
+/* Classifies failed requests. `why` is any message that contains the text of http_fetch_why(). */
 #ifndef LARDER_TOOLS_FAILURE_H
 #define LARDER_TOOLS_FAILURE_H
 

@@ -1,8 +1,9 @@
 /*
- * Two signals, one flag. The handler does nothing but set it: everything else is done by whoever
- * asks, at a moment that suits it. SA_RESETHAND makes the second signal an ordinary one, so that
- * work that does not ask can be ended all the same. Without SA_RESTART a blocking call returns with
- * EINTR, and its caller gets to ask.
+ * Catches SIGINT and SIGTERM. The handler only sets a flag, which commands check at safe points.
+ *
+ * SA_RESETHAND lets a second signal of the same kind terminate a command that never checks the
+ * flag. SA_RESTART is not set, so a blocking call fails with EINTR and its caller can check the
+ * flag.
  */
 #include "tools/larder/terminal/interrupt.h"
 
@@ -12,7 +13,7 @@
 
 #include "common/http/http_fetch.h"
 
-/* Lock-free, so a signal handler may store it. */
+/* This flag is lock-free, so a signal handler may set it. */
 static atomic_bool seen;
 
 static void on_signal(int number UNUSED)
@@ -24,7 +25,7 @@ void interrupt_watch(void)
 {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
     (void)sigemptyset(&action.sa_mask);
-    http_fetch_until(interrupt_seen); /* no server that is silent keeps the process */
+    http_fetch_until(interrupt_seen); /* Let a signal abort requests to unresponsive servers. */
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
 }
@@ -36,7 +37,7 @@ bool interrupt_seen(void)
 
 void interrupt_sleep(unsigned long long ms)
 {
-    /* In slices: the signal may be delivered to another thread. */
+    /* Sleep in short slices, because the signal may be delivered to another thread. */
     while (ms && !interrupt_seen()) {
         unsigned long long slice = ms < 50 ? ms : 50;
         struct timespec time = {0, (long)slice * 1000000L};

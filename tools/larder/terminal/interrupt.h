@@ -1,17 +1,19 @@
-/* SIGINT and SIGTERM end long work in good order: the work asks, between two steps, whether one
- * has come. A second one ends the process at once. */
+/*
+ * Lets long-running commands stop cleanly on SIGINT or SIGTERM. A command checks for a signal
+ * between its steps. Sending the same signal again terminates the process immediately.
+ */
 #ifndef LARDER_TOOLS_INTERRUPT_H
 #define LARDER_TOOLS_INTERRUPT_H
 
 #include <stdbool.h>
 
-/* From now on the signals are noted instead of ending the process. */
+/* Starts catching the signals, so that they no longer terminate the process. */
 void interrupt_watch(void);
 
-/* True once one has come. Any thread. */
+/* Returns whether a signal has arrived. Any thread may call this. */
 bool interrupt_seen(void);
 
-/* Sleeps `ms` milliseconds, or until a signal comes. */
+/* Sleeps for `ms` milliseconds, or until a signal arrives. */
 void interrupt_sleep(unsigned long long ms);
 
 #endif

@@ -1,7 +1,9 @@
 /*
- * One lock over both streams and the transient line, so that a line of progress is wiped before
- * anything else is written, and lines of two threads do not mix. stdio's own locks would hold each
- * call together, but not a wipe and its text.
+ * Prints results, errors and progress.
+ *
+ * One lock covers both output streams. It ensures that the progress line is erased before anything
+ * else is written, and that lines from different threads do not mix. stdio's own locks are not
+ * enough, because erasing and writing are separate calls.
  */
 #include "tools/larder/terminal/output.h"
 
@@ -19,14 +21,14 @@
 #include "tools/larder/terminal/control_filter.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static bool transient_shown; /* a transient line is on the terminal; under `lock` */
+static bool transient_shown; /* Whether a transient line is on the terminal. Protected by `lock`. */
 
 bool output_is_terminal(void)
 {
     return isatty(STDERR_FILENO) == 1;
 }
 
-/* Back to the beginning of the line, and clear up to its end (ECMA-48). */
+/* Erases the transient line, by returning to its start and clearing to its end (ECMA-48). */
 static void erase_locked(void)
 {
     if (transient_shown)
@@ -34,7 +36,8 @@ static void erase_locked(void)
     transient_shown = false;
 }
 
-/* The answer is cached, because `larder ls` writes millions of lines. */
+/* Returns whether the stream is a terminal. The result is cached, because `larder ls` may write
+ * millions of lines. */
 static bool is_terminal_locked(const FILE *stream)
 {
     static int known[] = {-1, -1};
@@ -44,8 +47,9 @@ static bool is_terminal_locked(const FILE *stream)
     return *cached;
 }
 
-/* Keys, metadata and the messages of servers may contain control characters. They are left as they
- * are in a pipe or a file, because scripts need the exact bytes. */
+/* Writes text, and filters its control characters if the stream is a terminal. Keys, metadata and
+ * server messages may all contain them. A pipe or a file gets the exact bytes, because scripts need
+ * those. */
 static void write_locked(FILE *stream, const char *text, size_t len)
 {
     if (!is_terminal_locked(stream)) {
@@ -76,7 +80,7 @@ static PRINTF_LIKE(2, 0) void print_locked(FILE *stream, const char *format, va_
     free(text);
 }
 
-/* An error of stderr itself cannot be told to anybody. */
+/* Errors in writing to standard error are ignored, because there is nowhere to report them. */
 void output_error(const char *format, ...)
 {
     va_list args;
@@ -99,7 +103,7 @@ void output_file_error(const char *what, const char *path, const char *why)
     buf_free(&shown);
 }
 
-/* Buffered by stdio; output_flush() tells at the end whether all of it was written. */
+/* The text is buffered by stdio, and output_flush() reports any write error. */
 void say(const char *format, ...)
 {
     va_list args;
@@ -131,7 +135,6 @@ void output_transient(const char *line)
     (void)pthread_mutex_unlock(&lock);
 }
 
-/* Also on a terminal, for summaries that are to stay. */
 void output_note(const char *line)
 {
     (void)pthread_mutex_lock(&lock);
@@ -141,7 +144,7 @@ void output_note(const char *line)
     (void)pthread_mutex_unlock(&lock);
 }
 
-/* ferror() too: an earlier write may have failed where nobody asked. */
+/* ferror() also detects earlier writes that failed, whose results were not checked. */
 bool output_flush(void)
 {
     bool ok = fflush(stdout) == 0 && !ferror(stdout);
@@ -150,18 +153,17 @@ bool output_flush(void)
     return ok;
 }
 
-/* --- progress --- */
+/* --- Progress --- */
 
-/* Callers count in portions: the lock is taken for each. The time left is the time so far, scaled:
- * with a total by units, without one by the part of the tree that was walked. */
+/* The intervals between progress updates on a terminal, and in a file or pipe. */
 enum { TERMINAL_EVERY_MS = 200, PLAIN_EVERY_MS = 5000 };
 
 struct progress {
-    pthread_mutex_t lock; /* over all below */
+    pthread_mutex_t lock; /* Protects all other members. */
     struct progress_figures figures;
-    uint64_t started_ms; /* of loop_now_ms(), as said_ms */
-    uint64_t printed_ms; /* when the last line was written */
-    unsigned every_ms;   /* says, too, which kind of output it is */
+    uint64_t started_ms; /* The start time, from loop_now_ms(). */
+    uint64_t printed_ms; /* When the last line was printed. */
+    unsigned every_ms;   /* TERMINAL_EVERY_MS or PLAIN_EVERY_MS. */
 };
 
 struct progress *progress_new(const char *label, const char *unit, uint64_t total)
@@ -182,7 +184,6 @@ struct progress *progress_of_bytes(const char *label, uint64_t total)
     return output_is_terminal() ? progress_new(label, NULL, total) : NULL;
 }
 
-/* No other thread may use it any more. */
 void progress_free(struct progress *progress)
 {
     if (!progress)
@@ -192,7 +193,8 @@ void progress_free(struct progress *progress)
     free(progress);
 }
 
-/* Callers come often, on many threads; most leave at the first comparison. */
+/* Prints the progress if the interval has passed. Many threads call this often, and most calls
+ * return at the first comparison. */
 static void show_if_due_locked(struct progress *progress)
 {
     uint64_t now = loop_now_ms();
@@ -217,7 +219,7 @@ void progress_add(struct progress *progress, uint64_t count)
     (void)pthread_mutex_unlock(&progress->lock);
 }
 
-/* Says nothing by itself: progress_add() comes with every directory. */
+/* This prints nothing, because callers also call progress_add(), which does. */
 void progress_advance(struct progress *progress, double part)
 {
     (void)pthread_mutex_lock(&progress->lock);
@@ -244,9 +246,8 @@ void progress_reach(struct progress_share *share, uint64_t done)
     }
 }
 
-/* --- pure --- */
+/* --- Formatting --- */
 
-/* The thousands first, so it is recursive. */
 void progress_number(struct buf *out, uint64_t number)
 {
     if (number >= 1000) {
@@ -309,25 +310,25 @@ void progress_duration(struct buf *out, uint64_t ms)
         buf_addf(out, "%llu:%02llu", minutes, seconds % 60);
 }
 
-/* How much of the whole is done, 0 to 1; below 0: not known. */
+/* Returns the fraction of the work that is done, from 0 to 1, or a negative number if it is not
+ * known. */
 static double part_done(const struct progress_figures *figures)
 {
     double part = figures->total ? (double)figures->done / (double)figures->total : figures->part;
     return part > 1 ? 1 : part;
 }
 
-/* At the pace so far; -1 where nothing can be said. */
+/* Estimates the remaining time from the average rate so far. Returns -1 if there is no estimate. */
 static int64_t left_ms(const struct progress_figures *figures)
 {
     double part = part_done(figures);
-    /* The first moments say nothing about the pace. */
+    /* The rate is not meaningful at the very start. */
     if (part <= 0.0001 || figures->elapsed_ms < 500)
         return -1;
     double left = (double)figures->elapsed_ms * (1 - part) / part;
     return left < 1e15 ? (int64_t)left : -1;
 }
 
-/* One line without an end, short enough for a terminal of 80 columns mostly. */
 void progress_text(struct buf *out, const struct progress_figures *figures)
 {
     void (*add)(struct buf *, uint64_t) = figures->unit ? progress_number : progress_bytes;

@@ -1,7 +1,7 @@
 /*
- * What the program says to people. Errors and progress go to standard error, results to standard
- * output. One lock over all of it, so threads may speak; a progress line that stands on the
- * terminal is wiped before anything else is written.
+ * Prints results to standard output, and errors and progress to standard error. Any thread may
+ * print. On a terminal, control characters are filtered (see control_filter.h), and the progress
+ * line is erased before anything else is written.
  */
 #ifndef LARDER_TOOLS_OUTPUT_H
 #define LARDER_TOOLS_OUTPUT_H
@@ -12,96 +12,104 @@
 
 #include "common/base/attr.h"
 
-/* "larder: …" and a newline, on standard error. */
+/* Prints "larder: ", the message and a newline to standard error. */
 void output_error(const char *format, ...) PRINTF_LIKE(1, 2);
 
-/* "larder: WHAT PATH: WHY", with a '?' for each control character of the path. */
+/* Prints "larder: WHAT PATH: WHY". Control characters in the path are replaced by '?'. */
 void output_file_error(const char *what, const char *path, const char *why);
 
-/* Text for standard output, as it is. */
+/* These two functions print to standard output, and add no newline. */
 void say(const char *format, ...) PRINTF_LIKE(1, 2);
 void output_bytes(const void *bytes, size_t len);
 
-/* A line that the next one replaces; only where standard error is a terminal. "" wipes it. */
+/* Shows a line that the next output replaces; "" only erases it. Does nothing unless standard error
+ * is a terminal. */
 void output_transient(const char *line);
 
-/* A line of progress where it is not. */
+/* Prints a permanent line to standard error, without the "larder: " prefix. */
 void output_note(const char *line);
 
-/* True where standard error is a terminal. */
+/* Returns whether standard error is a terminal. */
 bool output_is_terminal(void);
 
-/* Flushes standard output. False where something could not be written (said already): a result
- * that was cut short, by a full disk for one, must not look like success. */
+/* Flushes standard output. If any write has failed, it prints an error and returns false. Commands
+ * must check this, so that a result truncated by a full disk does not look like success. */
 bool output_flush(void) MUST_CHECK;
 
-/* --- Progress of long work: done, total, rate, time left. On a terminal one line that is written
- * over a few times a second; elsewhere a plain line every few seconds. --- */
+/*
+ * --- Progress indicators ---
+ *
+ * An indicator shows the amount done, the total, the rate and the remaining time. On a terminal, it
+ * rewrites one line several times per second. Otherwise it prints a new line every five seconds.
+ */
 
 struct progress;
 struct buf;
 
-/* `label` ("scanning") and `unit` ("files") must outlive it. `total`: how many units there will be,
- * 0 where nobody knows; then progress_advance() tells how far it is. NULL: no memory. */
+/* Creates a progress indicator, or returns NULL if memory runs out. `label` ("scanning") and `unit`
+ * ("files") must outlive it. `total` is the expected number of units. If that is not known, pass 0,
+ * and optionally report fractions with progress_advance(). */
 struct progress *progress_new(const char *label, const char *unit, uint64_t total) MUST_CHECK;
 
-/* Of bytes that are moved. NULL also without a terminal. */
+/* Creates an indicator that counts bytes. Also returns NULL if standard error is not a terminal. */
 struct progress *progress_of_bytes(const char *label, uint64_t total) MUST_CHECK;
 
-/* Wipes the line, and frees. */
+/* Erases the line and frees the indicator, which may be NULL. No other thread may still use it. */
 void progress_free(struct progress *progress);
 
-/* Adds `count` units done, and says so where it is time to. Any thread. */
+/* Adds `count` completed units, and updates the display if it is due. Any thread may call this. */
 void progress_add(struct progress *progress, uint64_t count);
 
-/* Adds to the part of the whole (0 to 1) that is done, where the total is not known. */
+/* Adds `part` to the completed fraction (0 to 1), which is used if the total is not known. */
 void progress_advance(struct progress *progress, double part);
 
-/* Says how much is done of how much, where both may change; `total` 0: not known. */
+/* Sets the number of completed units and the total, which is 0 if it is not known. */
 void progress_set(struct progress *progress, uint64_t done, uint64_t total);
 
-/* What one piece of work has added to a progress, so that a second try is not counted again. */
+/* One task's contribution to an indicator. It prevents a retry from being counted twice. */
 struct progress_share {
-    struct progress *progress; /* NULL: none is shown */
+    struct progress *progress; /* NULL if no progress is shown. */
     uint64_t counted;
 };
 
-/* That piece has come so far. NULL is fine. */
+/* Records that the task has completed `done` units in total. `share` may be NULL. */
 void progress_reach(struct progress_share *share, uint64_t done);
 
-/* --- What has come of it, on standard output --- */
+/* --- Summaries, printed to standard output --- */
 
-/* A line, as progress_counts() has it. */
+/* Prints a line formatted by progress_counts(). */
 void progress_say(const char *text, const uint64_t *numbers);
 
-/* A row of a table: what, how many, what that means. A zero is left out, unless `meaning` is "". */
+/* Prints a table row with a label, a number and an explanation. A row whose number is 0 is omitted,
+ * unless `meaning` is "". */
 void progress_row(int width, const char *what, uint64_t number, const char *meaning);
 
-/* --- Pure; for tests too. --- */
+/* --- Formatting functions, which print nothing --- */
 
 struct progress_figures {
     const char *label;
-    const char *unit; /* NULL: bytes, as progress_bytes() has them */
+    const char *unit; /* NULL to format the numbers with progress_bytes(). */
     uint64_t done;
-    uint64_t total; /* 0: not known */
-    double part;    /* 0 to 1; used where the total is not known; below 0: not known either */
+    uint64_t total; /* 0 if the total is not known. */
+    /* The completed fraction (0 to 1), used if `total` is 0. It is negative if it is not known. */
+    double part;
     uint64_t elapsed_ms;
 };
 
-/* Appends "scanning: 1,200 of 4,000 files (30 %), 400/s, 0:07 left". */
+/* Appends a progress line such as "scanning: 1,200 of 4,000 files (30 %), 400/s, 0:07 left". */
 void progress_text(struct buf *out, const struct progress_figures *figures);
 
 /* Appends a number with commas between thousands. */
 void progress_number(struct buf *out, uint64_t number);
 
-/* Appends "512B", "1.5G": three digits at most, as `ls -h` does it. */
+/* Appends a size with at most three digits, such as "512B" or "1.5G", like `ls -h`. */
 void progress_bytes(struct buf *out, uint64_t bytes);
 
-/* Appends the text, with the next of the numbers for each '#' in it. A '~' is the "s" of a plural,
- * and is left out if the preceding number is 1. */
+/* Appends `text`, replacing each '#' with the next of `numbers`. A '~' becomes a plural "s", or
+ * nothing if the preceding number is 1. */
 void progress_counts(struct buf *out, const char *text, const uint64_t *numbers);
 
-/* Appends "0:07", "12:30", "3:05:00", "2d 04:00". */
+/* Appends a duration such as "0:07", "12:30", "3:05:00" or "2d 04:00". */
 void progress_duration(struct buf *out, uint64_t ms);
 
 #endif

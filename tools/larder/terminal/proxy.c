@@ -1,4 +1,6 @@
 /*
+ * Configures the proxy through which `larder` sends its requests.
+ *
  * Only --proxy and LARDER_PROXY select a proxy. Many machines set http_proxy for access to the
  * internet, and scripts on them expect larder to reach the store directly.
  *
@@ -16,9 +18,9 @@
 #include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/output.h"
 
-enum { DEFAULT_PORT = 1080 }; /* libcurl's, for every kind of proxy */
+enum { DEFAULT_PORT = 1080 }; /* This is libcurl's default for every kind of proxy. */
 
-static char url[ADDRESS_URL_SIZE]; /* empty if there is no proxy */
+static char url[ADDRESS_URL_SIZE]; /* Empty if there is no proxy. */
 static char advice[ADDRESS_HOST_SIZE + 128];
 
 static void note_ignored_variable(void)

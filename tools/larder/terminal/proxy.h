@@ -1,4 +1,4 @@
-/* The proxy that the CLI sends its requests through, and the advice to give when one fails. */
+/* Sets up the CLI's proxy, and provides advice for requests that fail because of a proxy. */
 #ifndef LARDER_TOOLS_PROXY_H
 #define LARDER_TOOLS_PROXY_H
 
@@ -8,8 +8,8 @@
 
 struct http_fetcher;
 
-/* Call this before any thread starts. `option` is the value of --proxy, or NULL to use
- * LARDER_PROXY. If the URL is not valid, it prints an error and returns false. */
+/* Sets up the proxy. Call this before any thread starts. `option` is the value of --proxy, or NULL
+ * to use LARDER_PROXY. If the URL is not valid, it prints an error and returns false. */
 bool proxy_setup(const char *option) MUST_CHECK;
 
 bool proxy_is_used(void);

@@ -1,10 +1,11 @@
 /*
- * A ring of items under one lock. Both sides wait on the same condition, whoever gives for room and
- * the members for items, so every change is broadcast: a signal could wake the wrong side.
+ * Implements worker threads with a bounded queue, and a rate limiter for them.
  *
- * Who may touch what: an item is the giver's until workers_give() returns, then the workers'. A
- * member's state is made and ended by the thread that makes the workers, before and after the
- * member's own thread runs: so neither begin() nor end() need locks.
+ * The queue is a ring buffer under one lock. The producer and the workers wait on the same
+ * condition variable, so every change is broadcast; a single signal could wake the wrong side.
+ *
+ * The thread that creates the workers also creates and destroys their states, before they start and
+ * after they exit. The begin() and end() callbacks therefore need no locks.
  */
 #include "tools/larder/terminal/workers.h"
 
@@ -16,28 +17,29 @@
 #include "common/base/loop.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum { QUEUE_SIZE = 64 }; /* items; enough that no thread waits for the giver's next page */
+/* Enough items to keep the workers busy while the producer fetches its next page. */
+enum { QUEUE_SIZE = 64 };
 
 struct worker {
     struct workers *workers;
     pthread_t thread;
-    void *state; /* what begin() made */
+    void *state; /* The result of begin(). */
 };
 
 struct workers {
     struct workers_work work;
-    unsigned prepared;    /* members that have a state */
-    unsigned started;     /* and a thread */
-    pthread_mutex_t lock; /* over all below */
+    unsigned prepared;    /* The number of workers that have a state. */
+    unsigned started;     /* The number of workers that have a thread. */
+    pthread_mutex_t lock; /* Protects the queue and `closed`. */
     pthread_cond_t changed;
     void *queue[QUEUE_SIZE];
     size_t first, count;
-    bool closed; /* there will be no more items */
+    bool closed; /* Set when no more items will be added. */
     struct worker list[];
 };
 
-/* Waits for an item. NULL at the end: closed, and nothing left; items that were given are always
- * worked off, since nobody else would free them. */
+/* Waits for the next item. Returns NULL once the queue is closed and empty. Items are processed
+ * even after the queue is closed, because only the workers free them. */
 static void *next_item(struct workers *workers)
 {
     void *item = NULL;
@@ -63,8 +65,8 @@ static void *worker_run(void *arg)
     return NULL;
 }
 
-/* Fewer threads than wanted are no failure, none at all is; but all must have their state, since
- * what one cannot get (memory, a connection) is the operator's business. */
+/* It is enough if one thread starts. begin() must succeed for every worker, however, because its
+ * failure indicates a problem that the user has to fix. */
 struct workers *workers_new(unsigned threads, const struct workers_work *work)
 {
     struct workers *workers = calloc(1, sizeof *workers + threads * sizeof(struct worker));
@@ -113,8 +115,8 @@ enum status workers_give_copy(struct workers *workers, const void *item, size_t 
     return ST_OK;
 }
 
-/* Also what undoes workers of which not all could be made: then there are no threads, and states
- * only. */
+/* workers_new() also calls this to clean up after a failure, when there are states but no
+ * threads. */
 void workers_finish(struct workers *workers)
 {
     if (!workers)
@@ -176,7 +178,7 @@ uint64_t throttle_wait_ms(struct throttle *throttle, uint64_t bytes, uint64_t no
 void throttle_moved(struct throttle *throttle, uint64_t bytes)
 {
     uint64_t wait = throttle_wait_ms(throttle, bytes, loop_now_ms());
-    /* Less than a sleep can be told apart adds up in the debt. */
+    /* Very short sleeps are imprecise, so the delay accumulates until it reaches 5 ms. */
     if (wait >= 5)
         interrupt_sleep(wait);
 }

@@ -1,4 +1,7 @@
-/* Threads that work off items from a bounded queue, and the rate that they keep together. */
+/*
+ * Provides worker threads that process items from a bounded queue, and a throttle that limits their
+ * combined transfer rate.
+ */
 #ifndef LARDER_TOOLS_WORKERS_H
 #define LARDER_TOOLS_WORKERS_H
 
@@ -11,36 +14,40 @@
 struct workers;
 
 struct workers_work {
-    void *(*begin)(void *arg);             /* makes what one thread needs; NULL: it cannot */
-    void (*work)(void *state, void *item); /* the item is the thread's from here on */
-    void (*end)(void *state);              /* by the thread that made the workers */
-    void *arg;                             /* for begin() */
+    void *(*begin)(void *arg); /* Creates the state of one worker, or returns NULL on failure. */
+    /* Processes one item on a worker thread, and takes ownership of it. */
+    void (*work)(void *state, void *item);
+    void (*end)(void *state); /* Frees a state, on the thread that calls workers_finish(). */
+    void *arg;                /* The argument for begin(). */
 };
 
-/* NULL where no thread could be started, or begin() failed (which said why). */
+/* Starts up to `threads` workers. Returns NULL if no thread could be started, or if begin()
+ * failed. */
 struct workers *workers_new(unsigned threads, const struct workers_work *work) MUST_CHECK;
 
-/* Hands over an item (not NULL); waits while the queue is full. */
+/* Adds an item, which must not be NULL. Blocks while the queue is full. */
 void workers_give(struct workers *workers, void *item);
 
-/* The same with a copy of `size` bytes, for work() to free. */
+/* Like workers_give(), but adds a copy of `size` bytes, which work() must free. */
 enum status workers_give_copy(struct workers *workers, const void *item, size_t size) MUST_CHECK;
 
-/* Waits until all items are worked off, and ends the threads. NULL is fine. */
+/* Waits until all items are processed, then stops and frees the workers. `workers` may be NULL. */
 void workers_finish(struct workers *workers);
 
-/* Keeps work on all threads together below a rate of bytes a second. */
+/* A limit on the combined transfer rate of several threads. */
 struct throttle;
 
-/* `rate` in bytes a second; 0: no limit. NULL: no memory. */
+/* Creates a throttle for `rate` bytes per second, or without a limit if `rate` is 0. Returns NULL
+ * if memory runs out. */
 struct throttle *throttle_new(unsigned long long rate) MUST_CHECK;
 void throttle_free(struct throttle *throttle);
 
-/* Tells that `bytes` were moved, and sleeps for as long as they should have taken. Any thread;
- * returns early when a signal comes. */
+/* Records that `bytes` were transferred, and sleeps as long as needed to keep to the rate. Any
+ * thread may call this. It returns early if a signal arrives. */
 void throttle_moved(struct throttle *throttle, uint64_t bytes);
 
-/* Pure: the same without the sleep. The milliseconds to wait, from `now_ms` on. */
+/* Like throttle_moved(), but returns the milliseconds to wait after `now_ms` instead of
+ * sleeping. */
 uint64_t throttle_wait_ms(struct throttle *throttle, uint64_t bytes, uint64_t now_ms) MUST_CHECK;
 
 #endif
