@@ -384,7 +384,7 @@ int rebalance_run(int argc, char **argv)
         {"volumes", 'v', OPTION_LIST, &rebalance.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
          "refuse to run if the store uses a volume that is not listed"},
         {"wait", 'w', OPTION_FLAG, &rebalance.waits, 0, 0, NULL, NULL,
-         "wait up to 30s until the old replicas are deleted (default: on)"},
+         "wait up to 30s for old replicas to be deleted (default; or --no-wait)"},
     };
     const struct option_program program = {"larder rebalance", "[OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};

@@ -542,7 +542,7 @@ static int run(bool scrubs, const char *summary, int argc, char **argv)
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &task.master, 0, 0, NULL, "URL", "address of the master"},
         {"wait", 'w', OPTION_FLAG, &task.waits, 0, 0, NULL, NULL,
-         "wait for the result (default: only on a terminal)"},
+         "wait for the result (the default on a terminal; or --no-wait)"},
         {"patience", 0, OPTION_DURATION, &task.patience_ms, 1, 0xffffffff, NULL, "TIME",
          "stop waiting after this long without progress (default: 1m)"},
         /* Only scrub has the last two options. */
@@ -559,7 +559,7 @@ static int run(bool scrubs, const char *summary, int argc, char **argv)
 
 static const char repair_summary[] =
     "Makes the master search its index for under-replicated objects and add replicas now.\n"
-    "The master also does this automatically. Interrupting this command does not stop it.\n\n"
+    "The master also does this automatically. Interrupting this command only stops the wait.\n\n"
     "Replicas on a volume or disk that is down are replaced only after the master's\n"
     "--down-after; until then, --wait reports them and fails. To find individual files that\n"
     "are missing or corrupt, run 'larder scrub' instead, or run 'larder verify' first.\n"

@@ -270,7 +270,7 @@ int drain_run(int argc, char **argv)
         {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
         {"stop", 0, OPTION_FLAG, &change.stops, 0, 0, NULL, NULL, "cancel the drain"},
         {"wait", 'w', OPTION_FLAG, &change.waits, 0, 0, NULL, NULL,
-         "wait until the volume is empty (default: only on a terminal)"},
+         "wait until it is empty (the default on a terminal; or --no-wait)"},
         {"patience", 0, OPTION_DURATION, &change.patience_ms, 1, 0xffffffff, NULL, "TIME",
          "stop waiting after this long without progress (default: 1m)"},
     };
