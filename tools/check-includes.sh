@@ -1,5 +1,6 @@
 #!/bin/sh
-# Each third-party header is used in exactly one .c file, and dependencies point one way.
+# Checks that each third-party header is used in exactly one .c file, and that includes only point
+# to lower layers.
 bad=0
 for header in $(grep -rhoE '#include <(curl|event2|leveldb|jansson|expat|zlib|xxh)[^>]*>' common master volume tools |
     sed 's/.*<\(.*\)>/\1/' | sort -u); do
@@ -19,25 +20,38 @@ for library in leveldb jansson; do
     [ "$users" -le 1 ] || { echo "$library is used in $users files"; bad=1; }
 done
 
-# rooms PART "ROOM...": from the top to the bottom; a file includes what is in its own room or below.
-# main and server are above all rooms of their program, what else is beside them is below all.
-rooms()
+# layers PART "LAYER...": prints the includes that break the order of PART's directories, which are
+# listed from top to bottom. A file may include headers from its own directory and from lower layers.
+# Directories joined by "," share a layer, and must not include each other. The files main, server
+# and router are above all layers of their program, and the other files next to them are below all.
+layers()
 {
     grep -rnoE "#include \"$1/[^\"]+" "$1" | awk -F: -v part="$1" -v names="$2" '
-        BEGIN { n = split(names, name, " "); for (i in name) height[part "/" name[i]] = n + 1 - i }
-        $1 !~ "^" part "/(main|server)[.]" {
+        BEGIN {
+            n = split(names, layer, " ")
+            for (i in layer) {
+                split(layer[i], name, ",")
+                for (j in name) height[part "/" name[j]] = n + 1 - i
+            }
+            top = "^" part "/(main|server|router)[.]"
+        }
+        $1 !~ top {
             here = $1; there = $3; sub(/.*"/, "", there)
+            if (there ~ "^" part "/router[.]") print $1 " includes " there ", which is above it"
             sub("/[^/]*$", "", here); sub("/[^/]*$", "", there)
-            if (height[there] > height[here]) print $1 " includes a file of " there ", which is above it"
+            if (there != here && height[there] && height[there] >= height[here])
+                print $1 " includes a file of " there ", which is not below it"
         }'
 }
 found=$(
-    rooms master "s3 admin api http objects shards cluster repair copies volumes shards/map index"
-    rooms volume "requests scrub masters objects disk"
-    rooms tools/larder "commands console recovery bench api terminal files"
-    rooms common "checkpoint access http format base"
+    layers master "s3,admin,api http objects shards cluster repair copies volumes shards/map index"
+    layers volume "requests scrub masters objects disk"
+    layers tools/larder "commands console recovery bench api terminal files"
+    layers common "checkpoint access http format base"
 )
 [ -z "$found" ] || { echo "$found"; bad=1; }
+# The object layer does not handle HTTP requests.
+grep -rnE '#include "(common/http/http_(request|server)|master/shards/route)[.]h' master/objects && bad=1
 grep -rnE '#include "(master|volume|tools)/' common && bad=1
 grep -rnE '#include "(volume|tools)/' master && bad=1
 grep -rnE '#include "(master|tools)/' volume && bad=1

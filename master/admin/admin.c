@@ -6,7 +6,8 @@
  * Some connections are kept for these requests (ADMIN_RESERVE in server.c): a master that is full
  * can still be looked at. Nothing here blocks the loop but the lock of the volumes' table.
  */
-#include <inttypes.h>
+#include "master/admin/admin.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,8 +19,6 @@
 #include "common/format/name.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
-#include "master/admin/replica_info.h"
-#include "master/api/flows.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
@@ -33,14 +32,13 @@
 #include "master/shards/view.h"
 #include "master/volumes/volumes.h"
 
-static void health(struct worker *worker, struct http_request *req)
+void admin_health(struct worker *worker UNUSED, struct http_request *req)
 {
-    (void)worker; /* that the loop answers is the answer */
     http_reply_status(req, ST_OK, NULL);
 }
 
 /* For load balancers: ready is a master that would accept a PUT. */
-static void ready(struct worker *worker, struct http_request *req)
+void admin_ready(struct worker *worker, struct http_request *req)
 {
     struct health verdict;
     char text[HEALTH_TEXT];
@@ -50,7 +48,7 @@ static void ready(struct worker *worker, struct http_request *req)
 }
 
 /* To a shard that was removed they all look read-only. */
-static void list_volumes(struct worker *worker, struct http_request *req)
+void admin_volumes(struct worker *worker, struct http_request *req)
 {
     struct buf text = BUF_INIT;
     struct shard_view view;
@@ -88,14 +86,14 @@ static void demand(struct worker *worker, struct http_request *req, const char *
 
 /* A sweep of the index now: keys with copies on volumes that no longer count are found and
  * repaired. */
-static void repair(struct worker *worker, struct http_request *req)
+void admin_repair(struct worker *worker, struct http_request *req)
 {
     census_hurry(worker->master->census); /* `larder repair --wait` waits for the count. */
     demand(worker, req, "/admin/repair?own", janitor_demand_sweep);
 }
 
 /* An audit now: index and volumes are compared, and what differs is repaired. */
-static void scrub(struct worker *worker, struct http_request *req)
+void admin_scrub(struct worker *worker, struct http_request *req)
 {
     demand(worker, req, "/admin/scrub?own", janitor_demand_audit);
 }
@@ -133,19 +131,16 @@ static void digest_known(void *arg)
     free(digest);
 }
 
-static void digest_start(struct worker *worker, struct http_request *req)
+void admin_digest(struct worker *worker, struct http_request *req)
 {
-    struct digest *digest = calloc(1, sizeof *digest);
-    enum status st = digest ? ST_OK : ST_NO_MEMORY;
-    if (!st) {
-        digest->index = worker->master->index;
-        digest->req = req;
-        digest->job = (struct pool_job){
-            .run = digest_read, .done = digest_known, .arg = digest, .loop = worker->loop};
-        st = pool_submit(worker->master->pool, &digest->job) ? ST_OK : ST_BUSY;
-    }
-    if (st) {
-        http_reply_status(req, st, NULL);
+    struct digest *digest = malloc(sizeof *digest);
+    if (digest)
+        *digest = (struct digest){
+            .index = worker->master->index,
+            .req = req,
+            .job = {.run = digest_read, .done = digest_known, .arg = digest, .loop = worker->loop}};
+    if (!digest || !pool_submit(worker->master->pool, &digest->job)) {
+        http_reply_status(req, digest ? ST_BUSY : ST_NO_MEMORY, NULL);
         free(digest);
     }
 }
@@ -195,7 +190,7 @@ static void damage_read(struct worker *worker, struct http_request *req, enum st
         route_by_key(worker, req, &key, damage_flag);
 }
 
-static void damage_start(struct worker *worker, struct http_request *req)
+void admin_damaged(struct worker *worker, struct http_request *req)
 {
     if (index_restored(worker->master->index))
         http_reply_status(req, ST_BUSY, "nothing is repaired yet; tell it later");
@@ -205,75 +200,13 @@ static void damage_start(struct worker *worker, struct http_request *req)
 
 /* --- of shards --- */
 
-static void post_shards(struct worker *worker, struct http_request *req)
+void admin_shards(struct worker *worker, struct http_request *req)
 {
     input_body(worker, req, SHARDS_BODY_MAX, shards_posted, 0,
                "send the URL of a shard's master, with ?remove");
 }
 
-static void take(struct worker *worker, struct http_request *req)
+void admin_take(struct worker *worker, struct http_request *req)
 {
     input_body(worker, req, SHARDS_BODY_MAX, shards_take, 0, "only shards send batches");
-}
-
-/* --- which page it is --- */
-
-static const struct {
-    const char *path;
-    bool post; /* POST or PUT; else GET or HEAD */
-    void (*start)(struct worker *worker, struct http_request *req);
-} pages[] = {
-    {"/admin/add-volume", true, membership_add},
-    {"/admin/drain", true, membership_drain},
-    {"/admin/remove-volume", true, membership_remove},
-    {"/admin/volume-keys", false, membership_count},
-    {"/admin/damaged", true, damage_start},
-    {"/admin/replica-info", true, replica_info_start},
-    {"/admin/findings", true, findings_start},
-    {"/admin/repair", true, repair},
-    {"/admin/scrub", true, scrub},
-    {"/admin/volumes", false, list_volumes},
-    {"/admin/status", false, status_page_start},
-    {"/admin/health", false, health},
-    {"/admin/ready", false, ready},
-    {"/admin/metrics", false, status_page_metrics},
-    {"/admin/keys", false, keys_start},
-    {"/admin/digest", false, digest_start},
-    {"/admin/reconcile", true, reconcile_start},
-    {"/admin/checkpoint", false, checkpoint_start},
-    {"/admin/shards", false, shards_show},
-    {"/admin/shards", true, post_shards},
-    {"/admin/take", true, take},
-    {"/admin/catalog", false, list_sizes_part},
-    {"/admin/events", false, watch_feed},
-};
-
-/* Allow is a must with 405 (RFC 9110, 15.5.6). */
-static void refuse_method(struct http_request *req, bool post)
-{
-    http_reply_header(req, "Allow", post ? "POST, PUT" : "GET, HEAD");
-    http_reply_status(req, ST_METHOD, post ? "use POST here" : "use GET here");
-}
-
-void admin_start(struct worker *worker, struct http_request *req)
-{
-    size_t len;
-    const char *path = http_request_path(req, &len);
-    enum http_method method = http_request_method(req);
-    bool reads = method == HTTP_GET || method == HTTP_HEAD;
-    bool writes = method == HTTP_POST || method == HTTP_PUT;
-    const bool *posted = NULL; /* of a page that is there for other methods */
-    for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++) {
-        if (strlen(pages[i].path) != len || memcmp(pages[i].path, path, len) != 0)
-            continue;
-        if (pages[i].post ? writes : reads) {
-            pages[i].start(worker, req);
-            return;
-        }
-        posted = &pages[i].post;
-    }
-    if (posted)
-        refuse_method(req, *posted);
-    else
-        http_reply_status(req, ST_NOT_FOUND, NULL);
 }

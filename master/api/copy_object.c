@@ -2,46 +2,21 @@
  * The path: copy_object_start → copy_object_found: the original is known → a PUT that reads it →
  * copy_object_stored.
  */
-#include "master/api/copy_object.h"
-
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/access/stored_checksum.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
-#include "master/api/flows.h"
+#include "master/api/api.h"
+#include "master/api/edit_request.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/objects/edit.h"
+#include "master/http/input.h"
 #include "master/objects/put.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
-#include "master/shards/map/shards.h"
 #include "master/shards/route.h"
-
-enum status copy_object_headers(struct put_operation *put, const struct stored *of,
-                                const struct checksum_value *checksum, struct buf *text)
-{
-    size_t len = 0;
-    const char *type = stored_headers_find(of->meta.fields, "Content-Type", &len);
-    char *lines = strdup(of->meta.fields);
-    char *at = lines;
-    buf_clear(text);
-    for (const char *name, *value; stored_headers_next(&at, &name, &value);)
-        if (!stored_headers_is_internal(name)) /* the copy comes in one piece */
-            stored_headers_collect(text, name, value);
-    if (checksum)
-        stored_checksum_add(text, checksum, NULL);
-    buf_addc(text, 0);
-    buf_add(text, type ? type : "", len);
-    enum status st = lines && buf_ok(text) ? ST_OK : ST_NO_MEMORY;
-    free(lines);
-    put->fields = buf_text(text);
-    put->type = type && !st ? text->data + text->len - len : NULL;
-    return st;
-}
 
 struct duplicate {
     struct worker *worker;
@@ -103,10 +78,8 @@ static enum status apply_headers(struct duplicate *copy)
 static void copy_object_found(void *arg, enum status st)
 {
     struct duplicate *copy = arg;
-    struct edit_operation order = edit_operation_of(copy->req);
+    struct edit_operation order = edit_operation_of(copy->req, copy_object_stored, copy);
     order.put = &copy->put;
-    order.done = copy_object_stored;
-    order.arg = copy;
     const struct reader_spec spec = {.worker = copy->worker,
                                      .request = order.request,
                                      .value = &copy->original,
@@ -134,17 +107,18 @@ static void copy_object_found(void *arg, enum status st)
         copy_object_stored(copy, st, NULL, NULL);
 }
 
-void copy_object_start(struct worker *worker, struct http_request *req, const struct key *key,
-                       const struct key *from)
+void copy_object_start(struct worker *worker, struct http_request *req, const struct key *key)
 {
     struct duplicate *copy = malloc(sizeof *copy);
     if (!copy) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *copy = (struct duplicate){.worker = worker, .req = req, .key = *key, .original.key = *from};
+    *copy = (struct duplicate){.worker = worker, .req = req, .key = *key};
     const char *md5 = http_request_header(req, "Content-MD5");
-    if (md5 && md5_parse(md5, copy->put.md5))
+    if (!input_key(req, "from", &copy->original.key))
+        copy_object_stored(copy, ST_BAD_REQUEST, "from= takes the key that is to be copied", NULL);
+    else if (md5 && md5_parse(md5, copy->put.md5))
         copy_object_stored(copy, ST_BAD_REQUEST, "Content-MD5 must be an MD5 in hex or base64",
                            NULL);
     else

@@ -1,13 +1,9 @@
 /* The path of a read: gate_start → gate_passed (by way of the read index) → the route. */
-#include "master/api/gate.h"
-
-#include <inttypes.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/buf.h"
 #include "common/http/http_server.h"
+#include "master/api/api.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
 #include "master/config.h"
@@ -22,7 +18,8 @@
 struct gate {
     struct worker *worker;
     struct http_request *req;
-    gate_route *route;
+    gate_route *serve;
+    const struct route *route;
     struct read_index_wait wait;
 };
 
@@ -30,16 +27,6 @@ static bool reads(const struct http_request *req)
 {
     enum http_method method = http_request_method(req);
     return method == HTTP_GET || method == HTTP_HEAD;
-}
-
-/* What tells of this master itself; `keys`, `volume-keys` and rows (merge.h) are of the index. */
-static bool is_own_page(const struct http_request *req)
-{
-    size_t len;
-    const char *path = http_request_path(req, &len);
-    return len > 7 && memcmp(path, "/admin/", 7) == 0 && !http_request_has(req, "rows") &&
-           !(len == 11 && memcmp(path, "/admin/keys", 11) == 0) &&
-           !(len == 18 && memcmp(path, "/admin/volume-keys", 18) == 0);
 }
 
 /* True where there is another master that writes, and the client was sent there. */
@@ -74,11 +61,10 @@ static bool read_sequence(const struct master *master, const char *text, uint64_
 
 /* Answers of reads have the field already: what they have seen may be older than what is there
  * by now. */
-void gate_answering(struct http_request *req, void *arg)
+void gate_answering(const struct master *master, struct http_request *req)
 {
-    const struct worker *worker = arg;
-    if (worker->master->cluster && !reads(req))
-        add_sequence(worker->master, req, index_logged(worker->master->index));
+    if (master->cluster && !reads(req))
+        add_sequence(master, req, index_logged(master->index));
 }
 
 /* --- reads --- */
@@ -91,10 +77,11 @@ static void refuse(struct http_request *req, enum status st, const char *otherwi
 }
 
 /* The field before the reading: what that sees is at least as new. */
-static void read_now(struct worker *worker, struct http_request *req, gate_route *route)
+static void read_now(const struct gate *gate)
 {
-    add_sequence(worker->master, req, index_sequence(worker->master->index));
-    route(worker, req);
+    const struct master *master = gate->worker->master;
+    add_sequence(master, gate->req, index_sequence(master->index));
+    gate->serve(gate->worker, gate->req, gate->route);
 }
 
 static void gate_passed(void *arg, enum status st)
@@ -103,26 +90,22 @@ static void gate_passed(void *arg, enum status st)
     if (st)
         refuse(gate->req, st, NULL);
     else
-        read_now(gate->worker, gate->req, gate->route);
+        read_now(gate);
     free(gate);
 }
 
 /* For the read index, or, where a stale read brings a sequence of its own, for that alone. */
-static void wait_for(struct worker *worker, struct http_request *req, uint64_t least, bool stale,
-                     gate_route *route)
+static void wait_for(const struct gate *read, uint64_t least, bool stale)
 {
-    struct cluster *cluster = worker->master->cluster;
-    struct gate *gate = calloc(1, sizeof *gate);
+    struct cluster *cluster = read->worker->master->cluster;
+    struct gate *gate = malloc(sizeof *gate);
     if (!gate) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
+        http_reply_status(read->req, ST_NO_MEMORY, NULL);
         return;
     }
-    gate->worker = worker;
-    gate->req = req;
-    gate->route = route;
-    gate->wait.loop = worker->loop;
-    gate->wait.through = gate_passed;
-    gate->wait.arg = gate;
+    *gate = *read;
+    gate->wait =
+        (struct read_index_wait){.loop = read->worker->loop, .through = gate_passed, .arg = gate};
     if (stale)
         read_index_reach(cluster, &gate->wait, least);
     else
@@ -130,9 +113,10 @@ static void wait_for(struct worker *worker, struct http_request *req, uint64_t l
 }
 
 /* From what costs nothing to what waits. */
-static void pass_read(struct worker *worker, struct http_request *req, gate_route *route)
+static void pass_read(const struct gate *gate)
 {
-    const struct master *master = worker->master;
+    const struct master *master = gate->worker->master;
+    struct http_request *req = gate->req;
     const char *seen = http_request_header(req, "Larder-Sequence"); /* and is to be seen again */
     const char *empty = cluster_why_void(master->cluster);
     /* Stale rows could lack keys that their giver has no more. */
@@ -144,26 +128,27 @@ static void pass_read(struct worker *worker, struct http_request *req, gate_rout
     else if (empty)
         http_reply_status(req, ST_LAGGING, empty);
     else if (http_request_has(req, "avoid") && !cluster_may_write(master->cluster) &&
-             redirect(worker, req))
+             redirect(gate->worker, req))
         return; /* a copy is missing: who writes has to know of it */
     else if (!stale && cluster_is_attaching(master->cluster))
         refuse(req, ST_LAGGING, "this master has not compared its index with the log in etcd yet");
     else if (stale && least <= index_sequence(master->index))
-        read_now(worker, req, route);
+        read_now(gate);
     else
-        wait_for(worker, req, least, stale, route);
+        wait_for(gate, least, stale);
 }
 
 /* Pages below /admin/ that are POSTed change the store, or demand work of the one janitor that
  * works: they go to the writer, as all changes do. */
-void gate_start(struct worker *worker, struct http_request *req, gate_route *route)
+void gate_start_eager(struct worker *worker, struct http_request *req, bool local,
+                      gate_route *serve, const struct route *route)
 {
     struct master *master = worker->master;
     char text[HEALTH_TEXT];
-    if (reads(req) && !is_own_page(req))
-        pass_read(worker, req, route);
+    if (reads(req) && !local)
+        pass_read(&(struct gate){.worker = worker, .req = req, .serve = serve, .route = route});
     else if (reads(req) || cluster_may_write(master->cluster))
-        route(worker, req);
+        serve(worker, req, route);
     else if (!redirect(worker, req))
         http_reply_status(req, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
 }

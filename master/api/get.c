@@ -8,13 +8,12 @@
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
-#include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/name.h"
 #include "common/format/record.h"
 #include "common/format/scheme.h"
 #include "common/http/http_server.h"
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
@@ -76,6 +75,26 @@ static bool avoids_copy(const struct found *found)
     return false;
 }
 
+void get_refuse(struct worker *worker, struct http_request *req, enum status st)
+{
+    char why[SHARDS_WHY];
+    if (st == ST_LAGGING)
+        http_reply_status(req, st, shards_why_untrusted(worker->master->shards, why));
+    else
+        http_reply_status(req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+}
+
+/* Redirects the client to `url`, unless building the URL has failed. */
+static void redirect(struct http_request *req, enum status st, const struct buf *url)
+{
+    if (st || !buf_ok(url)) {
+        http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
+        return;
+    }
+    http_reply_header(req, "Location", buf_text(url));
+    http_reply(req, 302, NULL, 0);
+}
+
 static void reply_missing(struct worker *worker, struct http_request *req, const struct key *key)
 {
     const char *fallback = worker->master->config->fallback_url;
@@ -83,20 +102,13 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
         return;
     enum status st = shards_miss(worker->master->shards);
     if (!*fallback || st != ST_NOT_FOUND) {
-        char why[SHARDS_WHY];
-        http_reply_status(
-            req, st, st == ST_NOT_FOUND ? NULL : shards_why_untrusted(worker->master->shards, why));
+        get_refuse(worker, req, st);
         return;
     }
     struct buf url = BUF_INIT;
     buf_adds(&url, fallback);
     key_encode(&url, key->bytes, key->len);
-    if (buf_ok(&url)) {
-        http_reply_header(req, "Location", buf_text(&url));
-        http_reply(req, 302, NULL, 0);
-    } else {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-    }
+    redirect(req, ST_OK, &url);
     buf_free(&url);
 }
 
@@ -136,16 +148,9 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
     /* The view is not looked at any more, so the text beneath it may go. */
     struct buf *url = &worker->texts[0];
     enum status st = write_location(url, found, copy, key);
-    if (!st && worker->master->config->secret) {
+    if (!st && worker->master->config->secret)
         secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req));
-        st = buf_ok(url) ? ST_OK : ST_NO_MEMORY;
-    }
-    if (st) {
-        http_reply_status(req, st, NULL);
-        return;
-    }
-    http_reply_header(req, "Location", buf_text(url));
-    http_reply(req, 302, NULL, 0);
+    redirect(req, st, url);
 }
 
 /* Two texts are enough for all of it, and they stay with the worker: a GET allocates nothing that
@@ -263,14 +268,11 @@ static bool has_changed(const struct pending *get)
 static void confirmed(void *arg, enum status st, uint64_t replicas)
 {
     struct pending *get = arg;
-    char why[SHARDS_WHY];
     if (!index_restored(get->worker->master->index) &&
         (st == ST_LAGGING || (st == ST_UNAVAILABLE && has_changed(get))))
         serve(get->worker, get->req, &get->key, NULL, UINT64_MAX);
-    else if (st == ST_LAGGING)
-        http_reply_status(get->req, st, shards_why_untrusted(get->worker->master->shards, why));
     else if (st)
-        http_reply_status(get->req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+        get_refuse(get->worker, get->req, st);
     else
         serve(get->worker, get->req, &get->key, &get->rec, replicas);
     record_free(&get->rec);
@@ -292,10 +294,10 @@ static void confirm_first(struct worker *worker, struct http_request *req, const
     }
     *get = (struct pending){.worker = worker, .req = req, .key = *key};
     enum status st = index_get(worker->master->index, key, &get->rec);
-    if (st && st != ST_NOT_FOUND)
+    if (!st || st == ST_NOT_FOUND)
+        st = confirm_start(worker, key, confirmed, get);
+    if (st)
         confirmed(get, st, 0);
-    else
-        confirm_start(worker, key, confirmed, get);
 }
 
 void get_start(struct worker *worker, struct http_request *req, const struct key *key)

@@ -2,8 +2,6 @@
  * A request passes as one for an open page, by the store's secret, or by the rights of an account.
  * Rights hang on method, path and query alone: that is all that the ticket of a redirect covers.
  */
-#include "master/api/permit.h"
-
 #include <string.h>
 
 #include "common/access/secret.h"
@@ -11,6 +9,7 @@
 #include "common/base/loop.h"
 #include "common/format/key.h"
 #include "common/http/http_request.h"
+#include "master/api/api.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/http/sandbox.h"
@@ -20,41 +19,30 @@ static bool is_page(const struct http_head *head, const char *page)
     return head->path_len == strlen(page) && memcmp(head->path, page, head->path_len) == 0;
 }
 
-/* Without a secret, volume servers cannot sign. A report of damage only causes a check. A question
- * about a replica needs the identity of its volume server, and a client that can get that from the
- * server can also read the replica there. */
-static bool is_open(const struct http_head *head)
-{
-    return is_page(head, "/admin/health") || is_page(head, "/admin/ready") ||
-           ((is_page(head, "/admin/damaged") || is_page(head, "/admin/replica-info")) &&
-            !secret_is_set());
-}
-
 /* What the account lacks, for people; NULL: nothing. The path is a key, or a list's prefix. */
 static const char *lack(const struct account *account, const struct http_request *req,
-                        const char *path, size_t len)
+                        enum permission permission, const char *path, size_t len)
 {
-    enum http_method method = http_request_method(req);
     struct key from;
-    if (method == HTTP_REBALANCE || (len >= 7 && memcmp(path, "/admin/", 7) == 0))
+    if ((permission != PERMIT_READ && permission != PERMIT_WRITE) || key_is_admin(path, len))
         return account_may(account, RIGHT_ADMIN, "/", 1)
                    ? NULL
                    : "that needs an access key with the right admin, and no prefixes "
                      "(--credentials)";
-    if (method == HTTP_GET || method == HTTP_HEAD)
+    if (permission == PERMIT_READ)
         return account_may(account, RIGHT_READ, path, len)
                    ? NULL
                    : "this access key may not read that key, or all of that prefix (--credentials)";
     if (!account_may(account, RIGHT_WRITE, path, len))
         return "this access key may not write that key (--credentials)";
-    if (method == HTTP_PUT && input_key(req, "from", &from) &&
+    if (http_request_method(req) == HTTP_PUT && input_key(req, "from", &from) &&
         !account_may(account, RIGHT_READ, from.bytes, from.len))
         return "this access key may not read the key of from= (--credentials)";
     return NULL;
 }
 
 static enum status check_account(struct credentials *credentials, const struct http_request *req,
-                                 const char **why)
+                                 enum permission permission, const char **why)
 {
     const struct http_head *head = http_request_head(req);
     const struct signature_context context = {.now_ms = loop_wall_ms(),
@@ -73,8 +61,8 @@ static enum status check_account(struct credentials *credentials, const struct h
         *why = "signatures of version 2 are taken only on the port of --s3; use version 4";
     } else if (len < 0) {
         st = ST_BAD_REQUEST;
-        *why = "a key has 2 to 1024 bytes, no NUL, and no broken escapes";
-    } else if ((*why = lack(signer.account, req, path, (size_t)len))) {
+        *why = INVALID_KEY;
+    } else if ((*why = lack(signer.account, req, permission, path, (size_t)len))) {
         st = account_is_anonymous(signer.account) ? ST_UNSIGNED : ST_DENIED;
     }
     account_release(signer.account);
@@ -93,13 +81,14 @@ static const char *advice_to_unsigned(const struct http_head *head)
     return NULL;
 }
 
-bool permit_request(const struct master *master, struct http_request *req)
+bool permit_request(const struct master *master, struct http_request *req,
+                    enum permission permission)
 {
     const struct http_head *head = http_request_head(req);
     const char *why = NULL;
     char explanation[SIGNATURE_WHY];
     enum status st;
-    if (is_open(head))
+    if (permission == PERMIT_ANYONE || (permission == PERMIT_VOLUME && !secret_is_set()))
         return true;
     if (secret_is_set() && secret_is_claimed(head)) {
         why = secret_refusal(head, TICKET_FOR_MASTER);
@@ -109,7 +98,7 @@ bool permit_request(const struct master *master, struct http_request *req)
         why = "a web page of another origin may not use this password; if the page is yours, name "
               "its origin in --cors";
     } else {
-        st = check_account(master->credentials, req, &why);
+        st = check_account(master->credentials, req, permission, &why);
         if (!why)
             why = signature_explain(head, st, explanation);
     }

@@ -3,14 +3,13 @@
  * At that shard: shard_rpc_handle → serve → visit_end. It answers for its own keys
  * only, and redirects for others.
  */
-#include "master/api/shard_rpc.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
-#include "master/api/flows.h"
+#include "master/api/api.h"
+#include "master/api/edit_request.h"
 #include "master/cluster/cluster.h"
 #include "master/context.h"
 #include "master/objects/put.h"
@@ -18,76 +17,6 @@
 #include "master/objects/stored.h"
 #include "master/repair/flag.h"
 #include "master/shards/route.h"
-
-/* --- who orders --- */
-
-struct ordering {
-    struct worker *worker;
-    struct key key;
-    struct edit_operation order;
-};
-
-static void order_end(void *arg, enum status st, const char *why)
-{
-    struct ordering *ordering = arg;
-    ordering->order.done(ordering->order.arg, st, why, "");
-    free(ordering);
-}
-
-static enum status send_order(struct ordering *ordering)
-{
-    const struct edit_operation *order = &ordering->order;
-    struct buf lines = BUF_INIT;
-    if (order->match)
-        buf_addf(&lines, "If-Match: %s\n", order->match);
-    if (order->none_match)
-        buf_addf(&lines, "If-None-Match: %s\n", order->none_match);
-    if (order->unmodified)
-        buf_addf(&lines, "If-Unmodified-Since: %s\n", order->unmodified);
-    if (order->put) {
-        meta_add_type(&lines, order->put->type);
-        buf_adds(&lines, order->put->fields ? order->put->fields : "");
-    }
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&lines))
-        st = shard_client_request(ordering->worker, order->put ? "PUT" : "DELETE", &ordering->key,
-                                  buf_text(&lines), order_end, ordering);
-    buf_free(&lines);
-    return st;
-}
-
-static void tried_here(void *arg, enum status st, const char *why, const char *md5 UNUSED)
-{
-    if (st != ST_WRONG_SHARD)
-        order_end(arg, st, why);
-    else if (send_order(arg))
-        order_end(arg, ST_NO_MEMORY, NULL);
-}
-
-static enum status order_here(struct worker *worker, const struct key *key,
-                              struct edit_operation order, edit_done *done, void *arg)
-{
-    order.done = done;
-    order.arg = arg;
-    return edit_submit(worker, key, order.put ? &put_flow : &delete_flow, &order);
-}
-
-enum status shard_edit_submit(struct worker *worker, const struct key *key,
-                              const struct edit_operation *order)
-{
-    struct ordering *ordering = malloc(sizeof *ordering);
-    if (!ordering)
-        return ST_NO_MEMORY;
-    *ordering = (struct ordering){worker, *key, *order};
-    enum status st = shards_other(worker->master->shards, key)
-                         ? send_order(ordering)
-                         : order_here(worker, key, *order, tried_here, ordering);
-    if (st)
-        free(ordering);
-    return st;
-}
-
-/* --- who is asked --- */
 
 struct visit {
     struct worker *worker;
@@ -98,12 +27,20 @@ struct visit {
     struct buf text; /* the fields of that, or the answer */
 };
 
+static void reply(struct http_request *req, enum status st, const char *text)
+{
+    if (!text)
+        text = status_text(st);
+    http_reply_header(req, SHARD_RPC_RESULT, shard_client_status_name(st));
+    http_reply(req, status_http(st), text, strlen(text));
+}
+
 static void visit_end(void *arg, enum status st, const char *text, const char *md5 UNUSED)
 {
     struct visit *visit = arg;
     bool may_have_moved = st == ST_WRONG_SHARD || st == ST_SHARD_UNAVAILABLE;
     if (!may_have_moved || !route_if_gone(visit->worker, visit->req, &visit->value.key))
-        shard_client_reply(visit->req, st, text);
+        reply(visit->req, st, text);
     stored_free(&visit->value);
     buf_free(&visit->text);
     free(visit);
@@ -149,14 +86,14 @@ static void read_fresh(struct visit *visit)
 static void change(struct visit *visit)
 {
     const struct http_head *head = http_request_head(visit->req);
-    struct edit_operation order = edit_operation_of(visit->req);
+    struct edit_operation order = edit_operation_of(visit->req, visit_end, visit);
     for (size_t i = 0; i < head->header_count; i++)
         stored_headers_collect(&visit->text, head->fields[i].name, head->fields[i].value);
     visit->put.type = http_head_header(head, "Content-Type");
     visit->put.fields = visit->text.data;
     order.put = head->method == HTTP_PUT ? &visit->put : NULL;
     if (!buf_ok(&visit->text) ||
-        order_here(visit->worker, &visit->value.key, order, visit_end, visit))
+        edit_submit(visit->worker, &visit->value.key, order.put ? &put_flow : &delete_flow, &order))
         visit_end(visit, ST_NO_MEMORY, NULL, NULL);
 }
 
@@ -165,7 +102,7 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
     enum http_method method = http_request_method(req);
     struct visit *visit = malloc(sizeof *visit);
     if (!visit) {
-        shard_client_reply(req, ST_NO_MEMORY, NULL);
+        reply(req, ST_NO_MEMORY, NULL);
         return;
     }
     *visit = (struct visit){.worker = worker, .req = req, .value.key = *key};
@@ -182,13 +119,12 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
 
 void shard_rpc_handle(struct worker *worker, struct http_request *req)
 {
-    size_t len;
+    const struct http_head *head = http_request_head(req);
+    size_t skip = strlen(SHARD_RPC_PATH);
     struct key key;
-    const char *path = http_request_path(req, &len);
-    enum status st =
-        key_from_path(&key, path + strlen(SHARD_RPC_PATH), len - strlen(SHARD_RPC_PATH));
+    enum status st = key_from_path(&key, head->path + skip, head->path_len - skip);
     if (st)
-        shard_client_reply(req, st, NULL);
+        reply(req, st, NULL);
     else
         route_by_key(worker, req, &key, serve);
 }

@@ -5,8 +5,6 @@
  * A read accepts unknown parameters, because links carry many for caches and scripts. It refuses
  * only those with which S3 asks for something other than the current object.
  */
-#include "master/api/supported.h"
-
 #include <stdio.h>
 #include <string.h>
 
@@ -14,15 +12,7 @@
 #include "common/format/meta.h"
 #include "common/http/allow_list.h"
 #include "common/http/http_request.h"
-
-/* Clients and redirects may add these to any request. */
-#define ANYWHERE "larder-ticket stale relay redirect "
-/* Without --credentials, a presigned URL is an ordinary request. */
-#define ON_KEY                                                                                     \
-    ANYWHERE "versionId= versionId=null X-Amz-Algorithm X-Amz-Credential X-Amz-Date "              \
-             "X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature X-Amz-Security-Token "             \
-             "X-Amz-Content-Sha256 AWSAccessKeyId Expires Signature "
-#define ON_ADMIN ANYWHERE "own? "
+#include "master/api/api.h"
 
 static const struct {
     const char *names, *why;
@@ -36,32 +26,18 @@ static const struct {
                    "versionId. Leave the parameter out if you mean the current version"},
 };
 
-/* The paths below /admin/ with which an operator changes something. */
-static const struct {
-    const char *path, *parameters;
-} admin_changes[] = {
-    {"/admin/add-volume", ON_ADMIN "replace? "},
-    {"/admin/drain", ON_ADMIN "stop? "},
-    {"/admin/remove-volume", ON_ADMIN "lost? "},
-    {"/admin/findings", ON_ADMIN "key generation fingerprint missing corrupt "},
-    {"/admin/repair", ON_ADMIN},
-    {"/admin/scrub", ON_ADMIN},
-    {"/admin/reconcile", ON_ADMIN "begin? end? renew? leave? "},
-    {"/admin/shards", ON_ADMIN "join? remove? "},
-};
-
 static bool refuse(struct http_request *req, enum status st, const char *why)
 {
     http_reply_status(req, st, why);
     return false;
 }
 
-static bool check_parameters(struct http_request *req, const char *allowed)
+bool supported_parameters(struct http_request *req, const char *allowed)
 {
     const struct http_head *head = http_request_head(req);
     struct parameter parameter;
     char why[320];
-    for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);) {
+    for (size_t at = 0; allowed && query_next(head->query, head->query_len, &at, &parameter);) {
         if (allow_parameter(allowed, &parameter))
             continue;
         (void)snprintf(why, sizeof why,
@@ -82,7 +58,7 @@ static bool check_s3_features(struct http_request *req)
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         for (size_t i = 0; i < sizeof s3_features / sizeof s3_features[0]; i++)
             if (allow_list_has(s3_features[i].names, &parameter) &&
-                !allow_list_has(ON_KEY, &parameter))
+                !allow_list_has(KEY_PARAMETERS, &parameter))
                 return refuse(req, ST_NOT_IMPLEMENTED, s3_features[i].why);
     return true;
 }
@@ -132,46 +108,26 @@ static bool check_put(struct http_request *req)
     const struct http_head *head = http_request_head(req);
     const char *type = http_head_header(head, "Content-Type");
     const char *why = NULL;
-    struct digests *digests = NULL;
     if (type && strlen(type) > META_TYPE_MAX)
         return refuse(req, ST_METADATA_TOO_LARGE,
                       "the Content-Type is longer than 255 bytes, so it cannot be stored. Send a "
                       "shorter one");
-    enum status st = http_head_has_body(head) ? digests_new(&digests, head, &why)
-                                              : digests_check_empty(head, &why);
-    digests_free(digests); /* put.c verifies the body. */
+    /* If there is a body, put_request.c checks the digests. */
+    enum status st = http_head_has_body(head) ? ST_OK : digests_check_empty(head, &why);
     return !st || refuse(req, st, why);
 }
 
-bool supported_on_key(struct http_request *req)
+bool supported_on_key(struct http_request *req, const char *allowed)
 {
+    enum http_method method = http_request_method(req);
     if (!check_s3_features(req))
         return false;
-    switch (http_request_method(req)) {
-    case HTTP_PUT:
-        if (http_request_has_body(req) && http_request_has(req, "from"))
-            return refuse(req, ST_BAD_REQUEST,
-                          "a PUT with ?from= copies another key, so it cannot have a body. Send "
-                          "only one of the two");
-        return check_headers(req) && check_parameters(req, ON_KEY "from ") && check_put(req);
-    case HTTP_DELETE:
-    case HTTP_UNLINK:
-        return check_headers(req) && check_parameters(req, ON_KEY "unlink? ");
-    case HTTP_REBALANCE:
-        return check_parameters(req, ON_KEY);
-    default:
-        return true;
-    }
-}
-
-bool supported_on_admin(struct http_request *req)
-{
-    const struct http_head *head = http_request_head(req);
-    if (head->method != HTTP_POST && head->method != HTTP_PUT)
-        return true;
-    for (size_t i = 0; i < sizeof admin_changes / sizeof admin_changes[0]; i++)
-        if (strlen(admin_changes[i].path) == head->path_len &&
-            !memcmp(admin_changes[i].path, head->path, head->path_len))
-            return check_parameters(req, admin_changes[i].parameters);
-    return true;
+    if (method == HTTP_PUT && http_request_has_body(req) && http_request_has(req, "from"))
+        return refuse(req, ST_BAD_REQUEST,
+                      "a PUT with ?from= copies another key, so it cannot have a body. Send "
+                      "only one of the two");
+    if ((method == HTTP_PUT || method == HTTP_DELETE || method == HTTP_UNLINK) &&
+        !check_headers(req))
+        return false;
+    return supported_parameters(req, allowed) && (method != HTTP_PUT || check_put(req));
 }

@@ -1,8 +1,7 @@
-#include "master/api/welcome.h"
-
 #include <string.h>
 
 #include "common/http/http_request.h"
+#include "master/api/api.h"
 
 /* With an icon of its own: a browser would ask for the key /favicon.ico. */
 static const char page[] =

@@ -57,7 +57,7 @@ bool input_key(const struct http_request *req, const char *name, struct key *key
     long n = key_query(query, len, name, text + 1, KEY_CAPACITY);
     size_t skip = text[1] == '/';
     return n > 0 && !key_from_bytes(key, text + skip, (size_t)n + 1 - skip) &&
-           strncmp(key->bytes, "/admin/", 7) != 0;
+           !key_is_admin(key->bytes, key->len);
 }
 
 enum status input_prefix(const struct http_request *req, struct buf *out)

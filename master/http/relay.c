@@ -5,22 +5,15 @@
  */
 #include "master/http/relay.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/format/stored_headers.h"
 #include "common/http/conditions.h"
 #include "common/http/http_request.h"
-#include "master/api/flows.h"
-#include "master/config.h"
 #include "master/context.h"
-#include "master/http/cors.h"
 #include "master/http/sandbox.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
-#include "master/shards/map/shards.h"
-#include "master/shards/route.h"
 
 enum { TRIES = 3 }; /* with a key that is replaced under the reader's hands */
 
@@ -166,56 +159,4 @@ void relay_start(struct worker *worker, struct http_request *req, const struct k
     *relay =
         (struct relay){.worker = worker, .req = req, .door = door, .arg = arg, .value.key = *key};
     stored_find(worker, &relay->value, relay_found, relay);
-}
-
-/* --- the plain API's door --- */
-
-struct plain {
-    struct worker *worker;
-    struct http_request *req;
-    struct key key;
-};
-
-/* A browser would have to be let in by the volumes, too. */
-bool relay_is_wanted(const struct config *config, const struct http_request *req)
-{
-    return (config->relay && !http_request_has(req, "redirect") &&
-            !http_request_has(req, "avoid")) ||
-           http_request_has(req, "relay") || cors_origin(config, req);
-}
-
-static void plain_describe(void *arg, const struct stored *value, char *lines, int status)
-{
-    struct http_request *req = ((struct plain *)arg)->req;
-    if (status == 200 && value->rec.md5[0])
-        http_reply_header(req, "Content-MD5", value->rec.md5);
-    for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
-        if (stored_headers_has(name) || !strcmp(name, "Content-Type"))
-            http_reply_header(req, name, text);
-}
-
-static void plain_over(void *arg, enum status st)
-{
-    struct plain *plain = arg;
-    char why[SHARDS_WHY];
-    if (st == ST_LAGGING)
-        http_reply_status(plain->req, st, shards_why_untrusted(plain->worker->master->shards, why));
-    else if (st == ST_NOT_FOUND && plain->worker->master->config->fallback_url[0])
-        route_by_key(plain->worker, plain->req, &plain->key, get_start);
-    else if (st)
-        http_reply_status(plain->req, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
-    free(plain);
-}
-
-void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
-{
-    static const struct relay_endpoint door = {
-        .describe = plain_describe, .over = plain_over, .asks_for_password = true};
-    struct plain *plain = malloc(sizeof *plain);
-    if (!plain) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-    *plain = (struct plain){worker, req, *key};
-    relay_start(worker, req, key, &door, plain);
 }

@@ -7,7 +7,6 @@
 #include "common/base/status.h"
 
 struct conditions;
-struct config;
 struct http_request;
 struct key;
 struct stored;
@@ -26,8 +25,5 @@ struct relay_endpoint {
 
 void relay_start(struct worker *worker, struct http_request *req, const struct key *key,
                  const struct relay_endpoint *door, void *arg);
-
-/* Whether a read of the plain API is to be relayed. */
-bool relay_is_wanted(const struct config *config, const struct http_request *req);
 
 #endif

@@ -41,6 +41,8 @@ struct confirmation {
     bool restored;    /* the index was a restored one when the check began */
     bool missing;     /* a replica is gone */
     bool changed;     /* a replica was unlinked or replaced */
+    enum status lookup; /* the result of reading the record */
+    struct loop_message message;
     confirm_done *done;
     void *arg;
 };
@@ -226,13 +228,21 @@ static void ask(struct confirmation *check, enum step step)
         finish(check, ST_NO_MEMORY);
 }
 
-void confirm_start(struct worker *worker, const struct key *key, confirm_done *done, void *arg)
+static void begin(void *arg)
+{
+    struct confirmation *check = arg;
+    if (check->lookup)
+        finish(check, check->lookup);
+    else
+        ask_next(check);
+}
+
+enum status confirm_start(struct worker *worker, const struct key *key, confirm_done *done,
+                          void *arg)
 {
     struct confirmation *check = malloc(sizeof *check);
-    if (!check) {
-        done(arg, ST_NO_MEMORY, 0);
-        return;
-    }
+    if (!check)
+        return ST_NO_MEMORY;
     *check = (struct confirmation){.worker = worker, .object.key = *key, .done = done, .arg = arg};
     check->restored = index_restored(worker->master->index);
     struct record *rec = &check->object.rec;
@@ -243,10 +253,10 @@ void confirm_start(struct worker *worker, const struct key *key, confirm_done *d
         st = name_path(&check->own, key, rec->generation, rec->naming);
     if (!st)
         st = name_path(&check->newer, key, loop_wall_ms(), NAMING_LARDER);
-    if (st) {
-        finish(check, st == ST_NOT_FOUND ? ST_LAGGING : st);
-        return;
-    }
-    buf_truncate(&check->newer, strcspn(check->newer.data, ".") + 1);
-    ask_next(check);
+    if (!st)
+        buf_truncate(&check->newer, strcspn(check->newer.data, ".") + 1);
+    check->lookup = st == ST_NOT_FOUND ? ST_LAGGING : st;
+    check->message = (struct loop_message){.fn = begin, .arg = check};
+    loop_post(worker->loop, &check->message);
+    return ST_OK;
 }

@@ -7,6 +7,7 @@
 
 #include <stdint.h>
 
+#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct key;
@@ -20,6 +21,7 @@ typedef void confirm_done(void *arg, enum status st, uint64_t replicas);
  * and the status is ST_UNAVAILABLE if none is left.
  *
  * Calls `done` once, perhaps before it returns. The key is copied. */
-void confirm_start(struct worker *worker, const struct key *key, confirm_done *done, void *arg);
+enum status confirm_start(struct worker *worker, const struct key *key, confirm_done *done,
+                          void *arg) MUST_CHECK;
 
 #endif

@@ -11,7 +11,6 @@
  * tombstone while copies remain (503: the key is hidden, and the janitor goes on).
  */
 #include "common/base/log.h"
-#include "master/api/flows.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/purge.h"
@@ -20,7 +19,6 @@
 
 static void value_recorded(void *arg, enum status st);
 static void value_purged(void *arg);
-static void delete_purged(struct edit *del);
 static void delete_settled(void *arg, enum status st);
 
 static enum status delete_check(void *arg)
@@ -45,7 +43,7 @@ static void delete_begin(void *arg)
 }
 
 const struct edit_flow delete_flow = {
-    .size = sizeof(struct edit), .status = 204, .check = delete_check, .begin = delete_begin};
+    .size = sizeof(struct edit), .check = delete_check, .begin = delete_begin};
 
 static void value_recorded(void *arg, enum status st)
 {
@@ -57,20 +55,13 @@ static void value_recorded(void *arg, enum status st)
         edit_end(edit, st, NULL);
 }
 
-static void value_purged(void *arg)
-{
-    struct edit *edit = arg;
-    if (!edit->rec.has_tombstone)
-        record_move(&edit->rec, KEY_ABSENT);
-    delete_purged(edit);
-}
-
-/* --- the end of a DELETE --- */
-
 /* Where no volume keeps the tombstone, a record that gets lost does no harm: the older one is back
  * then, and the janitor finds the copies gone. */
-static void delete_purged(struct edit *del)
+static void value_purged(void *arg)
 {
+    struct edit *del = arg;
+    if (!del->rec.has_tombstone)
+        record_move(&del->rec, KEY_ABSENT);
     edit_commit(del, del->rec.holder_count == 0, delete_settled);
 }
 

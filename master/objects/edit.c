@@ -21,13 +21,12 @@
 
 #include "common/base/loop.h"
 #include "common/http/conditions.h"
-#include "common/http/http_server.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/index/keylock.h"
 #include "master/objects/health.h"
-#include "master/shards/route.h"
+#include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
 /* LOCKED_MS, CLAIMED_MS: what a write waits at most, for a key and for disks: of a volume with very
@@ -40,49 +39,35 @@ static void edit_check(struct edit *edit);
 static void edit_answered(void *arg, const struct fanout_answer *answers, size_t count);
 static void edit_begin(struct edit *edit, enum status st);
 
-static struct edit *edit_new(struct worker *worker, const struct key *key,
-                             const struct edit_flow *flow)
+static enum status edit_new(struct worker *worker, const struct key *key,
+                            const struct edit_flow *flow, const struct edit_operation *order,
+                            bool eager)
 {
     struct edit *edit = calloc(1, flow->size);
-    if (edit) {
-        edit->worker = worker;
-        edit->key = *key;
-        edit->flow = flow;
-        record_init(&edit->rec);
-    }
-    return edit;
-}
-
-void edit_start(struct worker *worker, struct http_request *req, const struct key *key,
-                const struct edit_flow *flow)
-{
-    struct edit *edit = edit_new(worker, key, flow);
-    if (!edit) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-    edit->req = req;
-    edit->order = edit_operation_of(req);
-    edit_look(edit);
-}
-
-struct edit_operation edit_operation_of(const struct http_request *req)
-{
-    return (struct edit_operation){.request = http_request_id(req),
-                                   .match = http_request_header(req, "If-Match"),
-                                   .none_match = http_request_header(req, "If-None-Match"),
-                                   .unmodified = http_request_header(req, "If-Unmodified-Since")};
+    if (!edit)
+        return ST_NO_MEMORY;
+    edit->worker = worker;
+    edit->order = *order;
+    edit->key = *key;
+    edit->flow = flow;
+    record_init(&edit->rec);
+    if (eager)
+        edit_look(edit);
+    else
+        edit_again(edit);
+    return ST_OK;
 }
 
 enum status edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
                         const struct edit_operation *order)
 {
-    struct edit *edit = edit_new(worker, key, flow);
-    if (!edit)
-        return ST_NO_MEMORY;
-    edit->order = *order;
-    edit_again(edit);
-    return ST_OK;
+    return edit_new(worker, key, flow, order, false);
+}
+
+enum status edit_submit_eager(struct worker *worker, const struct key *key,
+                              const struct edit_flow *flow, const struct edit_operation *order)
+{
+    return edit_new(worker, key, flow, order, true);
 }
 
 void edit_again(struct edit *edit)
@@ -141,7 +126,7 @@ static void edit_lock(struct edit *edit)
         edit_elsewhere(edit);
         return;
     }
-    if (!edit->locked && !edit->req && waits(edit, ORDERED_MS))
+    if (!edit->locked && !edit->order.exclusive && waits(edit, ORDERED_MS))
         return;
     enum status st = edit->locked ? ST_OK : ST_CONFLICT;
     if (!st)
@@ -330,14 +315,7 @@ void edit_end(struct edit *edit, enum status st, const char *why)
         why = shards_why_untrusted(master->shards, text);
     if (st && !why)
         why = health_explain(master, st, text);
-    if (edit->order.done)
-        edit->order.done(edit->order.arg, st, why, edit->rec.md5);
-    else if (st == ST_WRONG_SHARD)
-        route_to_shard(edit->worker, edit->req, shards_other(master->shards, &edit->key));
-    else if (st)
-        http_reply_status(edit->req, st, why);
-    else
-        http_reply(edit->req, edit->flow->status, NULL, 0);
+    edit->order.done(edit->order.arg, st, why, edit->rec.md5);
     if (edit->flow->free)
         edit->flow->free(edit);
     loop_timer_free(edit->timer);

@@ -18,25 +18,35 @@
 struct edit_flow;
 struct http_request;
 struct loop_timer;
-struct worker;
-
 struct put_operation;
+struct worker;
 
 /* Once, when the key is unlocked. `why`: as of edit_end(); `md5`: of the key's value now. */
 typedef void edit_done(void *arg, enum status st, const char *why, const char *md5);
+
+/* The outcome of rebalance_flow. The caller zeroes it beforehand. */
+struct rebalance_result {
+    bool committed;        /* The replicas have been placed, and the new record is durable. */
+    bool under_replicated; /* Fewer than --replicas are available even now. */
+    uint64_t moved;        /* the number of bytes copied */
+};
 
 /* Who wants an edit. What it points to stays until `done`. */
 struct edit_operation {
     const char *request;                         /* the id for logs */
     const char *match, *none_match, *unmodified; /* its conditions; NULL: none */
     const struct put_operation *put;             /* for put_flow */
+    struct rebalance_result *rebalance;          /* receives the outcome of rebalance_flow */
+    /* If set, the edit fails with ST_CONFLICT when another client is changing the key, and a PUT
+     * keeps the key locked while its source pauses. Otherwise the edit waits for other clients,
+     * and lets them go first while its own source pauses. */
+    bool exclusive;
     edit_done *done;
     void *arg;
 };
 
 struct edit {
     struct worker *worker;
-    struct http_request *req; /* of the plain API, which gets the answer; or NULL */
     struct edit_operation order;
     struct key key;
     struct record rec; /* of the key, as the index has it or is to have it */
@@ -53,7 +63,6 @@ struct edit {
 /* What one kind of edit does. All of them get its own struct, which begins with the struct edit. */
 struct edit_flow {
     size_t size; /* of that struct, which is all zero at first */
-    int status;  /* of the answer where all went well */
     /* Whether it is refused for what its head and the record say. */
     enum status (*check)(void *edit);
     /* The key is locked, and its conditions hold. From here on the flow goes its way, to
@@ -62,15 +71,16 @@ struct edit_flow {
     void (*free)(void *edit); /* what the flow has allocated; NULL: nothing */
 };
 
-/* Answers the request, sooner or later. The key is copied. */
-void edit_start(struct worker *worker, struct http_request *req, const struct key *key,
-                const struct edit_flow *flow);
-/* The id and the conditions of a request. */
-struct edit_operation edit_operation_of(const struct http_request *req);
+extern const struct edit_flow put_flow, delete_flow, unlink_flow, rebalance_flow;
+
 /* An edit for who answers by himself, or not at all: with put_flow or delete_flow. It waits for
  * other changes of the key. Never calls `done` before it returns; after an error not at all. */
 enum status edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
                         const struct edit_operation *order) MUST_CHECK;
+/* Works like edit_submit(), but starts at once, and so may call `done` before it returns. */
+enum status edit_submit_eager(struct worker *worker, const struct key *key,
+                              const struct edit_flow *flow,
+                              const struct edit_operation *order) MUST_CHECK;
 
 /* Has the index take the record as it is now, then calls committed(edit). `lazy`: it may get lost
  * with the machine's power. */

@@ -27,16 +27,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
-#include "common/access/digests.h"
-#include "common/access/signature.h"
-#include "common/base/crypto.h"
+#include "common/access/stored_checksum.h"
 #include "common/base/log.h"
 #include "common/format/stored_headers.h"
-#include "common/http/http_server.h"
 #include "common/http/http_source.h"
-#include "master/api/flows.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/purge.h"
@@ -59,19 +54,14 @@ struct put {
     struct edit edit;
     struct put_operation value;
     int64_t length;      /* -1: not known */
-    bool digest;         /* its MD5 is kept */
     uint64_t generation; /* of the new version */
     enum naming naming;  /* of its files */
     struct ranked *ranked;
     const char *candidates[RECORD_COPIES_MAX]; /* --replicas are 16 at most; into `ranked` */
     size_t candidate_count;
     struct replicate *rep;
-    struct buf fields; /* that stay with the value (stored_headers.h) */
-    struct buf why;    /* of a refusal that is this key's, or value's; empty: none */
+    struct buf why; /* of a refusal that is this key's, or value's; empty: none */
     uint64_t received;
-    struct crypto_hash *sha256; /* only if a native request names the SHA-256 of its body */
-    unsigned char named_sha256[SHA256_SIZE];
-    struct digests *digests; /* only if a native request has a header such as Content-Digest */
     /* Of an order, which gives way while its source pauses: */
     enum { HOLDING, LEAVING, AWAY, RETURNING } lock;
     struct loop_timer *pause;
@@ -104,83 +94,29 @@ static void put_end(struct put *put, enum status st);
 
 static const struct http_body_sink put_body = {put_body_data, put_body_ended};
 
-/* --- before the body --- */
-
-/* An empty body is mostly an accident, so a client has to say that it means it. */
-static bool may_be_empty(const struct http_request *req)
+enum status copy_object_headers(struct put_operation *put, const struct stored *of,
+                                const struct checksum_value *checksum, struct buf *text)
 {
-    const char *empty = http_request_header(req, "Larder-Empty");
-    return empty && strcmp(empty, "1") == 0;
-}
-
-/* The hash of an empty body is not checked: some versions of curl sign every upload with it. */
-static enum status read_sha256(struct put *put)
-{
-    static const char of_nothing[] =
-        "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
-    const char *named = http_request_header(put->edit.req, "x-amz-content-sha256");
-    if (!named || !*named || put->sha256 || !strcmp(named, of_nothing) ||
-        !strcmp(named, UNSIGNED_PAYLOAD))
-        return ST_OK;
-    if (!crypto_unhex(named, put->named_sha256) || !http_request_has_body(put->edit.req))
-        return ST_PAYLOAD_HASH;
-    put->sha256 = crypto_hash_new(CRYPTO_SHA256);
-    return put->sha256 ? ST_OK : ST_NO_MEMORY;
-}
-
-static enum status check_sha256(const struct put *put)
-{
-    unsigned char digest[SHA256_SIZE];
-    if (!crypto_hash_end(put->sha256, digest))
-        return ST_NO_MEMORY;
-    return crypto_equal(digest, put->named_sha256, sizeof digest) ? ST_OK : ST_PAYLOAD_HASH;
-}
-
-/* These may be split into several lines (RFC 9110, 5.3). */
-static bool is_list(const char *name)
-{
-    return !strcmp(name, "Cache-Control") || !strcmp(name, "Content-Encoding") ||
-           !strcmp(name, "Content-Language");
-}
-
-enum status put_read_headers(struct buf *lines, const struct http_head *head)
-{
-    enum status st = ST_OK;
-    for (size_t i = 0; i < STORED_HTTP && !st; i++) {
-        struct buf value = BUF_INIT;
-        for (const struct http_header *at = head->fields; at < head->fields + head->header_count;
-             at++)
-            if (!strcasecmp(at->name, stored_headers[i]) && *at->value &&
-                (!value.len || (is_list(stored_headers[i]) && strcmp(value.data, at->value) != 0)))
-                buf_addf(&value, "%s%s", value.len ? ", " : "", at->value);
-        st = buf_ok(&value) ? stored_headers_add(lines, stored_headers[i], value.data)
-                            : ST_NO_MEMORY;
-        buf_free(&value);
-    }
+    size_t len = 0;
+    const char *type = stored_headers_find(of->meta.fields, "Content-Type", &len);
+    char *lines = strdup(of->meta.fields);
+    char *at = lines;
+    buf_clear(text);
+    for (const char *name, *value; stored_headers_next(&at, &name, &value);)
+        if (!stored_headers_is_internal(name)) /* the copy comes in one piece */
+            stored_headers_collect(text, name, value);
+    if (checksum)
+        stored_checksum_add(text, checksum, NULL);
+    buf_addc(text, 0);
+    buf_add(text, type ? type : "", len);
+    enum status st = lines && buf_ok(text) ? ST_OK : ST_NO_MEMORY;
+    free(lines);
+    put->fields = buf_text(text);
+    put->type = type && !st ? text->data + text->len - len : NULL;
     return st;
 }
 
-/* What a request of the plain API orders. */
-static enum status read_head(struct put *put)
-{
-    const struct http_request *req = put->edit.req;
-    const char *md5 = http_request_header(req, "Content-MD5");
-    if (!http_request_has_body(req) && !may_be_empty(req))
-        return ST_LENGTH_REQUIRED;
-    if (md5 && md5_parse(md5, put->value.md5))
-        return ST_BAD_REQUEST;
-    enum status st = read_sha256(put);
-    const char *why; /* supported.c has already refused a malformed digest. */
-    if (!st && !put->digests)
-        st = digests_new(&put->digests, http_request_head(req), &why);
-    if (!st)
-        st = put_read_headers(&put->fields, http_request_head(req));
-    put->length = http_request_has_body(req) ? http_request_body_length(req) : 0;
-    put->value.type = http_request_header(req, "Content-Type");
-    put->value.fields = put->fields.data;
-    put->value.overwrite = put->edit.worker->master->config->overwrite;
-    return st || buf_ok(&put->fields) ? st : ST_NO_MEMORY;
-}
+/* --- before the body --- */
 
 static bool undoes_change(const struct put *put)
 {
@@ -192,17 +128,10 @@ static enum status put_check(void *arg)
 {
     struct put *put = arg;
     const struct config *config = put->edit.worker->master->config;
-    enum status st = ST_OK;
-    put->digest = config->md5sum || !put->edit.req; /* S3's entity tags are MD5s */
-    if (put->edit.req) {
-        st = read_head(put);
-    } else {
-        if (put->lock != RETURNING)
-            put->value = *put->edit.order.put;
-        put->length = put->value.source ? put->value.source->length : 0;
-        if (undoes_change(put))
-            st = ST_CONFLICT;
-    }
+    if (put->lock != RETURNING)
+        put->value = *put->edit.order.put;
+    put->length = put->value.source ? put->value.source->length : 0;
+    enum status st = undoes_change(put) ? ST_CONFLICT : put->value.refusal;
     bool too_large =
         config->max_value && put->length > 0 && (uint64_t)put->length > config->max_value;
     return too_large ? ST_TOO_LARGE : st;
@@ -292,23 +221,22 @@ static void put_cleared(struct put *put, enum status st)
 static void put_room(void *arg)
 {
     const struct put *put = arg;
-    if (put->reader)
-        put->reader->resume(put->reader);
-    else if (put->edit.req)
-        http_request_resume_body(put->edit.req);
-    else
-        put->value.source->resume(put->value.source);
+    struct http_source *source = put->reader ? put->reader : put->value.source;
+    source->resume(source);
 }
 
 static enum status start_replicas(struct put *put)
 {
     const struct config *config = put->edit.worker->master->config;
-    struct buf path = BUF_INIT;
-    enum status st = name_path(&path, &put->edit.key, put->generation, put->naming);
+    /* The last byte is held back if the source may still be rejected or the key be unlocked. */
+    bool may_complete_early = put->value.unverified && put->edit.order.exclusive;
+    struct buf *path = &put->edit.worker->texts[0]; /* This scratch buffer saves an allocation. */
+    buf_clear(path);
+    enum status st = name_path(path, &put->edit.key, put->generation, put->naming);
     const struct replicate_spec spec = {
         .worker = put->edit.worker,
         .request = put->edit.order.request,
-        .path = buf_text(&path),
+        .path = buf_text(path),
         .candidates = put->candidates,
         .candidate_count = put->candidate_count,
         .wanted = config->replicas,
@@ -317,9 +245,9 @@ static enum status start_replicas(struct put *put)
         .type = put->value.type,
         .fields = put->value.fields,
         .last_headers = put->value.last_headers ? &put->value.fields : NULL,
-        .digest = put->digest,
+        .digest = !put->value.skip_md5,
         .expected_md5 = put->value.md5[0] ? put->value.md5 : NULL,
-        .checked_late = put->value.source || put->sha256 || put->digests || put->reader,
+        .checked_late = put->reader || (put->value.source && !may_complete_early),
         .parts = put->value.parts,
         .room = put_room,
         .done = put_replicated,
@@ -327,7 +255,6 @@ static enum status start_replicas(struct put *put)
     };
     if (!st && !(put->rep = replicate_start(&spec)))
         st = ST_NO_MEMORY;
-    buf_free(&path);
     return st;
 }
 
@@ -338,10 +265,9 @@ static void put_intent_saved(void *arg, enum status st)
         st = start_replicas(put);
     if (st) {
         put_end(put, st);
-    } else if (put->edit.req && put->length != 0) {
-        http_request_read_body(put->edit.req, &put_body, put);
     } else if (put->value.source && !put->value.parts) {
-        watch_pauses(put);
+        if (!put->edit.order.exclusive)
+            watch_pauses(put);
         put->value.source->read(put->value.source, &put_body, put);
     } else {
         replicate_end(put->rep);
@@ -358,9 +284,6 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
     }
     size_t taken = replicate_data(put->rep, data, len);
     put->received += taken;
-    if (put->sha256)
-        crypto_hash_add(put->sha256, data, taken);
-    digests_add(put->digests, data, taken);
     put->starved = taken < len;
     if (limit && put->received > limit) { /* a chunked body did not say so before */
         put_end(put, ST_TOO_LARGE);
@@ -380,14 +303,6 @@ static void end_replicas(struct put *put)
 static void put_body_ended(void *arg, enum status st)
 {
     struct put *put = arg;
-    if (st == ST_CHECKSUM && put->edit.req)
-        buf_adds(&put->why, DIGESTS_IN_TRAILER);
-    if (!st && put->received == 0 && put->edit.req && !may_be_empty(put->edit.req))
-        st = ST_LENGTH_REQUIRED; /* chunked, and empty */
-    if (!st && put->sha256)
-        st = check_sha256(put);
-    if (!st && (st = digests_check(put->digests)) == ST_CHECKSUM)
-        buf_adds(&put->why, DIGESTS_MISMATCH);
     put->ended = true;
     if (st)
         put_end(put, st);
@@ -591,7 +506,7 @@ static enum status describe_staged(struct put *put)
     put->length = (int64_t)put->received;
     put->value.parts = NULL;
     (void)snprintf(put->value.md5, sizeof put->value.md5, "%s",
-                   put->digest ? replicate_md5(put->rep) : "");
+                   put->value.skip_md5 ? "" : replicate_md5(put->rep));
     if (!(put->staged = calloc(1, sizeof *put->staged)))
         return ST_NO_MEMORY;
     struct record *rec = &put->staged->rec;
@@ -706,36 +621,28 @@ static enum status note_result(struct put *put)
     rec->suspect = false;
     rec->since = rec->few_copies ? loop_wall_ms() : 0;
     const char *md5 = put->rep ? replicate_md5(put->rep) : put->staged->rec.md5;
-    (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->digest ? md5 : "");
-    return st;
-}
-
-static enum status publish(struct put *put, enum changes_event event)
-{
-    struct buf lines = BUF_INIT;
-    meta_add_type(&lines, put->value.type);
-    if (put->value.fields)
-        buf_adds(&lines, put->value.fields);
-    if (put->value.note)
-        put->value.note(put->edit.order.arg, &lines);
-    const struct meta meta = {.size = put->value.parts ? (uint64_t)put->length : put->received,
-                              .time_ms = loop_wall_ms(),
-                              .fields = buf_text(&lines)};
-    enum status st = buf_ok(&lines) ? ST_OK : ST_NO_MEMORY;
-    if (!st)
-        edit_publish(&put->edit, event, &meta, put_committed);
-    buf_free(&lines);
+    (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->value.skip_md5 ? "" : md5);
     return st;
 }
 
 static void put_publish(struct put *put)
 {
-    bool overwrites = put->edit.rec.state == KEY_LIVE; /* a value that readers saw */
+    enum changes_event event = put->edit.rec.state == KEY_LIVE ? CHANGES_OVERWRITE : CHANGES_PUT;
     enum status st = note_result(put);
-    if (!st)
-        st = publish(put, overwrites ? CHANGES_OVERWRITE : CHANGES_PUT);
-    if (st)
-        put_end(put, st);
+    struct buf lines = BUF_INIT;
+    meta_add_type(&lines, put->value.type);
+    if (put->value.fields)
+        buf_adds(&lines, put->value.fields);
+    if (!st && put->value.note)
+        put->value.note(put->edit.order.arg, &lines);
+    const struct meta meta = {.size = put->value.parts ? (uint64_t)put->length : put->received,
+                              .time_ms = loop_wall_ms(),
+                              .fields = buf_text(&lines)};
+    if (st || !buf_ok(&lines))
+        put_end(put, st ? st : ST_NO_MEMORY);
+    else
+        edit_publish(&put->edit, event, &meta, put_committed);
+    buf_free(&lines);
 }
 
 static void put_replicated(void *arg, enum status st)
@@ -744,21 +651,19 @@ static void put_replicated(void *arg, enum status st)
     const char *failures = replicate_failures(put->rep);
     if (put->reader && (st || has_fewer_replicas_than_staged(put))) {
         put_keep_staged(put);
-        return;
-    }
-    if (!st && put->overtaken) {
-        put_anew(put);
-        return;
-    }
-    if (st && st != ST_DIGEST && st != ST_NOT_LEADER && failures[0])
-        buf_addf(&put->why, "too few volumes took the value; %s%s", failures,
-                 st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or make room" : "");
-    if (st)
+    } else if (st) {
+        if (st != ST_DIGEST && st != ST_NOT_LEADER && failures[0])
+            buf_addf(&put->why, "too few volumes took the value; %s%s", failures,
+                     st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or make room"
+                                       : "");
         put_end(put, st);
-    else if (should_stage(put))
+    } else if (put->overtaken) {
+        put_anew(put);
+    } else if (should_stage(put)) {
         put_staged(put);
-    else
+    } else {
         put_publish(put);
+    }
 }
 
 static void put_committed(void *arg, enum status st)
@@ -769,8 +674,6 @@ static void put_committed(void *arg, enum status st)
         log_event(LOG_WARN, "put", "request=%s event=few-copies stored=%zu wanted=%u",
                   put->edit.order.request, rec->place_count,
                   put->edit.worker->master->config->replicas);
-    if (!st && rec->md5[0] && put->edit.req)
-        http_reply_header(put->edit.req, "Content-Md5", rec->md5);
     if (st || !put->reader ||
         purge_start(put->edit.worker, put->edit.order.request, &put->edit.key, &put->edit.rec,
                     false, put_staged_purged, put))
@@ -793,9 +696,6 @@ static void put_free(void *arg)
     if (put->staged)
         record_free(&put->staged->rec);
     free(put->staged);
-    crypto_hash_free(put->sha256);
-    digests_free(put->digests);
-    buf_free(&put->fields);
     buf_free(&put->why);
     buf_free(&put->part);
     record_free(&put->part_at);
@@ -804,7 +704,7 @@ static void put_free(void *arg)
 }
 
 const struct edit_flow put_flow = {.size = sizeof(struct put),
-                                   .status = 201,
+
                                    .check = put_check,
                                    .begin = put_begin,
                                    .free = put_free};

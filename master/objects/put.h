@@ -7,7 +7,7 @@
 #include "common/base/md5.h"
 
 struct buf;
-struct http_head;
+struct checksum_value;
 struct http_source;
 struct key;
 struct record;
@@ -24,6 +24,13 @@ struct put_operation {
     void (*note)(void *arg, struct buf *lines);
     char md5[MD5_HEX + 1]; /* that it must have, or "" */
     bool overwrite;
+    bool skip_md5; /* The record gets no MD5. S3 never sets this, because its ETags are MD5s. */
+    bool
+        unverified; /* The source does not verify its bytes, so it never rejects them at its end. */
+    /* An error that the caller has found in its input, or ST_OK. The PUT fails with this status
+     * once the key is locked, so a redirect, a conflict or an unavailable store is reported first.
+     */
+    enum status refusal;
     /* What it is a copy of, or NULL. A copy onto itself must not undo a change that it has waited
      * for: ST_CONFLICT. */
     const struct stored *original;
@@ -34,8 +41,9 @@ struct put_operation {
     const struct record *parts_at;
 };
 
-/* Appends the headers of a native PUT that are stored with the object, except for its type.
- * Returns ST_METADATA_TOO_LARGE or ST_NO_MEMORY on failure. */
-enum status put_read_headers(struct buf *lines, const struct http_head *head) MUST_CHECK;
+/* Gives the order the type and the kept fields of a stored value; they point into `text`.
+ * The value's checksum is replaced by `checksum`, which may be NULL. */
+enum status copy_object_headers(struct put_operation *put, const struct stored *of,
+                                const struct checksum_value *checksum, struct buf *text) MUST_CHECK;
 
 #endif

@@ -4,21 +4,12 @@
  *   rebalance_placed     the copies are where they should be; the record says what is left over
  *   rebalance_committed  the index says so; the janitor removes the old copies after the grace time
  */
-#include <inttypes.h>
-
-#include "common/http/http_server.h"
-#include "master/api/flows.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/place_copies.h"
 #include "master/objects/edit.h"
 #include "master/objects/stored.h"
 #include "master/volumes/volumes.h"
-
-struct rebalance {
-    struct edit edit;
-    uint64_t moved; /* bytes */
-};
 
 static void rebalance_placed(void *arg, enum status st, uint64_t moved);
 static void rebalance_committed(void *arg, enum status st);
@@ -33,30 +24,30 @@ static enum status rebalance_check(void *arg)
 static void rebalance_begin(void *arg)
 {
     struct edit *edit = arg;
-    enum status st = place_copies_start(edit->worker, http_request_id(edit->req), &edit->key,
-                                        &edit->rec, rebalance_placed, edit);
+    enum status st = place_copies_start(edit->worker, edit->order.request, &edit->key, &edit->rec,
+                                        rebalance_placed, edit);
     if (st)
         edit_end(edit, st, NULL);
 }
 
-const struct edit_flow rebalance_flow = {.size = sizeof(struct rebalance),
-                                         .status = 204,
+const struct edit_flow rebalance_flow = {.size = sizeof(struct edit),
+
                                          .check = rebalance_check,
                                          .begin = rebalance_begin};
 
 /* Where it has failed, what was begun is in the intent. */
 static void rebalance_placed(void *arg, enum status st, uint64_t moved)
 {
-    struct rebalance *reb = arg;
-    reb->moved = moved;
+    struct edit *edit = arg;
+    edit->order.rebalance->moved = moved;
     /* The key itself is known, so this is not a 404. Corruption gets the same response whether
      * the source volume notices it first or the destination does. */
-    if (st == ST_NOT_FOUND || (st == ST_CORRUPT && reb->edit.rec.bad.corrupt))
-        edit_end(&reb->edit, ST_UNAVAILABLE, STORED_OUT_OF_REACH);
+    if (st == ST_NOT_FOUND || (st == ST_CORRUPT && edit->rec.bad.corrupt))
+        edit_end(edit, ST_UNAVAILABLE, STORED_OUT_OF_REACH);
     else if (st)
-        edit_end(&reb->edit, st, NULL);
+        edit_end(edit, st, NULL);
     else
-        edit_commit(&reb->edit, false, rebalance_committed);
+        edit_commit(edit, false, rebalance_committed);
 }
 
 /* A replica on a volume that is down stays in the record until --down-after has passed. */
@@ -72,10 +63,8 @@ static bool is_under_replicated(const struct edit *edit)
 
 static void rebalance_committed(void *arg, enum status st)
 {
-    struct rebalance *reb = arg;
-    if (!st)
-        http_reply_headerf(reb->edit.req, "Larder-Moved", "%" PRIu64, reb->moved);
-    if (!st && is_under_replicated(&reb->edit))
-        http_reply_header(reb->edit.req, "Larder-Under-Replicated", "1");
-    edit_end(&reb->edit, st, NULL);
+    struct edit *edit = arg;
+    edit->order.rebalance->committed = !st;
+    edit->order.rebalance->under_replicated = !st && is_under_replicated(edit);
+    edit_end(edit, st, NULL);
 }

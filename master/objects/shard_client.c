@@ -9,11 +9,9 @@
 #include <string.h>
 
 #include "common/http/http_client.h"
-#include "common/http/http_request.h"
 #include "master/context.h"
+#include "master/objects/put.h"
 #include "master/shards/map/shards.h"
-
-#define RESULT "Larder-Result"
 
 enum { READ_MS = 8000, CHANGE_MS = 45000 /* longer than an order waits for its key */ };
 
@@ -37,7 +35,7 @@ struct question {
 
 /* The names of statuses are part of the protocol between shards, so a status whose identifier has
  * changed keeps its old name on the wire. */
-static const char *wire_name(enum status st)
+const char *shard_client_status_name(enum status st)
 {
     static const char *const old_names[sizeof results / sizeof results[0]] = {
         [ST_HEADER_UNSIGNED] = "ST_FIELD_UNSIGNED",
@@ -48,14 +46,6 @@ static const char *wire_name(enum status st)
         [ST_SHARD_UNAVAILABLE] = "ST_SHARD",
         [ST_WRONG_SHARD] = "ST_SHARD"};
     return old_names[st] ? old_names[st] : results[st];
-}
-
-void shard_client_reply(struct http_request *req, enum status st, const char *text)
-{
-    if (!text)
-        text = status_text(st);
-    http_reply_header(req, RESULT, wire_name(st));
-    http_reply(req, status_http(st), text, strlen(text));
 }
 
 static void finish(struct question *question, enum status st, const char *text)
@@ -78,9 +68,9 @@ static void answered(void *arg, struct http_call *call, enum status st)
     struct question *question = arg;
     size_t len;
     bool heard = !st && (question->hops || shards_answered(call, question->shard));
-    const char *result = heard ? http_call_header(call, RESULT) : NULL;
+    const char *result = heard ? http_call_header(call, SHARD_RPC_RESULT) : NULL;
     for (size_t i = 0; result && i < sizeof results / sizeof results[0]; i++)
-        if (!strcmp(result, wire_name((enum status)i))) {
+        if (!strcmp(result, shard_client_status_name((enum status)i))) {
             finish(question, (enum status)i, http_call_body(call, &len));
             return;
         }
@@ -154,4 +144,66 @@ void shard_client_mark_suspect(struct worker *worker, unsigned shard, const stru
     if (buf_ok(&path))
         (void)!shards_call(worker, shard, &spec, &st);
     buf_free(&path);
+}
+
+/* An edit that is tried locally if the key is here, and sent to another shard otherwise. */
+struct shard_edit {
+    struct worker *worker;
+    struct key key;
+    struct edit_operation order;
+};
+
+static void order_end(void *arg, enum status st, const char *why)
+{
+    struct shard_edit *edit = arg;
+    edit->order.done(edit->order.arg, st, why, "");
+    free(edit);
+}
+
+static enum status send_order(struct shard_edit *edit)
+{
+    const struct edit_operation *order = &edit->order;
+    struct buf lines = BUF_INIT;
+    if (order->match)
+        buf_addf(&lines, "If-Match: %s\n", order->match);
+    if (order->none_match)
+        buf_addf(&lines, "If-None-Match: %s\n", order->none_match);
+    if (order->unmodified)
+        buf_addf(&lines, "If-Unmodified-Since: %s\n", order->unmodified);
+    if (order->put) {
+        meta_add_type(&lines, order->put->type);
+        buf_adds(&lines, order->put->fields ? order->put->fields : "");
+    }
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&lines))
+        st = shard_client_request(edit->worker, order->put ? "PUT" : "DELETE", &edit->key,
+                                  buf_text(&lines), order_end, edit);
+    buf_free(&lines);
+    return st;
+}
+
+static void tried_here(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+{
+    if (st != ST_WRONG_SHARD)
+        order_end(arg, st, why);
+    else if (send_order(arg))
+        order_end(arg, ST_NO_MEMORY, NULL);
+}
+
+enum status shard_edit_submit(struct worker *worker, const struct key *key,
+                              const struct edit_operation *order)
+{
+    struct shard_edit *edit = malloc(sizeof *edit);
+    if (!edit)
+        return ST_NO_MEMORY;
+    *edit = (struct shard_edit){worker, *key, *order};
+    struct edit_operation local = *order;
+    local.done = tried_here;
+    local.arg = edit;
+    enum status st = shards_other(worker->master->shards, key)
+                         ? send_order(edit)
+                         : edit_submit(worker, key, order->put ? &put_flow : &delete_flow, &local);
+    if (st)
+        free(edit);
+    return st;
 }

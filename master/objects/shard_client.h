@@ -2,14 +2,10 @@
 #ifndef LARDER_MASTER_SHARD_CLIENT_H
 #define LARDER_MASTER_SHARD_CLIENT_H
 
-#include "common/base/attr.h"
-#include "common/base/status.h"
+#include "master/objects/edit.h"
 
-struct http_request;
-struct key;
-struct worker;
-
-#define SHARD_RPC_PATH "/admin/stored" /* and the key */
+#define SHARD_RPC_RESULT "Larder-Result" /* the response header that names the status */
+#define SHARD_RPC_PATH   "/admin/stored" /* and the key */
 
 enum { SHARD_RPC_HOPS = 8 }; /* masters that a request may come to while its key moves */
 
@@ -21,8 +17,13 @@ typedef void shard_client_done(void *arg, enum status st, const char *text);
  * it returns; after an error not at all. */
 enum status shard_client_request(struct worker *worker, const char *method, const struct key *key,
                                  const char *lines, shard_client_done *done, void *arg) MUST_CHECK;
-/* The other side of it. `text` may be NULL. */
-void shard_client_reply(struct http_request *req, enum status st, const char *text);
+/* Returns the name of a status in the SHARD_RPC_RESULT header. */
+const char *shard_client_status_name(enum status st);
+
+/* edit_submit() at the shard that has the key. Without `order->put` it is deleted; else it is one
+ * of the store's own, has no value yet, and gets an empty one. `done` gets no MD5. */
+enum status shard_edit_submit(struct worker *worker, const struct key *key,
+                              const struct edit_operation *order) MUST_CHECK;
 
 /* Has that shard look at the key's copies, if it can be reached. */
 void shard_client_mark_suspect(struct worker *worker, unsigned shard, const struct key *key);

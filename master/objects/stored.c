@@ -238,11 +238,9 @@ static void ask_next(struct search *search);
 static void answered(void *arg, struct http_call *call, enum status st)
 {
     struct search *search = arg;
-    if (st || !read_answer(search->value, call)) {
+    if (st || !read_answer(search->value, call))
         ask_next(search);
-        return;
-    }
-    if (http_call_header(call, "Larder-Unverified"))
+    else if (http_call_header(call, "Larder-Unverified"))
         finish(search, ST_OK); /* The file may be truncated, so its size is not recorded. */
     else
         keep(search);
@@ -289,10 +287,10 @@ static void find(struct worker *worker, const struct key *key, struct stored *va
         .worker = worker, .value = value, .lacks_meta = lacks_meta, .found = found, .arg = arg};
     if (st == ST_WRONG_SHARD)
         ask_shard(search, key);
-    else if (doubtful)
-        confirm_start(worker, key, confirmed, search);
-    else
+    else if (!doubtful)
         ask_next(search);
+    else if (confirm_start(worker, key, confirmed, search))
+        finish(search, ST_NO_MEMORY);
 }
 
 void stored_check(struct worker *worker, const struct key *key,

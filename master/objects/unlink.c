@@ -8,8 +8,6 @@
  * Volumes that are away or not larder's do not note it: one note suffices for a rebuild.
  */
 #include "common/base/log.h"
-#include "common/http/http_server.h"
-#include "master/api/flows.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/objects/edit.h"
@@ -34,7 +32,7 @@ static void unlink_begin(void *arg)
 }
 
 const struct edit_flow unlink_flow = {
-    .size = sizeof(struct edit), .status = 204, .check = unlink_check, .begin = unlink_begin};
+    .size = sizeof(struct edit), .check = unlink_check, .begin = unlink_begin};
 
 static void unlink_recorded(void *arg, enum status st)
 {
@@ -49,7 +47,7 @@ static void unlink_recorded(void *arg, enum status st)
             items[count++] =
                 (struct fanout_item){rec->places[i], rec->generation, rec->naming, NULL};
     if (!st)
-        st = fanout_start(un->worker, http_request_id(un->req), "UNLINK", &un->key, items, count,
+        st = fanout_start(un->worker, un->order.request, "UNLINK", &un->key, items, count,
                           TIMEOUT_MS, unlink_noted, un);
     if (st)
         edit_end(un, st, NULL);
@@ -66,6 +64,6 @@ static void unlink_noted(void *arg, const struct fanout_answer *answers, size_t 
     if (noted == 0)
         log_event(LOG_WARN, "unlink",
                   "request=%s event=not-noted-on-volumes advice=\"a rebuild would show the key\"",
-                  http_request_id(un->req));
+                  un->order.request);
     edit_end(un, ST_OK, NULL);
 }

@@ -1,5 +1,5 @@
 /* DELETE, over fakes: the tombstone is durable before any volume is asked for anything. */
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/objects/edit.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
@@ -50,7 +50,7 @@ static void teardown(void)
 
 static void start(void)
 {
-    edit_start(&fake_worker, client_asks(), &fake_key, &delete_flow);
+    edit_request_start(&fake_worker, client_asks(), &fake_key, &delete_flow);
 }
 
 /* --- the happy path --- */

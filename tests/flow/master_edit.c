@@ -1,6 +1,7 @@
 /* Who may change a key, over fakes: what passes by itself is waited for, and conditions hold. */
 #include "master/objects/edit.h"
 
+#include "master/api/api.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
 #include "tests/flow/fake_http.h"
@@ -24,8 +25,7 @@ static void begin(void *arg)
     edit_end(arg, ST_OK, NULL);
 }
 
-static const struct edit_flow flow = {
-    .size = sizeof(struct edit), .status = 204, .check = check, .begin = begin};
+static const struct edit_flow flow = {.size = sizeof(struct edit), .check = check, .begin = begin};
 
 static void setup(void)
 {
@@ -49,7 +49,7 @@ static void teardown(void)
 static void write_arrives(void)
 {
     struct key key = fake_key;
-    edit_start(&fake_worker, client_asks(), &key, &flow);
+    edit_request_start(&fake_worker, client_asks(), &key, &flow);
     memset(&key, 'x', sizeof key);
 }
 

@@ -1,5 +1,5 @@
 /* GET, over fakes: where a reader is sent, and what he is told where he cannot be sent anywhere. */
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/objects/confirm.h"
 #include "master/repair/flag.h"
 #include "tests/flow/fake_http.h"
@@ -40,10 +40,11 @@ bool index_may_be_suspect(const struct index *index UNUSED, const struct key *ke
 }
 
 /* Only a restored index or a replica in doubt needs it. */
-void confirm_start(struct worker *worker UNUSED, const struct key *key UNUSED,
-                   confirm_done *done UNUSED, void *arg UNUSED)
+enum status confirm_start(struct worker *worker UNUSED, const struct key *key UNUSED,
+                          confirm_done *done UNUSED, void *arg UNUSED)
 {
     ck_abort();
+    return ST_OK;
 }
 
 static void setup(void)

@@ -2,7 +2,7 @@
  * PUT, over fakes: every step fails once, and what the index holds then is what recovery needs.
  */
 #include "common/base/md5.h"
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/objects/edit.h"
 #include "master/objects/reader.h"
 #include "tests/flow/fake_fanout.h"
@@ -80,7 +80,7 @@ static void teardown(void)
 
 static void start(void)
 {
-    edit_start(&fake_worker, client_asks(), &fake_key, &put_flow);
+    put_request_start(&fake_worker, client_asks(), &fake_key);
 }
 
 /* Up to the body. */

@@ -3,7 +3,7 @@
  * copied, the new places before anything is deleted.
  */
 #include "common/base/md5.h"
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/copies/copy.h"
 #include "master/copies/place_copies.h"
 #include "master/objects/edit.h"
@@ -82,7 +82,7 @@ static void teardown(void)
 static void start(const char *value, const char *work)
 {
     index_holds(value, work);
-    edit_start(&fake_worker, client_asks(), &fake_key, &rebalance_flow);
+    edit_request_start(&fake_worker, client_asks(), &fake_key, &rebalance_flow);
 }
 
 /* Behind the volumes' answers: the intent becomes durable (of the trace up to there `as` is

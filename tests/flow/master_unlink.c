@@ -1,5 +1,5 @@
 /* UNLINK, over fakes. */
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/objects/edit.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
@@ -33,7 +33,7 @@ static void teardown(void)
 
 static void start(void)
 {
-    edit_start(&fake_worker, client_asks(), &fake_key, &unlink_flow);
+    edit_request_start(&fake_worker, client_asks(), &fake_key, &unlink_flow);
 }
 
 START_TEST(hides_a_key)

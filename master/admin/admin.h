@@ -1,0 +1,41 @@
+/*
+ * The handlers of the administrative routes, which router.c calls. A handler takes over the request
+ * and responds to it, at once or later. larder-master(8) describes the routes.
+ */
+#ifndef LARDER_MASTER_ADMIN_H
+#define LARDER_MASTER_ADMIN_H
+
+struct http_request;
+struct key;
+struct worker;
+
+typedef void admin_handler(struct worker *worker, struct http_request *req);
+
+admin_handler admin_health;        /* GET /admin/health */
+admin_handler admin_ready;         /* GET /admin/ready */
+admin_handler admin_volumes;       /* GET /admin/volumes */
+admin_handler admin_digest;        /* GET /admin/digest */
+admin_handler admin_repair;        /* POST /admin/repair */
+admin_handler admin_scrub;         /* POST /admin/scrub */
+admin_handler admin_damaged;       /* POST /admin/damaged */
+admin_handler admin_shards;        /* POST /admin/shards */
+admin_handler admin_take;          /* POST /admin/take */
+admin_handler status_page_start;   /* GET /admin/status */
+admin_handler status_page_metrics; /* GET /admin/metrics */
+admin_handler keys_start;          /* GET /admin/keys */
+admin_handler checkpoint_start;    /* GET /admin/checkpoint */
+admin_handler findings_start;      /* POST /admin/findings */
+admin_handler reconcile_start;     /* POST /admin/reconcile */
+admin_handler membership_add;      /* POST /admin/add-volume */
+admin_handler membership_drain;    /* POST /admin/drain */
+admin_handler membership_remove;   /* POST /admin/remove-volume */
+admin_handler membership_count;    /* GET /admin/volume-keys */
+
+/* Handles GET /KEY?record. */
+void keys_record(struct worker *worker, struct http_request *req, const struct key *key);
+
+/* Continues membership_add() after the request's body has been read. `address` must have been
+ * normalized by placement_volume_name(), and is copied. */
+void join_start(struct worker *worker, struct http_request *req, const char *address);
+
+#endif

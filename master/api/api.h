@@ -1,0 +1,101 @@
+/*
+ * The functions of the native API that router.c calls: the checks that a request passes first, and
+ * the handlers. A handler takes over the request and responds to it, at once or later. It copies
+ * the key if it needs the key later.
+ */
+#ifndef LARDER_MASTER_API_H
+#define LARDER_MASTER_API_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct config;
+struct edit_flow;
+struct http_request;
+struct key;
+struct master;
+struct route;
+struct worker;
+
+#define INVALID_KEY "a key has 2 to 1024 bytes, no NUL, and no broken escapes"
+
+/* --- Checks, in the order in which they run --- */
+
+/* Sends the welcome page if a browser requests "/". Returns true if it has responded. */
+bool welcome_answer(struct http_request *req) MUST_CHECK;
+
+/* The permission that a route requires if the master has --credentials. */
+enum permission {
+    PERMIT_ADMIN,  /* the admin permission, without a restriction to prefixes */
+    PERMIT_READ,   /* read permission for the key or prefix in the path */
+    PERMIT_WRITE,  /* write permission for the key; a copy must also be able to read its source */
+    PERMIT_VOLUME, /* none if there is no cluster secret; otherwise the same as PERMIT_ADMIN */
+    PERMIT_ANYONE
+};
+
+/* Authenticates the request and checks its permission. Returns false if it has refused it. */
+bool permit_request(const struct master *master, struct http_request *req,
+                    enum permission permission) MUST_CHECK;
+
+/* Calls `serve` once this member of a master cluster may handle the request, or else redirects or
+ * refuses the request. `local` means that a read describes this master rather than the index, and
+ * so does not wait. `route` is only passed on. Do not call this on a master without a cluster. */
+typedef void gate_route(struct worker *worker, struct http_request *req, const struct route *route);
+void gate_start_eager(struct worker *worker, struct http_request *req, bool local,
+                      gate_route *serve, const struct route *route);
+/* Adds Larder-Sequence to the response to a write, which is in the cluster's log by then. */
+void gate_answering(const struct master *master, struct http_request *req);
+
+/* The query parameters that clients and redirects may add to any request (see allow_list.h). */
+#define ANY_PARAMETERS "larder-ticket stale relay redirect "
+/* The parameters that any request for a key may have. Without --credentials, a presigned URL is an
+ * ordinary request. */
+#define KEY_PARAMETERS                                                                             \
+    ANY_PARAMETERS "versionId= versionId=null X-Amz-Algorithm X-Amz-Credential X-Amz-Date "        \
+                   "X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature X-Amz-Security-Token "       \
+                   "X-Amz-Content-Sha256 AWSAccessKeyId Expires Signature "
+
+/* Checks the query parameters against the allow list `allowed`, which may be NULL to allow all.
+ * Returns false if it has refused the request. */
+bool supported_parameters(struct http_request *req, const char *allowed) MUST_CHECK;
+/* Checks the parameters and headers of a request for one key, without reading its body. Returns
+ * false if it has refused the request. */
+bool supported_on_key(struct http_request *req, const char *allowed) MUST_CHECK;
+
+/* --- Handlers for one key, which must belong to this shard unless stated otherwise --- */
+
+/* Handles GET and HEAD by redirecting the client to a volume server. */
+void get_start(struct worker *worker, struct http_request *req, const struct key *key);
+/* Handles GET and HEAD by sending the object itself. The key may belong to any shard. */
+void get_relayed(struct worker *worker, struct http_request *req, const struct key *key);
+/* Returns whether a read should be handled by get_relayed() rather than get_start(). */
+bool relay_is_wanted(const struct config *config, const struct http_request *req);
+/* Responds to a read that failed with `st`, and adds the cause if one is known. */
+void get_refuse(struct worker *worker, struct http_request *req, enum status st);
+
+/* Handles a PUT that carries the object in its body. */
+void put_request_start(struct worker *worker, struct http_request *req, const struct key *key);
+/* Handles PUT /KEY?from=SOURCE. */
+void copy_object_start(struct worker *worker, struct http_request *req, const struct key *key);
+/* Handles DELETE, UNLINK or REBALANCE, depending on `flow`. */
+void edit_request_start(struct worker *worker, struct http_request *req, const struct key *key,
+                        const struct edit_flow *flow);
+
+/* --- Handlers that parse the path themselves --- */
+
+/* Handles GET /PREFIX?list and GET /PREFIX?unlinked. */
+void list_start(struct worker *worker, struct http_request *req);
+/* Handles GET /PREFIX?list&sizes. */
+void list_sizes_start(struct worker *worker, struct http_request *req);
+/* Handles GET /admin/catalog, with which another shard fetches this shard's part of a listing. */
+void list_sizes_part(struct worker *worker, struct http_request *req);
+/* Handles GET /PREFIX?watch. */
+void watch_start(struct worker *worker, struct http_request *req);
+/* Handles GET /admin/events, with which another shard follows this shard's changes. */
+void watch_feed(struct worker *worker, struct http_request *req);
+/* Handles the requests that other shards send to paths under SHARD_RPC_PATH. */
+void shard_rpc_handle(struct worker *worker, struct http_request *req);
+
+#endif

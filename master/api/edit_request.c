@@ -1,0 +1,64 @@
+/* Handles the native DELETE, UNLINK and REBALANCE requests by submitting the corresponding edit. */
+#include "master/api/edit_request.h"
+
+#include <stdlib.h>
+
+#include "common/http/http_request.h"
+#include "master/api/api.h"
+#include "master/context.h"
+#include "master/shards/route.h"
+
+struct edit_request {
+    struct worker *worker;
+    struct http_request *req;
+    struct key key;
+    struct rebalance_result rebalance;
+};
+
+struct edit_operation edit_operation_of(const struct http_request *req, edit_done *done, void *arg)
+{
+    return (struct edit_operation){.request = http_request_id(req),
+                                   .match = http_request_header(req, "If-Match"),
+                                   .none_match = http_request_header(req, "If-None-Match"),
+                                   .unmodified = http_request_header(req, "If-Unmodified-Since"),
+                                   .done = done,
+                                   .arg = arg};
+}
+
+void edit_request_reply(struct worker *worker, struct http_request *req, const struct key *key,
+                        enum status st, const char *why, int success)
+{
+    if (st == ST_WRONG_SHARD)
+        route_to_shard(worker, req, shards_other(worker->master->shards, key));
+    else if (st)
+        http_reply_status(req, st, why);
+    else
+        http_reply(req, success, NULL, 0);
+}
+
+static void edited(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+{
+    struct edit_request *request = arg;
+    if (request->rebalance.committed)
+        http_reply_headerf(request->req, "Larder-Moved", "%" PRIu64, request->rebalance.moved);
+    if (request->rebalance.under_replicated)
+        http_reply_header(request->req, "Larder-Under-Replicated", "1");
+    edit_request_reply(request->worker, request->req, &request->key, st, why, 204);
+    free(request);
+}
+
+void edit_request_start(struct worker *worker, struct http_request *req, const struct key *key,
+                        const struct edit_flow *flow)
+{
+    struct edit_request *request = malloc(sizeof *request);
+    if (!request) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    *request = (struct edit_request){.worker = worker, .req = req, .key = *key};
+    struct edit_operation op = edit_operation_of(req, edited, request);
+    op.exclusive = true;
+    op.rebalance = &request->rebalance;
+    if (edit_submit_eager(worker, key, flow, &op))
+        edited(request, ST_NO_MEMORY, NULL, NULL);
+}

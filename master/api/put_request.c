@@ -1,0 +1,202 @@
+/*
+ * Handles a native PUT. This file translates the request's headers into a put_operation, presents
+ * the body as that operation's source, and sends the response. objects/put.c stores the object.
+ *
+ * If the request names a SHA-256 or another digest of its body, the digest is computed here while
+ * the body passes through. A mismatch ends the source with an error, so nothing becomes visible.
+ */
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/access/digests.h"
+#include "common/access/signature.h"
+#include "common/base/crypto.h"
+#include "common/format/stored_headers.h"
+#include "common/http/http_source.h"
+#include "master/api/api.h"
+#include "master/api/edit_request.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/objects/put.h"
+
+struct put_request {
+    struct http_source body; /* must be the first member */
+    struct worker *worker;
+    struct http_request *req; /* NULL once the response has been sent */
+    struct key key;
+    struct put_operation op;
+    struct buf headers;                /* the stored headers, which `op` points to */
+    const struct http_body_sink *sink; /* the receiver of the body in objects/put.c */
+    void *sink_arg;
+    bool has_data;              /* The sink has accepted at least one byte. */
+    bool in_sink;               /* sink->data() is running, so this struct must not be freed. */
+    struct crypto_hash *sha256; /* NULL unless the request names the SHA-256 of its body */
+    unsigned char expected_sha256[SHA256_SIZE];
+    struct digests *digests; /* NULL unless the request has a header such as Content-Digest */
+    const char *why;         /* the message for the client if a digest is refused */
+};
+
+/* An empty body is usually an accident, so the client must confirm it with a header. */
+static bool may_be_empty(const struct http_request *req)
+{
+    const char *empty = http_request_header(req, "Larder-Empty");
+    return empty && strcmp(empty, "1") == 0;
+}
+
+/* Prepares to verify the body against x-amz-content-sha256. The hash of an empty body is not
+ * verified, because some versions of curl sign every upload with it. */
+static enum status read_sha256(struct put_request *put)
+{
+    static const char of_empty_body[] =
+        "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+    const char *hex = http_request_header(put->req, "x-amz-content-sha256");
+    if (!hex || !*hex || !strcmp(hex, of_empty_body) || !strcmp(hex, UNSIGNED_PAYLOAD))
+        return ST_OK;
+    if (!crypto_unhex(hex, put->expected_sha256) || !http_request_has_body(put->req))
+        return ST_PAYLOAD_HASH;
+    put->sha256 = crypto_hash_new(CRYPTO_SHA256);
+    return put->sha256 ? ST_OK : ST_NO_MEMORY;
+}
+
+/* Returns whether a header may be split across several lines (RFC 9110, section 5.3). */
+static bool is_list(const char *name)
+{
+    return !strcmp(name, "Cache-Control") || !strcmp(name, "Content-Encoding") ||
+           !strcmp(name, "Content-Language");
+}
+
+enum status put_read_headers(struct buf *lines, const struct http_head *head)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < STORED_HTTP && !st; i++) {
+        const char *name = stored_headers[i];
+        struct buf value = BUF_INIT;
+        for (size_t j = 0; j < head->header_count; j++) {
+            const struct http_header *header = &head->fields[j];
+            if (!strcasecmp(header->name, name) && *header->value &&
+                (!value.len || (is_list(name) && strcmp(value.data, header->value) != 0)))
+                buf_addf(&value, "%s%s", value.len ? ", " : "", header->value);
+        }
+        st = buf_ok(&value) ? stored_headers_add(lines, name, value.data) : ST_NO_MEMORY;
+        buf_free(&value);
+    }
+    return st || buf_ok(lines) ? st : ST_NO_MEMORY;
+}
+
+/* Fills in the operation from the request's headers. */
+static enum status read_headers(struct put_request *put)
+{
+    const struct config *config = put->worker->master->config;
+    const char *md5 = http_request_header(put->req, "Content-MD5");
+    if (!http_request_has_body(put->req) && !may_be_empty(put->req))
+        return ST_LENGTH_REQUIRED;
+    if (md5 && md5_parse(md5, put->op.md5))
+        return ST_BAD_REQUEST;
+    enum status st = read_sha256(put);
+    if (!st)
+        st = put_read_headers(&put->headers, http_request_head(put->req));
+    put->op.source = put->body.length ? &put->body : NULL;
+    put->op.type = http_request_header(put->req, "Content-Type");
+    put->op.fields = put->headers.data;
+    put->op.overwrite = config->overwrite;
+    put->op.skip_md5 = !config->md5sum;
+    put->op.unverified = !put->sha256 && !put->digests;
+    return st;
+}
+
+static void put_request_free(struct put_request *put)
+{
+    crypto_hash_free(put->sha256);
+    digests_free(put->digests);
+    buf_free(&put->headers);
+    free(put);
+}
+
+static size_t body_data(void *arg, const char *data, size_t len)
+{
+    struct put_request *put = arg;
+    put->in_sink = true;
+    size_t taken = put->sink->data(put->sink_arg, data, len);
+    put->in_sink = false;
+    if (!put->req) { /* The sink has ended the PUT. */
+        put_request_free(put);
+        return taken;
+    }
+    put->has_data = put->has_data || taken;
+    if (put->sha256)
+        crypto_hash_add(put->sha256, data, taken);
+    digests_add(put->digests, data, taken);
+    return taken;
+}
+
+static enum status verify_body(struct put_request *put)
+{
+    unsigned char sha256[SHA256_SIZE];
+    if (!put->has_data && !may_be_empty(put->req))
+        return ST_LENGTH_REQUIRED; /* A chunked body turned out to be empty. */
+    if (put->sha256 && !crypto_hash_end(put->sha256, sha256))
+        return ST_NO_MEMORY;
+    if (put->sha256 && !crypto_equal(sha256, put->expected_sha256, sizeof sha256))
+        return ST_PAYLOAD_HASH;
+    return digests_check(put->digests);
+}
+
+/* The HTTP server reports ST_CHECKSUM if the body has a digest in a trailer. */
+static void body_ended(void *arg, enum status received)
+{
+    struct put_request *put = arg;
+    enum status st = received ? received : verify_body(put);
+    if (st == ST_CHECKSUM)
+        put->why = received ? DIGESTS_IN_TRAILER : DIGESTS_MISMATCH;
+    put->sink->end(put->sink_arg, st);
+}
+
+static void body_read(struct http_source *source, const struct http_body_sink *sink, void *arg)
+{
+    static const struct http_body_sink verifier = {body_data, body_ended};
+    struct put_request *put = (struct put_request *)source;
+    put->sink = sink;
+    put->sink_arg = arg;
+    http_request_read_body(put->req, &verifier, put);
+}
+
+static void body_resume(struct http_source *source)
+{
+    http_request_resume_body(((struct put_request *)source)->req);
+}
+
+static void put_done(void *arg, enum status st, const char *why, const char *md5)
+{
+    struct put_request *put = arg;
+    if (!st && md5[0])
+        http_reply_header(put->req, "Content-Md5", md5);
+    edit_request_reply(put->worker, put->req, &put->key, st, put->why ? put->why : why, 201);
+    put->req = NULL;
+    if (!put->in_sink)
+        put_request_free(put);
+}
+
+void put_request_start(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    struct put_request *put = malloc(sizeof *put);
+    if (!put) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    int64_t length = http_request_has_body(req) ? http_request_body_length(req) : 0;
+    *put = (struct put_request){
+        .body = {length, body_read, body_resume}, .worker = worker, .req = req, .key = *key};
+    struct edit_operation op = edit_operation_of(req, put_done, put);
+    op.put = &put->op;
+    op.exclusive = true;
+    /* If there is no body, supported.c has already checked the digests. */
+    const char *why = NULL;
+    enum status st = length ? digests_new(&put->digests, http_request_head(req), &why) : ST_OK;
+    if (!st) {
+        put->op.refusal = read_headers(put);
+        st = edit_submit_eager(worker, key, &put_flow, &op);
+    }
+    if (st)
+        put_done(put, st, why, "");
+}

@@ -1,0 +1,265 @@
+/*
+ * Dispatches the requests on the master's native port to the handlers in api/ and admin/, which do
+ * not depend on each other. One table, routes[], says for each route which requests it matches,
+ * which query parameters and which permission it takes, and which function handles it.
+ *
+ * A request goes through these steps, each of which may respond to it:
+ *
+ * 1. A CORS preflight, or a browser's request for the welcome page, gets its response.
+ * 2. With --credentials, the request is authenticated and authorized (api/permit.c).
+ * 3. In a master cluster, a write is redirected to the leader, and a read waits until the index is
+ *    up to date (api/gate.c).
+ * 4. Unsupported parameters and headers are refused (api/supported.c).
+ * 5. A request for a key of another shard is redirected there.
+ * 6. The handler runs.
+ *
+ * No client's key can start with /admin/. An unknown path there gets a 404, so adding a route never
+ * hides an existing key.
+ */
+#include "master/router.h"
+
+#include <string.h>
+
+#include "common/format/key.h"
+#include "common/http/http_latency.h"
+#include "common/http/http_server.h"
+#include "master/admin/admin.h"
+#include "master/admin/replica_info.h"
+#include "master/api/api.h"
+#include "master/context.h"
+#include "master/http/cors.h"
+#include "master/objects/edit.h"
+#include "master/objects/shard_client.h"
+#include "master/shards/members.h"
+#include "master/shards/route.h"
+
+/* Sets of methods. HEAD is handled like GET, and the HTTP server leaves out the body. */
+enum {
+    GET = 1 << HTTP_GET | 1 << HTTP_HEAD,
+    PUT = 1 << HTTP_PUT,
+    POST = 1 << HTTP_POST | PUT,
+    DELETE = 1 << HTTP_DELETE,
+    UNLINK = 1 << HTTP_UNLINK,
+    REBALANCE = 1 << HTTP_REBALANCE,
+    ANY = (2 << HTTP_OTHER) - 1
+};
+
+struct route {
+    unsigned methods;
+    /* A name that starts with '/' is a path under /admin/, and matches all paths below it if it
+     * also ends with '/'. Any other name is a query parameter that selects the route for a key or
+     * a prefix. The empty name matches every key. */
+    const char *name;
+    enum permission permission;
+    /* The handler. It is NULL if the route has `on_key` instead. */
+    void (*start)(struct worker *worker, struct http_request *req);
+    const char *parameters; /* the allow list of query parameters, or NULL to allow all */
+    route_server *on_key;   /* the handler of a route for one key; it runs on the key's shard */
+    bool reads_index;       /* This /admin/ route waits for an up-to-date index, as keys do. */
+};
+
+static void list_keys(struct worker *worker, struct http_request *req)
+{
+    (http_request_has(req, "sizes") ? list_sizes_start : list_start)(worker, req);
+}
+
+static void delete_key(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    edit_request_start(worker, req, key, &delete_flow);
+}
+
+static void unlink_key(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    edit_request_start(worker, req, key, &unlink_flow);
+}
+
+static void rebalance_key(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    edit_request_start(worker, req, key, &rebalance_flow);
+}
+
+static void refuse_method(struct worker *worker UNUSED, struct http_request *req,
+                          const struct key *key UNUSED)
+{
+    http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK, REBALANCE");
+    http_reply_status(req, ST_METHOD, NULL);
+}
+
+static void refuse_path(struct worker *worker UNUSED, struct http_request *req)
+{
+    http_reply_status(req, ST_NOT_FOUND, NULL);
+}
+
+#define ON_ADMIN(more) .parameters = ANY_PARAMETERS "own? " more
+
+/* The first route that matches is used. The routes for keys come first because they are the hot
+ * path, and the last of them matches every key. */
+static const struct route routes[] = {
+    {GET, "unlinked", PERMIT_READ, .start = list_start},
+    {GET, "list", PERMIT_READ, .start = list_keys},
+    {GET, "watch", PERMIT_READ, .start = watch_start},
+    {GET, "record", PERMIT_READ, .on_key = keys_record},
+    {GET, "", PERMIT_READ, .on_key = get_start},
+    {PUT, "from", PERMIT_WRITE, .parameters = KEY_PARAMETERS "from ", copy_object_start},
+    {PUT, "", PERMIT_WRITE, .parameters = KEY_PARAMETERS "from ", put_request_start},
+    {DELETE, "unlink", PERMIT_WRITE, .parameters = KEY_PARAMETERS "unlink? ", unlink_key},
+    {DELETE, "", PERMIT_WRITE, .parameters = KEY_PARAMETERS "unlink? ", delete_key},
+    {UNLINK, "", PERMIT_WRITE, .parameters = KEY_PARAMETERS "unlink? ", unlink_key},
+    {REBALANCE, "", PERMIT_ADMIN, .parameters = KEY_PARAMETERS, rebalance_key},
+    {ANY, "", PERMIT_WRITE, .on_key = refuse_method},
+
+    {GET, "/admin/health", PERMIT_ANYONE, .start = admin_health},
+    {GET, "/admin/ready", PERMIT_ANYONE, .start = admin_ready},
+    {GET, "/admin/status", PERMIT_ADMIN, .start = status_page_start},
+    {GET, "/admin/metrics", PERMIT_ADMIN, .start = status_page_metrics},
+    {GET, "/admin/volumes", PERMIT_ADMIN, .start = admin_volumes},
+    {GET, "/admin/volume-keys", PERMIT_ADMIN, membership_count, .reads_index = true},
+    {GET, "/admin/keys", PERMIT_ADMIN, keys_start, .reads_index = true},
+    {GET, "/admin/digest", PERMIT_ADMIN, .start = admin_digest},
+    {GET, "/admin/checkpoint", PERMIT_ADMIN, .start = checkpoint_start},
+    {GET, "/admin/catalog", PERMIT_ADMIN, .start = list_sizes_part},
+    {GET, "/admin/events", PERMIT_ADMIN, .start = watch_feed},
+    {GET, "/admin/shards", PERMIT_ADMIN, .start = shards_show},
+    {POST, "/admin/shards", PERMIT_ADMIN, admin_shards, ON_ADMIN("join? remove? ")},
+    {POST, "/admin/add-volume", PERMIT_ADMIN, membership_add, ON_ADMIN("replace? ")},
+    {POST, "/admin/drain", PERMIT_ADMIN, membership_drain, ON_ADMIN("stop? ")},
+    {POST, "/admin/remove-volume", PERMIT_ADMIN, membership_remove, ON_ADMIN("lost? ")},
+    {POST, "/admin/repair", PERMIT_ADMIN, admin_repair, ON_ADMIN("")},
+    {POST, "/admin/scrub", PERMIT_ADMIN, admin_scrub, ON_ADMIN("")},
+    {POST, "/admin/findings", PERMIT_ADMIN, findings_start,
+     ON_ADMIN("key generation fingerprint missing corrupt ")},
+    {POST, "/admin/reconcile", PERMIT_ADMIN, reconcile_start,
+     ON_ADMIN("begin? end? renew? leave? ")},
+    {POST, "/admin/take", PERMIT_ADMIN, .start = admin_take},
+    /* Volume servers cannot sign requests without a cluster secret, and these two are harmless. A
+     * report of corruption only triggers a check. A query about a replica needs the identity of its
+     * volume server, and a client that can get the identity can also read the replica there. */
+    {POST, "/admin/damaged", PERMIT_VOLUME, .start = admin_damaged},
+    {POST, "/admin/replica-info", PERMIT_VOLUME, .start = replica_info_start},
+    {ANY, SHARD_RPC_PATH "/", PERMIT_ADMIN, .start = shard_rpc_handle},
+};
+
+static bool has_method(const struct http_head *head, unsigned methods)
+{
+    return methods >> head->method & 1;
+}
+
+/* Returns whether the request is for an /admin/ route rather than for a key or a prefix. Internal
+ * keys also start with /admin/. The commands that check or move all keys may read the records of
+ * internal keys and rebalance them. */
+static bool is_admin(const struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    if (!key_is_admin(head->path, head->path_len))
+        return false;
+    bool maintenance =
+        has_method(head, GET) ? http_request_has(req, "record") : has_method(head, REBALANCE);
+    return !maintenance || !key_is_internal(head->path, head->path_len);
+}
+
+/* Returns the route for a path under /admin/. If the path exists only for other methods, this
+ * returns one of those routes, and dispatch() refuses the method. */
+static const struct route *find_admin_route(const struct http_head *head)
+{
+    static const struct route unknown = {ANY, "/", PERMIT_ADMIN, .start = refuse_path};
+    const struct route *found = &unknown;
+    for (const struct route *route = routes; route < routes + sizeof routes / sizeof *routes;
+         route++) {
+        size_t len = strlen(route->name);
+        if (route->name[0] != '/' || len > head->path_len ||
+            memcmp(route->name, head->path, len) != 0 ||
+            (len < head->path_len && route->name[len - 1] != '/'))
+            continue;
+        if (has_method(head, route->methods))
+            return route;
+        found = route;
+    }
+    return found;
+}
+
+static const struct route *find_key_route(const struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    const struct route *route = routes;
+    while (!has_method(head, route->methods) ||
+           (route->name[0] && !(head->query_len && http_request_has(req, route->name))))
+        route++;
+    return route;
+}
+
+static void dispatch_key(struct worker *worker, struct http_request *req, const struct route *route)
+{
+    const struct http_head *head = http_request_head(req);
+    struct key key;
+    enum status st = key_from_path(&key, head->path, head->path_len);
+    /* "/%61dmin/x" is the same key as "/admin/x", so it is reserved as well. */
+    if (!st && key_is_admin(key.bytes, key.len) && !key_is_admin(head->path, head->path_len))
+        st = ST_NOT_FOUND;
+    if (st)
+        http_reply_status(req, st, st == ST_BAD_REQUEST ? INVALID_KEY : NULL);
+    else if (!supported_on_key(req, route->parameters))
+        return;
+    else if (route->on_key == get_start && relay_is_wanted(worker->master->config, req))
+        get_relayed(worker, req, &key); /* These clients cannot follow a redirect to a shard. */
+    else
+        route_by_key(worker, req, &key, route->on_key);
+}
+
+static void dispatch(struct worker *worker, struct http_request *req, const struct route *route)
+{
+    if (route->name[0] != '/')
+        atomic_fetch_add_explicit(&worker->requests, 1, memory_order_relaxed);
+    if (route->on_key) {
+        dispatch_key(worker, req, route);
+    } else if (!has_method(http_request_head(req), route->methods)) {
+        bool post = route->methods == POST;
+        http_reply_header(req, "Allow", post ? "POST, PUT" : "GET, HEAD"); /* RFC 9110, 15.5.6 */
+        http_reply_status(req, ST_METHOD, post ? "use POST here" : "use GET here");
+    } else if (supported_parameters(req, route->parameters)) {
+        route->start(worker, req);
+    }
+}
+
+/* Returns whether a read is served without waiting for an up-to-date index. The parameter "rows"
+ * asks for index entries (see merge.h), so a request that has it always waits. */
+static bool is_local(const struct http_request *req, const struct route *route)
+{
+    const struct http_head *head = http_request_head(req);
+    return key_is_admin(head->path, head->path_len) && head->path_len > strlen(KEY_ADMIN) &&
+           !route->reads_index && !http_request_has(req, "rows");
+}
+
+void routes_handle(struct http_request *req, void *arg)
+{
+    struct worker *worker = arg;
+    if (cors_answer(worker->master->config, req) || welcome_answer(req))
+        return;
+    const struct route *route =
+        is_admin(req) ? find_admin_route(http_request_head(req)) : find_key_route(req);
+    if (worker->master->credentials && !permit_request(worker->master, req, route->permission))
+        return;
+    if (worker->master->cluster)
+        gate_start_eager(worker, req, is_local(req, route), dispatch, route);
+    else
+        dispatch(worker, req, route);
+}
+
+/* Returns the class under which the request's latency is recorded. */
+static enum http_kind latency_kind(const struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    if (key_is_admin(head->path, head->path_len))
+        return HTTP_KIND_ADMIN;
+    const struct route *route = find_key_route(req);
+    if (route->on_key)
+        return http_kind_of_method(req);
+    return route->start == watch_start ? HTTP_KIND_OTHER : HTTP_KIND_LIST;
+}
+
+void routes_answering(struct http_request *req, void *arg)
+{
+    struct worker *worker = arg;
+    gate_answering(worker->master, req);
+    route_answering(worker->master->shards, req);
+    http_latency_note(worker->latency, latency_kind(req), req);
+}
