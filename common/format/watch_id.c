@@ -1,3 +1,4 @@
+/* Parses and formats watch IDs. watch_id.h describes the format. */
 #include "common/format/watch_id.h"
 
 #include <inttypes.h>

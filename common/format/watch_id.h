@@ -1,8 +1,19 @@
 /*
- * How far a watch of several shards has come: "1.120-3.55" is change 120 of shard 1 and change 55
- * of shard 3. Shards with lower names than the last have left, and all their events were told; if
- * that holds for the last one too, it is "4.left". Of those with higher names nothing was told.
- * A plain number is of shard 1. Pure functions, any thread.
+ * A watch ID records how far a watch has read the changes of each shard. A client sends it back to
+ * resume the watch.
+ *
+ * For example, "1.120-3.55" means that the client has seen shard 1 up to change 120, and shard 3 up
+ * to change 55. Shards appear in ascending order. A shard that the ID does not mention is treated
+ * as follows:
+ *
+ * - If its number is lower than the last one in the ID, the shard has left the store, and all its
+ *   events have been delivered.
+ * - If its number is higher, none of its events have been delivered.
+ *
+ * If the shard with the highest number has left, the ID ends in an item such as "4.left". A plain
+ * number is a position in shard 1.
+ *
+ * These functions keep no state, and may be called from any thread.
  */
 #ifndef LARDER_COMMON_WATCH_ID_H
 #define LARDER_COMMON_WATCH_ID_H
@@ -12,17 +23,18 @@
 enum { WATCH_ID_TEXT = 32 * (SHARDS_MAX + 1) };
 
 struct watch_id {
-    unsigned last;
+    unsigned last; /* The highest shard number in the ID. */
     size_t count;
     struct watch_place {
-        unsigned shard; /* rising */
+        unsigned shard; /* The shard's number. Positions are sorted by it. */
         uint64_t seen;
     } places[SHARDS_MAX];
 };
 
+/* Returns false if the text is not a valid ID. */
 bool watch_id_parse(struct watch_id *id, const char *text) MUST_CHECK;
 void watch_id_write(const struct watch_id *id, struct buf *out);
-/* NULL: it has none of that shard. */
+/* Returns the position of the given shard, or NULL if the ID has none. */
 const struct watch_place *watch_id_find(const struct watch_id *id, unsigned shard);
 
 #endif

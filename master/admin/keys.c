@@ -1,8 +1,9 @@
 /*
- * GET /admin/keys and GET /KEY?record: whole records for the tools, without loss: keys are
- * percent-encoded. A page is read on the pool, and sent when it is complete. The path:
- *   keys_start → keys_read (pool) → keys_page_read → keys_send
- * With shards keys_merge stands for keys_read, but for ?own.
+ * Serves GET /admin/keys and GET /KEY?record, which give the tools complete index records as JSON.
+ * Keys are percent-encoded, so that any byte can be represented.
+ *
+ * /admin/keys returns one page of records. The pager (pager.h) calls keys_read() to read the page
+ * from the local index, or merges it from all shards. keys_send() then sends the complete page.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -23,25 +24,26 @@
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
-enum { LIMIT = 1000, LIMIT_MAX = 10000 }; /* records of a page; it is held in memory */
+/* The default and maximum number of records in a page. A page is held in memory. */
+enum { LIMIT = 1000, LIMIT_MAX = 10000 };
 
-/* One request; the pool's from pool_submit() to keys_page_read(). */
+/* The state of one request. The thread pool owns it while a page is being read or merged. */
 struct keys {
     struct http_request *req;
     struct pager pager;
-    bool rows; /* of this shard alone; for the merge of another master */
+    bool rows; /* True if another master requested the page as rows, in order to merge it. */
     bool only_work;
     uint64_t limit;
-    uint64_t count;   /* of names */
-    struct buf names; /* the keys of the page, each with a NUL behind it, which no key has */
-    struct buf start; /* where the page begins */
-    struct buf next;  /* where the next one begins; empty: there is none */
-    struct buf text;  /* the records, with commas between them, or as rows */
+    uint64_t count;   /* The number of keys in the page so far. */
+    struct buf names; /* The keys of the page, each followed by a NUL. Keys never contain a NUL. */
+    struct buf start; /* The key at which the page begins. */
+    struct buf next; /* The key at which the next page begins, or empty if this page is the last. */
+    struct buf text; /* The records, as comma-separated JSON or as rows. */
 };
 
 static void keys_send(void *arg, enum status st, const char *why);
 
-/* --- a record as JSON --- */
+/* --- Formatting a record as JSON --- */
 
 static void add_encoded(struct buf *out, const char *key, size_t len)
 {
@@ -50,7 +52,8 @@ static void add_encoded(struct buf *out, const char *key, size_t len)
     buf_addc(out, '"');
 }
 
-/* Places are printable and hold no quotes (record.c refuses others). */
+/* Appends an array of replica locations. They need no escaping, because record.c accepts only
+ * printable characters other than quotes. */
 static void add_strings(struct buf *out, const char *name, char *const *list, size_t count)
 {
     buf_addf(out, ",\"%s\":[", name);
@@ -59,13 +62,14 @@ static void add_strings(struct buf *out, const char *name, char *const *list, si
     buf_addc(out, ']');
 }
 
-/* Where placement would have the copies now: the tools compare it with where they are. */
+/* Appends the locations that the placement algorithm would choose now. The tools compare them with
+ * the actual replica locations. */
 static void add_wanted(const struct master *master, struct buf *out, const struct key *key)
 {
     struct ranked *ranked;
     size_t count;
     if (volumes_wanted(master->volumes, key, master->config->replicas, &ranked, &count)) {
-        out->failed = true; /* no answer is better than one without it */
+        out->failed = true; /* Fail the request rather than omit this field. */
         return;
     }
     buf_adds(out, ",\"wanted\":[");
@@ -75,7 +79,7 @@ static void add_wanted(const struct master *master, struct buf *out, const struc
     free(ranked);
 }
 
-/* Without the time at which each is due: that is the janitor's. */
+/* Appends the garbage list. Due times are omitted, because only the janitor needs them. */
 static void add_garbage(struct buf *out, const struct copies *garbage)
 {
     buf_adds(out, ",\"garbage\":[");
@@ -88,7 +92,7 @@ static void add_garbage(struct buf *out, const struct copies *garbage)
     buf_addc(out, ']');
 }
 
-/* Lists the places whose bits are set, if there are any. */
+/* Appends the replica locations whose bits are set, if there are any. */
 static void add_bad_replicas(struct buf *out, const char *name, const struct record *rec,
                              uint64_t bits)
 {
@@ -101,7 +105,8 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
         add_strings(out, name, places, count);
 }
 
-/* Says how many replicas can be read, if `larder status` counts the key as under-replicated. */
+/* Appends the number of readable replicas, if `larder status` counts the key as
+ * under-replicated. */
 static void add_available(const struct master *master, struct buf *out, const struct record *rec)
 {
     size_t available =
@@ -111,8 +116,8 @@ static void add_available(const struct master *master, struct buf *out, const st
         buf_addf(out, ",\"available\":%zu", available);
 }
 
-/* Members that say nothing are left out, but for those that every record has (larder-protocol(7)).
- */
+/* Appends a record as a JSON object. Optional fields are omitted if they are empty or false. See
+ * larder-protocol(7). */
 static void add_record(const struct master *master, struct buf *out, const struct key *key,
                        const struct record *rec)
 {
@@ -141,9 +146,10 @@ static void add_record(const struct master *master, struct buf *out, const struc
     buf_addc(out, '}');
 }
 
-/* --- a page --- */
+/* --- Reading a page --- */
 
-/* The key behind the page's last one is where the next page begins, so no key comes twice. */
+/* Adds a key to the page. If the page is full, saves the key as the start of the next page, and
+ * returns false to end the scan. */
 static bool collect_key(void *arg, const char *bytes, size_t len, const struct record *rec UNUSED)
 {
     struct keys *keys = arg;
@@ -153,13 +159,14 @@ static bool collect_key(void *arg, const char *bytes, size_t len, const struct r
         return false;
     }
     if (key_from_bytes(&key, bytes, len))
-        return true; /* no key of a client's */
+        return true; /* Skip an invalid key. */
     buf_add(&keys->names, key.bytes, len + 1);
     keys->count++;
     return true;
 }
 
-/* A report from `larder verify` is not work: it stays until somebody requests a repair. */
+/* Adds a key that has pending work. A finding of `larder verify` does not count as work, because it
+ * remains until someone requests a repair. */
 static bool collect_work(void *arg, const char *bytes, size_t len, const struct record *rec)
 {
     bool only_report = record_bad_bits(rec) && !rec->few_copies && !rec->suspect &&
@@ -200,7 +207,7 @@ static enum status add_records(struct keys *keys, const struct master *master)
         st = key_from_bytes(&key, name, strlen(name));
         if (st || (st = index_get_all(master->index, &key, &rec)))
             continue;
-        if (rec.state != KEY_ABSENT) { /* it may have gone meanwhile */
+        if (rec.state != KEY_ABSENT) { /* The key may have been deleted since the scan. */
             buf_clear(&json);
             add_record(master, &json, &key, &rec);
             add_row(keys, &(struct entry_op){key.bytes, key.len, buf_text(&json), json.len});
@@ -212,8 +219,9 @@ static enum status add_records(struct keys *keys, const struct master *master)
     return st;
 }
 
-/* Two passes, the scan for the keys and then a read for each: the scan holds the index's lock,
- * which is not to be taken twice. A record may change in between; it is whole all the same. */
+/* Reads a page from the local index, on the thread pool. It first scans for the keys and then reads
+ * each record, because the scan holds the index lock, which must not be taken twice. A record may
+ * change between the two steps, but each record is read consistently. */
 static enum status keys_read(void *arg)
 {
     struct keys *keys = arg;
@@ -237,7 +245,8 @@ static void prepare_merge(void *arg, struct buf *path)
     keys->pager.merge.expected = keys->limit;
 }
 
-/* An empty ?start= is the beginning; one with a broken escape is refused, as it could skip keys. */
+/* Parses the query. An empty ?start= means the first key. A start with an invalid escape is
+ * rejected, because guessing its meaning could skip keys. */
 static enum status parse(struct keys *keys)
 {
     keys->limit = LIMIT;
@@ -271,7 +280,8 @@ void keys_start(struct worker *worker, struct http_request *req)
         keys_send(keys, st, NULL);
     else if (!keys->pager.local || !http_request_has(req, "restored"))
         pager_start(&keys->pager);
-    /* A restored index is read in order to repair it, so it need not be trusted. */
+    /* A restored index is read in order to repair it, so skip the check that the index is
+     * trusted. */
     else if (!pool_submit(worker->master->pool, pager_job(&keys->pager)))
         keys_send(keys, ST_BUSY, NULL);
 }
@@ -301,7 +311,8 @@ static void keys_send(void *arg, enum status st, const char *why)
     free(keys);
 }
 
-/* One key, read on the loop as a GET is: two point reads. */
+/* Sends the record of one key. Like a GET, this runs on the event loop, because it needs only two
+ * index lookups. */
 void keys_record(struct worker *worker, struct http_request *req, const struct key *key)
 {
     struct record rec;

@@ -1,12 +1,19 @@
 /*
- * GET /prefix?list and ?unlinked, with start= and limit=. The keys stream: each piece of about 64
- * KiB is read from the index on the pool, sent, and forgotten before the next is read. The path:
- *   list_start → list_read (pool) → list_piece_read → list_piece_sent → list_read … → list_end
- * With shards list_merge stands for list_read, but for ?own.
+ * Serves GET /PREFIX?list and GET /PREFIX?unlinked, which list keys as JSON. Both accept start= and
+ * limit=.
  *
- * `next` stands before the keys, as minikeyvalue has it, though it is known only behind them. So a
- * page with a limit is one piece, read up to its end before it is sent, and ends early where it
- * would need more than 8 MiB (`next` tells where to go on); without a limit `next` is "".
+ * Without a limit, the keys are streamed in pieces of about 64 KiB, so that only one piece is in
+ * memory at a time:
+ *
+ * 1. The pager (pager.h) calls list_read() to read a piece from the local index, or merges the
+ *    piece from all shards.
+ * 2. list_send() sends the piece.
+ * 3. list_piece_sent() starts the next piece, or ends the response.
+ *
+ * For compatibility with minikeyvalue, the `next` field precedes the keys, although its value is
+ * known only after they have been read. A page with a limit is therefore read as a single piece.
+ * The page ends early once it reaches 8 MiB, and `next` then gives the key to continue from.
+ * Without a limit, `next` is always "".
  */
 #include <stdlib.h>
 #include <string.h>
@@ -23,24 +30,25 @@
 
 enum {
     PIECE = 64 * 1024,
-    MERGED_PIECE = 2000, /* keys */
+    MERGED_PIECE = 2000, /* The number of keys in a piece that is merged from shards. */
     PAGE = 8 * 1024 * 1024,
-    LIMIT_MAX = 1000000 /* minikeyvalue's own */
+    LIMIT_MAX = 1000000 /* minikeyvalue has this maximum too. */
 };
 
 struct list {
     struct http_request *req;
     struct pager pager;
-    bool rows; /* of this shard alone; for the merge of another master */
+    bool rows; /* True if another master requested the page as rows, in order to merge it. */
     enum key_state wanted;
-    uint64_t limit; /* keys of a page; 0: all, in pieces */
-    uint64_t count; /* so far */
-    uint64_t sent;  /* … of them, before this piece */
+    uint64_t limit; /* The maximum number of keys, or 0 to stream all keys. */
+    uint64_t count; /* The number of keys listed so far. */
+    uint64_t sent;  /* The number of keys in earlier pieces. */
     struct buf prefix;
-    struct buf start; /* where the piece begins */
-    struct buf keys;  /* of the piece: JSON strings with commas between them, or rows */
-    struct buf next;  /* where the next one begins; empty: there is none */
-    bool started;     /* the answer has begun */
+    struct buf start; /* The key at which the current piece begins. */
+    struct buf keys;  /* The current piece, as comma-separated JSON strings or as rows. */
+    /* The key at which the next piece begins, or empty if this piece is the last. */
+    struct buf next;
+    bool started; /* True once the response headers have been sent. */
 };
 
 static enum status list_read(void *arg);
@@ -88,8 +96,10 @@ void list_start(struct worker *worker, struct http_request *req)
         pager_start(&list->pager);
 }
 
-/* --- on the pool --- */
+/* --- On the thread pool --- */
 
+/* Appends a key to the current piece. If the piece is full, saves the key as the start of the next
+ * piece, and returns false. */
 static bool add_key(struct list *list, const char *key, size_t len, bool piece_is_full)
 {
     if (list->limit ? list->count == list->limit || list->keys.len >= PAGE : piece_is_full) {
@@ -125,7 +135,7 @@ static enum status list_read(void *arg)
                              list->limit, add_local_key, list);
 }
 
-/* --- on the loop --- */
+/* --- On the event loop --- */
 
 static void prepare_merge(void *arg, struct buf *path)
 {
@@ -140,6 +150,7 @@ static void prepare_merge(void *arg, struct buf *path)
     list->count = list->sent;
 }
 
+/* Wraps the current piece in the JSON that precedes and follows it, if any. */
 static void add_json(const struct list *list, struct buf *text)
 {
     if (!list->started) {
@@ -152,6 +163,7 @@ static void add_json(const struct list *list, struct buf *text)
         buf_adds(text, "]}");
 }
 
+/* Sends the piece that has been read, or the error. Frees `list`, unless the piece is streamed. */
 static void list_send(void *arg, enum status st, const char *why)
 {
     struct list *list = arg;
@@ -202,7 +214,6 @@ static void list_piece_sent(void *arg, bool alive)
         pool_continue(list->pager.merge.worker->master->pool, pager_job(&list->pager));
 }
 
-/* It was answered. */
 static void list_free(struct list *list)
 {
     buf_free(&list->prefix);

@@ -1,6 +1,10 @@
 /*
- * GET /prefix?list&sizes, with start=, limit= and delimiter=: a page of the catalog, as JSON.
- * GET /admin/catalog: this shard's part of any page, as rows for the master that merges it.
+ * Serves the two native routes that return a page of the catalog (catalog.h):
+ *
+ * - GET /PREFIX?list&sizes lists objects with their sizes, as JSON. It accepts start=, limit= and
+ *   delimiter=.
+ * - GET /admin/catalog returns the local shard's part of a page, as rows. Another master requests
+ *   it in order to merge the parts from all shards.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -62,7 +66,7 @@ static void send_page(void *arg, enum status st)
     free(list);
 }
 
-/* What no client may choose. */
+/* Parses the parameters that only /admin/catalog accepts. */
 static enum status parse_shard_query(const struct http_request *req, struct catalog *page)
 {
     uint64_t tail = 0;

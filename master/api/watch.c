@@ -1,19 +1,24 @@
 /*
- * GET /prefix?watch[&since=N]: changes as server-sent events, as they become visible. The path:
- *   watch_start        where to begin: behind since=, or Last-Event-ID, or now; too far back is
- *                      refused
- *   watch_pump         events that are there are sent, a piece at a time
- *   watch_piece_sent   the piece has left: the next one
- *   watch_woken        nothing was there, and now something is
- *   watch_tick         nothing has come for a while: a heartbeat, which finds clients that are gone
- *   watch_finish
+ * Serves GET /PREFIX?watch[&since=N], which streams changes as server-sent events as soon as they
+ * become visible.
  *
- * A reader that takes nothing keeps one piece in memory, and nothing else: what it has not seen
- * stays in the ring, until it is dropped there; then the reader is told that it fell behind, and
- * cut off.
+ * Events come from the ring, a bounded buffer of recent changes (changes.h). A watch runs as
+ * follows:
  *
- * As soon as there are shards a watch is handed to shards/merged_watch.c, but for ?own. That reads
- * a feed of each shard, GET /admin/events, which goes the path above.
+ * 1. start() finds the starting position: Last-Event-ID, since=, or else the newest change. A
+ *    position that is not in the ring gets a 410.
+ * 2. watch_pump() sends the available events, one piece at a time. watch_piece_sent() calls it
+ *    again after each piece.
+ * 3. If there are no events, the watch waits until watch_woken() is called. Meanwhile, watch_tick()
+ *    sends heartbeats, which detect clients that have disconnected.
+ * 4. watch_finish() ends the response.
+ *
+ * A slow client costs only one piece of memory, because its unread events stay in the ring. If the
+ * ring drops them, the client receives a "behind" event, and the watch ends.
+ *
+ * In a store with shards, a watch without ?own is handed to shards/merged_watch.c. That module
+ * reads a feed from each shard: a stream of the shard's events, encoded as rows. This file also
+ * serves those feeds, at GET /admin/events.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -36,7 +41,9 @@
 enum watch_kind {
     WATCH_STORE,
     WATCH_LOCAL,
-    WATCH_FEED /* is counted apart: the watch that it is for counts at its master */
+    /* A feed for a merged watch. Feeds have a separate limit, because the merged watch already
+     * counts against --max-watchers at its own master. */
+    WATCH_FEED
 };
 
 struct watch {
@@ -45,11 +52,13 @@ struct watch {
     enum watch_kind kind;
     struct changes_watcher watcher;
     struct buf prefix;
-    struct buf text;  /* of the piece at hand */
-    struct buf event; /* of a feed's row */
+    struct buf text;  /* The piece that is being built or sent. */
+    struct buf event; /* Scratch space for the event in a feed's row. */
     struct loop_timer *timer;
-    bool yields; /* to other connections of the loop: there is more to look at */
-    bool last;   /* after the piece at hand it is over */
+    /* True if there is more to read, and the timer is set only so that other connections can run
+     * first. */
+    bool yields;
+    bool last; /* True if the response ends after the current piece. */
 };
 
 static void watch_pump(struct watch *watch);
@@ -59,10 +68,10 @@ static void watch_tick(void *arg);
 static void watch_finish(struct watch *watch, bool complete);
 static void watch_free(struct watch *watch);
 
-/* --- where to begin --- */
+/* --- Starting a watch --- */
 
-/* A browser that connects again sends the same URL, and tells in Last-Event-ID how far it has come.
- */
+/* Parses the starting position and the prefix. Last-Event-ID overrides since=, because a browser
+ * that reconnects repeats the original URL and sends its current position in that header. */
 static enum status parse(struct watch *watch, struct watch_id *since)
 {
     size_t len;
@@ -81,8 +90,8 @@ static enum status parse(struct watch *watch, struct watch_id *since)
     return st;
 }
 
-/* What the ring has: with it a client that missed something can list what is there, and watch from
- * `sequence` on. */
+/* Appends the range of changes that the ring holds. A client that has missed events can list the
+ * keys, and then watch from `sequence`. */
 static void add_range(const struct watch *watch, struct buf *out)
 {
     uint64_t oldest, newest;
@@ -99,7 +108,8 @@ static void send_text(struct watch *watch)
         watch_finish(watch, false);
 }
 
-/* Without an `event` it is the feed's last. */
+/* Appends a row to a feed. If `event` is NULL, the row means that the shard has left the store and
+ * no more events will follow. */
 static void add_row(struct watch *watch, const char *mark, size_t mark_len, const char *event)
 {
     char seen[24];
@@ -107,6 +117,7 @@ static void add_row(struct watch *watch, const char *mark, size_t mark_len, cons
     entry_add_op(&watch->text, seen, mark, mark_len, event, event ? strlen(event) : 0);
 }
 
+/* Appends a comment with the current ID. A feed gets an empty row instead. */
 static void add_comment(struct watch *watch, const char *text)
 {
     if (watch->kind == WATCH_FEED)
@@ -120,6 +131,7 @@ static bool needs_merge(const struct watch *watch)
     return watch->kind == WATCH_STORE && shards_active(watch->worker->master->shards);
 }
 
+/* Counts a new watch or feed. Returns false if too many are open. */
 static bool admit(struct master *master, enum watch_kind kind)
 {
     if (kind != WATCH_FEED)
@@ -189,8 +201,9 @@ void watch_feed(struct worker *worker, struct http_request *req)
         start(worker, req, WATCH_FEED);
 }
 
-/* --- events --- */
+/* --- Sending events --- */
 
+/* Appends an event without its closing brace, so that a merged watch can add its own sequence. */
 static void add_event(struct buf *out, const struct changes_item *item, bool numbered)
 {
     buf_addf(out, "event: %s\ndata: {\"key\":\"", changes_event_text(item->event));
@@ -223,6 +236,7 @@ static bool add_item(void *arg, const struct changes_item *item)
     return watch->text.len < WATCH_PIECE;
 }
 
+/* Returns whether this shard has handed over all its keys, or has been removed from the store. */
 static bool has_left(struct shards *shards)
 {
     const struct shard_map *map = shards_hold(shards);
@@ -239,17 +253,22 @@ static void watch_pump(struct watch *watch)
     buf_clear(&watch->text);
     uint64_t seen = watch->watcher.seen;
     bool feeds = watch->kind == WATCH_FEED;
-    bool left = feeds && has_left(watch->worker->master->shards); /* then the ring has all */
+    /* Check this before reading: once the shard has left, no more events are added to the ring. */
+    bool left = feeds && has_left(watch->worker->master->shards);
     enum status st = changes_read(changes, &watch->watcher, add_item, watch, &more);
-    if (needs_merge(watch)) { /* asked after the reading, which may have passed marks */
+    /* Check this after reading. If a shard has just joined, the read may have skipped markers, so
+     * the merged watch starts from the position before the read. */
+    if (needs_merge(watch)) {
         const struct watch_id since = {.last = 1, .count = 1, .places = {{1, seen}}};
         follow_start(watch->worker, watch->req, &watch->prefix, &since, true);
         watch_free(watch);
     } else if (feeds && (st || (!more && (left || changes_stopped(changes))))) {
-        add_row(watch, "", 0, left && !st ? NULL : ""); /* who is behind asks again, and is told */
+        /* After an error, just end the feed. If the reader has fallen behind, its next request gets
+         * a 410. */
+        add_row(watch, "", 0, left && !st ? NULL : "");
         watch->last = true;
         send_text(watch);
-    } else if (st == ST_GONE) { /* what it missed is not in the ring any more */
+    } else if (st == ST_GONE) { /* The ring has dropped events that the client has not seen. */
         buf_clear(&watch->text);
         buf_adds(&watch->text, "event: behind\ndata: ");
         add_range(watch, &watch->text);
@@ -290,9 +309,10 @@ static void watch_tick(void *arg)
         return;
     }
     if (!changes_cancel(watch->worker->master->changes, &watch->watcher))
-        return; /* watch_woken() is under way */
+        return; /* A call to watch_woken() is already queued. */
     buf_clear(&watch->text);
-    /* The id has a client that sees few of the events not fall behind meanwhile. */
+    /* The heartbeat carries the current ID. That keeps a client's position up to date even if few
+     * events match its prefix. */
     add_comment(watch, "heartbeat");
     send_text(watch);
 }

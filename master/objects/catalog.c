@@ -1,7 +1,12 @@
 /*
- * The path: catalog_start → read_page (pool): records and metadata are read side by side →
- * complete: what the index lacks is asked of the volumes, some keys at a time → `done`.
- * With shards each of them does that for /admin/catalog: merge_pages → take_row → merged → `done`.
+ * Builds a page of the catalog (catalog.h).
+ *
+ * To read a page from the local index, read_page() scans the records and their metadata side by
+ * side, on the thread pool. page_read() then asks the volume servers for any metadata that the
+ * index lacks.
+ *
+ * In a store with shards, each shard does the same for GET /admin/catalog, and returns its part of
+ * the page as rows. add_merged_row() builds the page from those rows.
  */
 #include "master/objects/catalog.h"
 
@@ -24,7 +29,8 @@ static void describe(struct catalog_entry *entry, const struct meta *meta, const
     meta_etag(meta, md5, entry->etag);
 }
 
-/* NULL: the page is full, and the next one begins there. */
+/* Appends an entry and returns it. If the page is full, saves the key as the start of the next
+ * page, and returns NULL. */
 static struct catalog_entry *add_entry(struct catalog *page, const char *key, size_t len,
                                        bool folder)
 {
@@ -47,7 +53,7 @@ static void clear(struct catalog *page)
     buf_clear(&page->why);
 }
 
-/* --- on the pool --- */
+/* --- Reading the local index, on the thread pool --- */
 
 struct scan {
     struct catalog *page;
@@ -56,7 +62,9 @@ struct scan {
     enum status st;
 };
 
-/* The two have the same keys, as a rule: so the next one is tried before any is sought. */
+/* Fills in the entry from the metadata of the current key, if the index has any. Records and
+ * metadata usually have the same keys, so advancing the metadata cursor afterwards makes the next
+ * seek cheap. */
 static void read_metadata(struct scan *scan, struct catalog_entry *entry,
                           const struct record_view *view)
 {
@@ -74,7 +82,8 @@ static void read_metadata(struct scan *scan, struct catalog_entry *entry,
     (void)!index_cursor_next(cursor);
 }
 
-/* To the first key that does not begin as the present one does, with `len` bytes. */
+/* Skips all keys that share their first `len` bytes with the current key. Returns false if no key
+ * follows them, or on an error. */
 static bool skip_prefix(struct scan *scan, size_t len)
 {
     const char *key = scan->keys.key;
@@ -86,7 +95,8 @@ static bool skip_prefix(struct scan *scan, size_t len)
     return buf_ok(&scan->seek_key) && index_cursor_seek(&scan->keys, &scan->seek_key);
 }
 
-/* The length of the folder that the key is in; 0: none. */
+/* Returns the length of the name of the folder that contains the key, or 0 if the key is not in a
+ * folder. */
 static size_t folder_length(const struct catalog *page, const char *key, size_t len)
 {
     const struct buf *delimiter = &page->delimiter;
@@ -98,7 +108,8 @@ static size_t folder_length(const struct catalog *page, const char *key, size_t 
     return found ? (size_t)(found - key) + delimiter->len : 0;
 }
 
-/* Takes the key where the cursor is, and moves on. False: the page ends. */
+/* Adds the current key or its folder to the page, unless it must be skipped, and advances the
+ * cursor. Returns false at the end of the page, or on an error. */
 static bool scan_key(struct scan *scan)
 {
     struct catalog *page = scan->page;
@@ -112,7 +123,8 @@ static bool scan_key(struct scan *scan)
         return index_cursor_next(cursor);
     size_t folder = folder_length(page, cursor->key, cursor->key_len);
     if (folder && page->start.len > folder && !memcmp(page->start.data, cursor->key, folder))
-        return skip_prefix(scan, folder); /* it is before the start, though this key is not */
+        /* The folder's name sorts before `start`, although this key does not. */
+        return skip_prefix(scan, folder);
     struct catalog_entry *entry =
         add_entry(page, cursor->key, folder ? folder : cursor->key_len, folder);
     if (!entry)
@@ -145,8 +157,10 @@ static enum status read_page(void *arg)
     return scan.st;
 }
 
-/* --- of all shards: a row has "SIZE TIME MD5,ETAG" of a value, "/" of a folder, or nothing --- */
+/* --- Rows for merging across shards --- */
 
+/* The value of a row is "SIZE TIME MD5,ETAG" for an object, "/" for a folder, and empty for a key
+ * without metadata. */
 enum { ROW_MAX = 48 + MD5_HEX + META_ETAG };
 
 void catalog_add_rows(const struct catalog *page, struct buf *rows)

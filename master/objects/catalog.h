@@ -1,4 +1,10 @@
-/* A page of keys with their sizes and times, and of the folders that a delimiter makes of keys. */
+/*
+ * The catalog is a sorted listing of objects with their sizes, times and ETags. It is read one page
+ * at a time, and covers all shards. The S3 listings and the native ?list&sizes are built on it.
+ *
+ * If a delimiter is given, keys that contain it after the prefix are grouped into folders, which S3
+ * calls common prefixes.
+ */
 #ifndef LARDER_MASTER_CATALOG_H
 #define LARDER_MASTER_CATALOG_H
 
@@ -14,34 +20,38 @@
 
 enum catalog_kind {
     CATALOG_VALUE,
-    CATALOG_FOLDER, /* stands for all keys that begin so */
-    CATALOG_NAME    /* no more was wanted; else the key went while the page was made */
+    CATALOG_FOLDER, /* A folder, which represents all keys that begin with its name. */
+    /* A key without metadata. Either `names_only` is set, or the object was deleted while the page
+     * was being read. */
+    CATALOG_NAME
 };
 
 struct catalog_entry {
     enum catalog_kind kind;
-    const char *key; /* a NUL is behind it */
+    const char *key; /* The NUL-terminated key or folder name. */
     size_t len;
     uint64_t size, time_ms;
     char md5[MD5_HEX + 1], etag[META_ETAG];
 };
 
-/* The caller's; all zero at first. */
+/* A request for one page, and its result. The caller owns this struct, which must start as zero. */
 struct catalog {
-    /* What is wanted: */
-    struct buf prefix;    /* "/" at least */
-    struct buf start;     /* nothing that is before it; with a NUL at its end: nor itself */
-    struct buf delimiter; /* the first one behind the prefix ends a folder's name */
-    size_t tail;          /* bytes at the end of keys that count neither for that nor as prefix */
-    size_t limit;
-    bool names_only;
-    bool own;  /* the store's own keys, too */
-    bool here; /* of this shard alone */
-    /* What was found, in the order of its bytes: */
+    /* The caller sets these members. */
+    struct buf prefix;    /* The prefix of the keys to list. It begins with "/". */
+    struct buf start;     /* The lowest key to list. Append a NUL to exclude that key itself. */
+    struct buf delimiter; /* A folder's name ends with the first delimiter after the prefix. */
+    /* The number of bytes at the end of each key that match neither the prefix nor the
+     * delimiter. */
+    size_t tail;
+    size_t limit;    /* The maximum number of entries. */
+    bool names_only; /* Omits sizes, times and ETags. */
+    bool own;        /* Includes internal keys. */
+    bool here;       /* Lists only the keys of the local shard. */
+    /* These members hold the result. Entries are sorted bytewise. */
     struct catalog_entry *entries;
     size_t count;
-    struct buf next; /* the start of the next page; empty: there is none */
-    /* Its own: */
+    struct buf next; /* The start of the next page, or empty if this page is the last. */
+    /* These members are private. */
     struct pager pager;
     struct window lookups;
     struct buf names; /* The keys of the entries, each followed by a NUL. */
@@ -50,15 +60,16 @@ struct catalog {
     void *arg;
 };
 
-/* Calls `done` once; with an error perhaps before it returns. May be started again then. */
+/* Reads a page, and calls `done` once. From then on, the struct may be used to read another
+ * page. */
 void catalog_start(struct catalog *page, struct worker *worker,
                    void (*done)(void *arg, enum status st), void *arg);
-/* Appends the page as another master merges it. */
+/* Appends the page as rows, for another master to merge (merge.h). */
 void catalog_add_rows(const struct catalog *page, struct buf *rows);
-/* All zero again. */
+/* Frees the page's memory, and resets the struct to zero. */
 void catalog_free(struct catalog *page);
 
-/* What there is to say of an error besides its status, or NULL. */
+/* Returns an explanation of the error that `done` received, or NULL if there is none. */
 static inline const char *catalog_why(const struct catalog *page)
 {
     return page->why.len ? page->why.data : NULL;

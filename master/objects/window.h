@@ -30,6 +30,7 @@ struct window {
     struct loop_later later;
 };
 
+/* Starts the operations. `done` is called even if `count` is 0 or `st` is already set. */
 void window_start(struct window *window);
 /* Reports that one operation has ended. May be called from within `start`. */
 void window_finish(struct window *window);

@@ -1,17 +1,27 @@
 /*
- * CompleteMultipartUpload. The path:
- *   document_read   the client has named the parts
- *   upload_found    the upload is open
- *   parts_fetched   the parts exist, with the ETags and the total size that the client names
- *   check_parts     … and with its checksums; a part is read only if it lacks the checksum needed
- *   locate (pool)   which places have all of them, and the checksum of the whole object
- *   located         a PUT has those volumes join them
- *   joined          … or, where too few can (nginx; parts that have moved), reads them through here
- *   stored          the upload's mark is deleted; expiry.c removes the parts
- *   closed
+ * Implements CompleteMultipartUpload, which joins the uploaded parts into one object. The steps
+ * are:
  *
- * The value says of which upload it is (STORED_MULTIPART). So a Complete that comes again, after a
- * lost answer or a crash, or while the first one is under way, gets the same answer.
+ * 1. document_read() receives the client's list of parts.
+ * 2. upload_found() checks that the upload is still open, and looks up the parts.
+ * 3. parts_fetched() checks that the parts exist, and have the ETags and total size that the client
+ *    gave.
+ * 4. check_parts() verifies their checksums. A part is read only if the required checksum was not
+ *    stored with it.
+ * 5. locate() runs on the thread pool. It finds the replica locations that have every part, and
+ *    computes the object's checksum.
+ * 6. located() starts a PUT in which the volume servers at those locations join the parts.
+ * 7. joined() checks the result. If too few volume servers could join the parts, it repeats the PUT
+ *    with the data streamed through the master. That happens with WebDAV volumes, or if parts have
+ *    moved.
+ * 8. stored() deletes the upload marker. expiry.c removes the parts later.
+ * 9. marker_deleted() sends the response.
+ *
+ * The object's STORED_MULTIPART header identifies the upload that created it. A repeated request
+ * therefore gets the same response, whether it follows a lost response or a crash, or arrives while
+ * the first request is in progress.
+ *
+ * The functions appear roughly in reverse order, with the entry point at the end.
  */
 #include <stdio.h>
 #include <string.h>
@@ -41,42 +51,50 @@
 enum {
     LOOKUPS_AT_ONCE = 16,
     PART_MIN = 5 * 1024 * 1024,
-    BYTES_MAX = PARTS_MAX * 400 /* of the document; an indented part with a SHA-256 has about 250 */
+    /* The maximum size of the request body. An indented <Part> with a SHA-256 checksum takes about
+     * 250 bytes. */
+    BYTES_MAX = PARTS_MAX * 400
 };
 
 struct part {
     unsigned number;
     char md5[MD5_HEX + 1];
-    bool exists, has_size; /* with that MD5; the client has named a size */
+    /* `exists` is true if the stored part matches the MD5 and size in the request. `has_size` is
+     * true if the request gives a size. */
+    bool exists, has_size;
     uint64_t size;
-    struct checksum_value expected; /* by the client */
-    bool verified;                  /* `named` is right */
+    struct checksum_value expected; /* The checksum that the request gives for this part. */
+    bool verified;                  /* True once `expected` has been verified. */
     struct checksum_value actual;
-    size_t record; /* where it begins in `records`; only with shards */
+    size_t record; /* The offset of the part's record in `records`. */
 };
 
 struct complete {
     struct s3 *s3;
-    struct buf parts;    /* of struct part, as the client names them */
-    struct part parsing; /* the one that he is naming */
+    struct buf parts;    /* An array of struct part, in the order of the request. */
+    struct part parsing; /* The <Part> element that is being parsed. */
     bool out_of_order;
-    char identity[META_ETAG + UPLOAD_ID]; /* how the value's STORED_MULTIPART begins */
+    /* The ETag and the upload ID, with which the object's STORED_MULTIPART header begins. */
+    char identity[META_ETAG + UPLOAD_ID];
     struct stored upload;
-    struct checksum_request request; /* with the upload's algorithm and type once it is found */
-    bool type_unknown;               /* the client's checksum may be of either type */
+    /* The request's checksum. choose_checksum() fills in the algorithm and type. */
+    struct checksum_request request;
+    bool type_unknown; /* True if the request's checksum may be either composite or full-object. */
     bool has_size;
-    uint64_t size;                  /* x-amz-mp-object-size */
-    struct checksum_value checksum; /* of the object */
+    uint64_t size;                  /* The value of x-amz-mp-object-size, if `has_size` is set. */
+    struct checksum_value checksum; /* The checksum of the whole object. */
     struct window lookups;
-    struct buf records; /* that were fetched, each with a NUL */
-    size_t checked;     /* parts whose checksums are settled */
+    /* The parts' encoded records, each followed by a NUL. Without shards the strings are empty, and
+     * records are read from the index when needed. */
+    struct buf records;
+    size_t checked; /* The number of parts that check_parts() has finished with. */
     struct pool_job job;
-    enum status st;              /* of fetching, and of the job */
-    struct buf list;             /* of the parts, for volumes */
-    struct record locations;     /* the places that have them all */
-    struct stored part;          /* that is being looked at, or read */
-    size_t next;                 /* of the parts, to be read */
-    enum reader_failure failure; /* of the part that was read last */
+    enum status st;              /* An error from part_found() or locate(). */
+    struct buf list;             /* The list of parts that is sent to the volume servers. */
+    struct record locations;     /* The replica locations that have every part. */
+    struct stored part;          /* The part that read_part() loaded last. */
+    size_t next;                 /* The index of the next part to stream through the master. */
+    enum reader_failure failure; /* The reason why the last part could not be read, if any. */
     struct buf upload_headers, headers;
     struct put_operation put;
 };
@@ -105,9 +123,10 @@ static struct part *part_at(const struct complete *complete, size_t i)
     return (struct part *)(void *)complete->parts.data + i;
 }
 
-/* --- the end --- */
+/* --- Sending the response --- */
 
-/* Where the mark could not be deleted it expires. */
+/* Sends the successful response. A failure to delete the upload marker is ignored, because the
+ * marker eventually expires. */
 static void marker_deleted(void *arg, enum status st UNUSED, const char *why UNUSED,
                            const char *md5 UNUSED)
 {
@@ -140,7 +159,8 @@ static bool matches_request_checksum(const struct complete *complete)
     return !expected->base64[0] || checksum_matches(expected, &complete->checksum);
 }
 
-/* The parts may be gone by now, so only the checksums that the object has kept are compared. */
+/* Compares the part checksums in the request with those stored with the object. The parts
+ * themselves may already have been removed. */
 static bool stored_parts_match(const struct complete *complete, struct stored_checksum saved)
 {
     struct checksum_value actual;
@@ -153,7 +173,7 @@ static bool stored_parts_match(const struct complete *complete, struct stored_ch
     return true;
 }
 
-/* A repeated request is checked against the object that the first one stored. */
+/* Handles a repeated request, by checking it against the object that the first request stored. */
 static void respond_to_retry(struct complete *complete, const struct meta *meta)
 {
     const struct stored_checksum saved = stored_checksum_of(meta->fields);
@@ -170,8 +190,9 @@ static void respond_to_retry(struct complete *complete, const struct meta *meta)
         s3_edit(complete->s3, &complete->upload.key, NULL, marker_deleted, complete);
 }
 
-/* Goes on to the answer where the key has this very value already; or to the shard that can tell.
- */
+/* Checks whether this upload has already been completed with the same parts, and responds if so. If
+ * the key belongs to another shard, forwards the request there. Returns true in both cases, and the
+ * caller must then no longer use `complete`. */
 static bool was_completed(struct complete *complete)
 {
     struct s3 *s3 = complete->s3;
@@ -189,6 +210,8 @@ static bool was_completed(struct complete *complete)
     return same || st == ST_WRONG_SHARD;
 }
 
+/* Rejects the request, unless the upload has already been completed. A concurrent request may have
+ * completed it and removed the parts. */
 static void refuse(struct complete *complete, enum s3_error error, const char *why)
 {
     if (!was_completed(complete))
@@ -220,9 +243,10 @@ static void stored(void *arg, enum status st, const char *why, const char *md5 U
         s3_fail_writing(complete->s3, st, why);
 }
 
-/* --- joining --- */
+/* --- Joining the parts --- */
 
-/* ST_CONFLICT: it was sent anew or removed since it was listed. */
+/* Loads the record of part `i` into complete->part. Returns ST_CONFLICT if the part was replaced or
+ * removed after it was looked up. */
 static enum status read_part(struct complete *complete, size_t i)
 {
     const struct part *part = part_at(complete, i);
@@ -290,6 +314,7 @@ static void locate(void *arg)
         complete->st = combine_checksums(complete, CHECKSUM_FULL_OBJECT);
 }
 
+/* Appends the STORED_MULTIPART header, including the part sizes (part_sizes.h). */
 static void add_multipart_header(struct complete *complete)
 {
     struct buf *lines = &complete->headers;
@@ -302,7 +327,8 @@ static void add_multipart_header(struct complete *complete)
             first = i;
         }
     }
-    /* If space is short, the checksum has priority over the sizes. */
+    /* If the stored headers cannot hold both, omit the part sizes to leave space for the
+     * checksum. */
     size_t checksum_line =
         complete->checksum.algorithm ? sizeof STORED_CHECKSUM ": CRC64NVME " + CHECKSUM_TEXT : 0;
     if (lines->len + checksum_line >= STORED_HEADERS_MAX)
@@ -358,7 +384,7 @@ static void located(void *arg)
         s3_edit(s3, &s3->key, put, joined, complete);
 }
 
-/* --- what can be refused --- */
+/* --- Parsing and validating the request --- */
 
 static void check_parts(void *arg, enum status st);
 
@@ -379,8 +405,9 @@ static void compute_checksum(struct complete *complete, enum checksum_algorithm 
         s3_compute_checksum(&spec, algorithm, &part->actual, check_parts, complete);
 }
 
-/* Verifies the checksum that the client names for each part, and leaves each part with one in the
- * object's algorithm. As a rule both are the checksum that came with UploadPart. */
+/* Verifies the checksum that the request gives for each part, and makes sure that each part has a
+ * checksum in the object's algorithm. Usually the checksum stored by UploadPart serves both
+ * purposes. Otherwise, compute_checksum() reads the part and calls this function again. */
 static void check_parts(void *arg, enum status st)
 {
     struct complete *complete = arg;
@@ -462,7 +489,8 @@ static void parts_fetched(void *arg, enum status st)
         check_parts(complete, ST_OK);
 }
 
-/* Returns the algorithm if the client names a checksum of the same one for every part. */
+/* Returns the algorithm of the part checksums in the request, or CHECKSUM_NONE if the parts do not
+ * all use the same one. */
 static enum checksum_algorithm algorithm_of_parts(const struct complete *complete)
 {
     enum checksum_algorithm algorithm = part_at(complete, 0)->expected.algorithm;
@@ -472,8 +500,8 @@ static enum checksum_algorithm algorithm_of_parts(const struct complete *complet
     return algorithm;
 }
 
-/* Settles the algorithm and the type of the object's checksum from what this request and
- * CreateMultipartUpload have said. Returns NULL, or why they do not fit together. */
+/* Chooses the algorithm and type of the object's checksum, based on this request and on
+ * CreateMultipartUpload. Returns an error message if the choices conflict, and NULL otherwise. */
 static const char *choose_checksum(struct complete *complete)
 {
     const struct stored_checksum upload = stored_checksum_of(complete->upload.meta.fields);
@@ -521,7 +549,8 @@ static void upload_found(void *arg, enum status st)
         window_start(&complete->lookups);
 }
 
-/* The MD5 of the parts' MD5s, and their number. */
+/* Sets complete->identity to the object's ETag and the upload ID. The ETag is the MD5 of the parts'
+ * MD5s, followed by the number of parts. */
 static enum status compute_etag(struct complete *complete)
 {
     const struct key *upload = &complete->upload.key;
@@ -560,7 +589,9 @@ static void document_read(void *state)
         stored_find(complete->s3->worker, &complete->upload, upload_found, complete);
 }
 
-/* Of a part that is named twice in a row the later counts, as of one that was sent twice. */
+/* Appends the part that has just been parsed. If two consecutive elements have the same part
+ * number, the second replaces the first, as it would in UploadPart. Returns false if there are too
+ * many parts, or if memory runs out. */
 static bool add_part(struct complete *complete)
 {
     size_t count = part_count(complete);
@@ -573,7 +604,9 @@ static bool add_part(struct complete *complete)
     return count < PARTS_MAX && buf_ok(&complete->parts);
 }
 
-/* Some clients send an empty element for each algorithm that they do not use. */
+/* Parses a part's checksum element. Empty elements are ignored, because some clients send one for
+ * each algorithm that they do not use. Returns false for a second checksum or an unknown
+ * algorithm. */
 static bool set_checksum(struct part *part, const char *algorithm_name, const char *text)
 {
     enum checksum_algorithm algorithm = checksum_named(algorithm_name, strlen(algorithm_name));
@@ -601,7 +634,8 @@ static bool parse_element(void *state, const char *name, const char *text)
         part->md5[0] = 0;
     if (!strcmp(name, "PartNumber") && input_is_number(word, &number) && number <= PARTS_MAX)
         part->number = (unsigned)number;
-    if (!strcmp(name, "Size")) /* Clients that repeat ListParts' elements may leave it at 0. */
+    /* Clients that reuse the elements of ListParts may send a size of 0, which is ignored. */
+    if (!strcmp(name, "Size"))
         part->has_size = input_is_number(word, &part->size) && part->size;
     return strcmp(name, "Part") != 0 || add_part(complete);
 }

@@ -1,5 +1,9 @@
-/* DeleteObject and DeleteObjects. A missing key counts as deleted, unless the request names an
- * entity tag for it: of two clients that race with the same If-Match, only one may succeed. */
+/*
+ * Implements DeleteObject and DeleteObjects.
+ *
+ * Deleting a missing key succeeds, unless the request gives an ETag for it. That exception ensures
+ * that if two clients race with the same If-Match, only one succeeds.
+ */
 #include <string.h>
 #include <strings.h>
 
@@ -11,8 +15,10 @@
 
 enum {
     OBJECTS_MAX = 1000,
-    BYTES_MAX = 8 * 1024 * 1024,  /* enough for that many keys with every byte escaped */
-    NAME_MAX_ECHOED = 2 * KEY_MAX /* a longer key is not repeated in an error of its own */
+    /* The maximum size of the request body. It fits OBJECTS_MAX keys with every byte escaped. */
+    BYTES_MAX = 8 * 1024 * 1024,
+    /* A longer key fails the whole request, instead of being echoed in an <Error> element. */
+    NAME_MAX_ECHOED = 2 * KEY_MAX
 };
 
 void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
@@ -38,7 +44,9 @@ static void delete_object(void *arg, enum status st UNUSED, const char *why UNUS
     s3_edit(s3, &s3->key, NULL, object_deleted, s3);
 }
 
-/* A conditional request may still be refused, and must then have changed nothing. */
+/* Deletes an object. The bucket marker is normally written first, so that the bucket outlives its
+ * last key. A conditional request skips that step, because it must change nothing if its condition
+ * fails. */
 void s3_delete_object(struct s3 *s3)
 {
     if (s3_is_conditional(s3))
@@ -52,7 +60,7 @@ struct deleting {
     struct removal removal;
     unsigned count;
     bool quiet;
-    /* Of the <Object> that is being read: */
+    /* These members describe the <Object> element that is being parsed. */
     struct buf key, match;
     enum s3_error error;
 };
@@ -107,7 +115,8 @@ static bool parse_element(void *state, const char *name, const char *text)
         if (deleting->match.len)
             return false;
         buf_adds(&deleting->match, s3_quoted(text, s3->match));
-        return strlen(text) < META_ETAG && !strpbrk(text, "\r\n"); /* it becomes a field */
+        /* The ETag may be sent to another shard in a header. */
+        return strlen(text) < META_ETAG && !strpbrk(text, "\r\n");
     } else if (!strcmp(name, "VersionId") && strcmp(text, "null") != 0) {
         deleting->error = S3_NoSuchVersion;
     } else if (!strcmp(name, "Size") || !strcmp(name, "LastModifiedTime")) {

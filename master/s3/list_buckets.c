@@ -1,10 +1,15 @@
 /*
- * ListBuckets. A bucket has a marker, or keys, or both (buckets.c), so a page of the response is
- * merged from the markers and from the top-level folders. Each of the two is read from the
- * continuation token on, and only as far as this page needs.
+ * Implements ListBuckets. A bucket exists if it has a bucket marker, or keys, or both (see
+ * buckets.c). The response is therefore collected in three phases:
  *
- * Folders are not quite in the order of their names: "a-b/" comes before "a/". If reading stops at
- * "a-b/", the bucket "a" may still belong on the page, so such shorter names are looked up too.
+ * 1. MARKERS lists the bucket markers.
+ * 2. FOLDERS lists the top-level folders.
+ * 3. SHORTER_NAMES looks for buckets that the second phase may have missed.
+ *
+ * The first two phases start at the continuation token, and read only as much as the response
+ * needs. The third is necessary because folders sort differently from bucket names: "a-b/" comes
+ * before "a/". If the second phase stops at "a-b/", the bucket "a" may still belong in the
+ * response.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,12 +26,13 @@
 
 enum {
     PAGE = 1000,
-    FOLDER_PAGES_MAX = 110 /* a store may have all of its keys at the top level */
+    /* Limits the search for folders, because a store may have all its keys at the top level. */
+    FOLDER_PAGES_MAX = 110
 };
 
 struct bucket {
     char name[KEY_BUCKET_MAX + 1];
-    uint64_t created_ms; /* 0 if it has no marker */
+    uint64_t created_ms; /* The creation time, or 0 if the bucket has no marker. */
 };
 
 struct listing {
@@ -34,13 +40,15 @@ struct listing {
     struct buf prefix, after;
     uint64_t max_buckets;
     enum { MARKERS, FOLDERS, SHORTER_NAMES } phase;
-    const char *root; /* what precedes a bucket's name in the keys of this phase */
+    const char *root; /* The text that precedes the bucket name in the keys of this phase. */
     struct catalog page;
-    unsigned pages;                /* read in this phase */
-    uint64_t bucket_count;         /* buckets found in this phase */
-    char last[KEY_BUCKET_MAX + 1]; /* if not empty, no later name can be on this page */
-    char stop[KEY_BUCKET_MAX + 2]; /* the beginning of the first folder that was not read */
-    struct buf found;              /* of struct bucket */
+    unsigned pages;        /* The number of catalog pages read in this phase. */
+    uint64_t bucket_count; /* The number of buckets found in this phase. */
+    /* If not empty, names that sort after this one cannot be in the response. */
+    char last[KEY_BUCKET_MAX + 1];
+    /* The beginning of the first key or folder that the FOLDERS phase did not read. */
+    char stop[KEY_BUCKET_MAX + 2];
+    struct buf found; /* An unsorted array of struct bucket, which may contain duplicates. */
 };
 
 static void listing_clear(void *state)
@@ -58,6 +66,8 @@ static bool matches_request(const struct listing *listing, const char *name)
            strcmp(name, buf_text(&listing->after)) > 0;
 }
 
+/* Adds the bucket that a catalog entry names, if the name is valid, matches the request, and is
+ * visible to the caller. */
 static void add_bucket(struct listing *listing, const struct catalog_entry *entry)
 {
     struct bucket bucket = {.created_ms = entry->time_ms};
@@ -76,6 +86,8 @@ static void add_bucket(struct listing *listing, const struct catalog_entry *entr
         memcpy(listing->last, bucket.name, sizeof listing->last);
 }
 
+/* Sorts by name. If a bucket appears twice, the entry from its marker comes first, because that one
+ * has the creation time. */
 static int compare_buckets(const void *a, const void *b)
 {
     const struct bucket *one = a, *other = b;
@@ -117,7 +129,8 @@ static void read_first_page(struct listing *listing, const char *prefix, const c
 {
     struct catalog *page = &listing->page;
     bool markers = listing->phase == MARKERS;
-    /* The page needs one more than it shows, and the token's own bucket is read again. */
+    /* Read two extra entries: the bucket that the token names, and one that shows whether the
+     * response is truncated. */
     size_t limit = listing->max_buckets < PAGE - 2 ? (size_t)listing->max_buckets + 2 : PAGE;
     catalog_free(page);
     *page = (struct catalog){.limit = limit, .own = markers, .names_only = !markers};
@@ -133,7 +146,8 @@ static void read_first_page(struct listing *listing, const char *prefix, const c
     catalog_start(page, listing->s3->worker, page_read, listing);
 }
 
-/* Looks up the next name that `stop` begins with and whose folder comes after it. */
+/* Looks up the next bucket name that is a prefix of `stop`, but whose folder does not sort before
+ * `stop`. Sends the response if no such name is left. */
 static void read_shorter_name(struct listing *listing)
 {
     char *stop = listing->stop, folder[sizeof listing->stop + 1];
@@ -198,7 +212,7 @@ void s3_list_buckets(struct s3 *s3)
         !input_number(s3->req, "max-buckets", &listing->max_buckets))
         s3_refuse(s3, S3_InvalidArgument, NULL);
     else if (listing->prefix.len > KEY_BUCKET_MAX || strchr(buf_text(&listing->prefix), '/'))
-        send_buckets(listing); /* No bucket has such a name. */
+        send_buckets(listing); /* No bucket name can have this prefix. */
     else
         read_first_page(listing, buf_text(&listing->prefix), buf_text(&listing->after));
 }

@@ -1,6 +1,9 @@
 /*
- * ListObjects in both versions, ListObjectVersions and ListMultipartUploads: a page of the catalog
- * in four dresses.
+ * Implements ListObjects, ListObjectsV2, ListObjectVersions and ListMultipartUploads. Each reads
+ * one page of the catalog (catalog.h), and they differ mainly in the names of their parameters and
+ * XML elements.
+ *
+ * ListMultipartUploads lists upload markers, whose keys end with the upload ID (names.h).
  */
 #include <string.h>
 
@@ -14,7 +17,7 @@
 enum { ENTRIES_MAX = 1000 };
 enum kind { V1, V2, VERSIONS, UPLOADS };
 
-/* The names of its parameters, and of its elements. */
+/* The names of the query parameters and XML elements for each kind of listing. */
 static const struct format {
     const char *marker_param, *max_param;
     const char *root, *bucket, *marker_element, *max_element, *entry;
@@ -32,9 +35,9 @@ struct list {
     struct s3 *s3;
     enum kind kind;
     struct catalog page;
-    size_t name_offset; /* bytes before the name of an object in the catalog's keys */
+    size_t name_offset; /* The offset of the object's name within a catalog key. */
     struct buf marker;
-    struct buf token; /* V2: where to go on; UPLOADS: behind which id */
+    struct buf token; /* The continuation-token for V2, or the upload-id-marker for UPLOADS. */
     uint64_t max_entries;
     bool url_encode, with_owners;
 };
@@ -77,7 +80,9 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
     buf_adds(&s3->xml, formats[list->kind].entry + 1);
 }
 
-/* V1's clients do not decode the prefix at the top; but they could not read these bytes at all. */
+/* Returns whether the text contains control characters that XML cannot represent. V1 clients do not
+ * URL-decode the top-level <Prefix>, so that element is encoded only if it would otherwise break
+ * the XML. */
 static bool has_controls(const char *text)
 {
     while (*text && ((unsigned char)*text >= ' ' || strchr("\t\n\r", *text)))
@@ -85,6 +90,7 @@ static bool has_controls(const char *text)
     return *text != 0;
 }
 
+/* Appends the elements that echo the request's parameters. */
 static void add_request(const struct list *list)
 {
     struct s3 *s3 = list->s3;
@@ -109,6 +115,7 @@ static void add_request(const struct list *list)
         s3_xml(s3, "EncodingType", "url");
 }
 
+/* Appends the elements that the client needs to request the page after `last`. */
 static void add_continuation(const struct list *list, const struct catalog_entry *last)
 {
     struct s3 *s3 = list->s3;
@@ -165,7 +172,8 @@ static bool parameter_is(const struct s3 *s3, const char *parameter, const char 
            !strcmp(text, word);
 }
 
-/* Behind the marker; without one behind "/BUCKET/", which is a key, and no object. */
+/* Sets the page to start after the client's marker or token. Without either, the page starts after
+ * the key "/BUCKET/", which is not an S3 object. Returns false if the token is invalid. */
 static bool set_start(struct list *list)
 {
     struct buf *start = &list->page.start;
@@ -180,7 +188,8 @@ static bool set_start(struct list *list)
         buf_adds(start, buf_text(&list->marker));
     }
     if (list->kind == UPLOADS && list->marker.len)
-        buf_addf(start, "\1%s", list->token.len ? list->token.data : "g"); /* behind all ids */
+        /* "g" sorts after every hexadecimal upload ID. */
+        buf_addf(start, "\1%s", list->token.len ? list->token.data : "g");
     buf_addc(start, 0);
     return true;
 }

@@ -1,3 +1,4 @@
+/* Parses the part sizes in the STORED_MULTIPART header of an object. See part_sizes.h. */
 #include "master/s3/part_sizes.h"
 
 #include <stdlib.h>

@@ -1,6 +1,12 @@
 /*
- * Where the parts of a joined value lie. Their sizes end its STORED_MULTIPART, as runs: " 3x5242880
- * 1x17". They are left out where so many differ that there is no room.
+ * Finds the offset and size of each part within an object that a multipart upload created.
+ *
+ * The sizes are stored at the end of the object's STORED_MULTIPART header, as runs of equal sizes.
+ * For example, three parts of 5 MiB followed by one of 17 bytes are stored as:
+ *
+ *   " 3x5242880 1x17"
+ *
+ * The runs are omitted if there are too many to fit in the stored headers.
  */
 #ifndef LARDER_MASTER_S3_PART_SIZES_H
 #define LARDER_MASTER_S3_PART_SIZES_H
@@ -15,15 +21,18 @@
 struct meta;
 
 struct joined {
-    uint64_t count;                /* of the parts; 0: the value came in one piece */
-    uint64_t number, offset, size; /* of the present one; they count from 1, without gaps */
-    uint64_t left;                 /* of its run */
-    const char *runs;              /* that follow */
+    uint64_t count; /* The number of parts, or 0 if the object was not a multipart upload. */
+    /* The current part's number, offset and size. Parts are numbered from 1, without gaps. */
+    uint64_t number, offset, size;
+    uint64_t left;    /* The number of parts left in the current run. */
+    const char *runs; /* The text of the remaining runs. */
 };
 
-/* Before the first part. It points into the metadata. */
+/* Returns a cursor that is positioned before the first part. The cursor points into `meta`, which
+ * must outlive it. */
 struct joined joined_of(const struct meta *meta);
-/* On to that part. False: there is none, or its size was not kept. */
+/* Advances the cursor to the given part. Returns false if there is no such part, or if the sizes
+ * were not stored. */
 bool joined_seek(struct joined *parts, uint64_t number) MUST_CHECK;
 
 #endif

@@ -1,3 +1,4 @@
+/* Deletes a list of keys, with a limited number of deletions in progress. See removal.h. */
 #include "master/s3/removal.h"
 
 #include <stdlib.h>

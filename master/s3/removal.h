@@ -1,27 +1,33 @@
-/* Deletes many keys, some at a time. */
+/*
+ * Deletes many keys on any shard, a few at a time. Add the keys with removal_add(), and then call
+ * removal_start().
+ */
 #ifndef LARDER_MASTER_S3_REMOVAL_H
 #define LARDER_MASTER_S3_REMOVAL_H
 
 #include "common/base/buf.h"
 #include "master/objects/window.h"
 
-/* The caller's. */
+/* The caller owns this struct, and sets the members up to `arg`. The others must start as zero. */
 struct removal {
     struct worker *worker;
-    const char *request; /* the id for logs */
-    /* A missing key counts as ST_OK, unless it had to match an entity tag. May be NULL. */
+    const char *request; /* The request ID for log messages. */
+    /* Receives the result for each key, and may be NULL. A missing key is reported as ST_OK, unless
+     * an ETag was given for it. */
     void (*each)(void *arg, const char *key, enum status st, const char *why);
     void (*done)(void *arg, enum status st);
     void *arg;
-    struct buf list; /* what was added; freed before `done` */
-    size_t count;    /* The number of keys in `list`. */
-    size_t offset;   /* The position in `list` of the next key to delete. */
+    /* The keys and their ETags, each followed by a NUL. Freed before `done` is called. */
+    struct buf list;
+    size_t count;  /* The number of keys in `list`. */
+    size_t offset; /* The position in `list` of the next key to delete. */
     struct window window;
 };
 
-/* `match`: the entity tag that it must have, or "". */
+/* Adds a key to delete. `match` is the ETag that the object must have, or "" for no condition. */
 void removal_add(struct removal *removal, const char *key, const char *match);
-/* Calls `done` once, perhaps before it returns. */
+/* Deletes the keys, and calls `done` once. Errors for individual keys go only to `each`. The struct
+ * can be reused once `done` is called. */
 void removal_start(struct removal *removal);
 
 #endif

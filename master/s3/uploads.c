@@ -1,4 +1,8 @@
-/* An upload in parts while it is open: whether it is, ListParts, AbortMultipartUpload. */
+/*
+ * Implements ListParts and AbortMultipartUpload, and provides the helpers with which other
+ * operations find an open multipart upload. An upload is open as long as its upload marker exists
+ * (names.h).
+ */
 #include <stdlib.h>
 
 #include "common/access/stored_checksum.h"
@@ -81,10 +85,10 @@ void s3_abort_upload(struct s3 *s3)
     s3_find_upload(s3, abort_if_open);
 }
 
-/* ListParts: upload_found → parts_listed → part_found, for each part → answer_parts. */
+/* --- ListParts --- */
 
 struct listed_part {
-    bool exists; /* false if it was removed while the page was being read */
+    bool exists; /* False if the part was removed while the page was being read. */
     uint64_t size, time_ms;
     char etag[META_ETAG];
     struct checksum_value checksum;
@@ -95,7 +99,7 @@ struct parts {
     struct stored upload;
     struct catalog page;
     struct window lookups;
-    struct listed_part *listed; /* one for each entry of the page */
+    struct listed_part *listed; /* One element for each entry of `page`. */
     uint64_t after;
 };
 
@@ -207,6 +211,8 @@ static void upload_found(void *arg, enum status st)
     catalog_start(&parts->page, s3->worker, parts_listed, parts);
 }
 
+/* Starts ListParts. upload_found() lists the keys of the parts, parts_listed() looks up each part,
+ * and send_parts() sends the response. */
 void s3_list_parts(struct s3 *s3)
 {
     struct parts *parts = s3_state(s3, sizeof *parts, parts_clear);

@@ -1,10 +1,16 @@
 /*
- * A scan goes in rounds, in each of which every shard is asked for its share of the rows:
- *   begin_round   by the list as it is now
- *   ask           those who give keys, then those who take them: what the first have no more, the
- *                 second have by then. So nothing of an answer is kept for a later round
- *   answered      with a later list: the round is begun again, when this master has that too
- *   merge_rows    on the pool: as far as all answers reach
+ * Merges sorted rows from all shards (merge.h). The scan runs in rounds, each of which requests a
+ * share of the rows from every shard:
+ *
+ * 1. begin_round() takes the list of shards from the current shard map.
+ * 2. send_requests() queries the shards. While keys are moving, it queries the source shards first,
+ *    and the destination shards after those have responded. A key that has left its source is at
+ *    its destination by then, so no key is missed. That argument holds only within a round, so
+ *    leftover rows are never reused in the next one.
+ * 3. request_done() collects the responses. If a shard has a newer shard map, the round restarts as
+ *    soon as this master has that map too.
+ * 4. merge_rows() runs on the thread pool. It merges the rows up to the point at which the first
+ *    response ends. The next round starts there.
  */
 #include "master/shards/merge.h"
 
@@ -20,21 +26,24 @@
 enum {
     ROUND_ROWS = 8000,
     RESPONSE_MAX = 64 * 1024 * 1024,
-    RESPONSE_MS = 3600 * 1000, /* few rows may take a scan of all keys */
-    POLL_MS = 250,             /* … so it is looked whether their shards still live */
+    /* The timeout of a request. It is long because a shard may scan all its keys to find a few
+     * rows. */
+    RESPONSE_MS = 3600 * 1000,
+    /* How often to check that the shards with pending requests are still available. */
+    POLL_MS = 250,
     MAP_POLL_MS = 5,
-    MAP_WAIT_MS = 5000 /* for a later list to come here */
+    MAP_WAIT_MS = 5000 /* How long to wait for a newer shard map to reach this master. */
 };
 
 struct response {
     struct scan *scan;
     unsigned shard;
-    bool second; /* it is asked when the others have answered */
+    bool second; /* True if this shard is queried after the first group has responded. */
     char address[SHARD_ADDRESS];
     struct http_call *call;
     struct buf body;
-    struct entry_op row; /* the first that is not merged, */
-    const char *rest;    /* … and what is behind it */
+    struct entry_op row; /* The first row that has not been merged. */
+    const char *rest;    /* The part of `body` that follows `row`. */
 };
 
 struct scan {
@@ -43,10 +52,12 @@ struct scan {
     struct buf start;
     struct loop_timer *timer;
     struct pool_job job;
-    uint64_t needed_map, deadline_ms; /* the number of a list that is waited for; until when */
+    /* The lowest shard map number that the next round may use, and the deadline for that map to
+     * arrive. */
+    uint64_t needed_map, deadline_ms;
     enum status st;
     char why[SHARDS_WHY];
-    /* The round: */
+    /* These members describe the current round. `number` identifies its shard map. */
     uint64_t number;
     struct response *responses;
     size_t count, pending;
@@ -83,6 +94,7 @@ static void finish(struct scan *scan, enum status st, const char *why)
     free(scan);
 }
 
+/* Abandons the current round, and starts a new one once this master has the given shard map. */
 static void await_map(struct scan *scan, uint64_t number)
 {
     end_round(scan);
@@ -91,7 +103,8 @@ static void await_map(struct scan *scan, uint64_t number)
     loop_timer_set(scan->timer, 0);
 }
 
-/* It may have left the store meanwhile. */
+/* Handles a shard that is unavailable. If the shard map has changed, the shard may have left the
+ * store, so the round restarts. Otherwise the scan fails. */
 static void shard_failed(struct scan *scan, unsigned shard)
 {
     uint64_t number = shards_hold(scan->shards)->number;
@@ -130,7 +143,7 @@ static void begin_round(struct scan *scan)
                scan->number ? NULL : shards_why(scan->shards, 0, scan->why));
 }
 
-/* --- merging --- */
+/* --- Merging the responses --- */
 
 static void next_row(struct response *response)
 {
@@ -139,7 +152,7 @@ static void next_row(struct response *response)
         response->scan->st = ST_SHARD_UNAVAILABLE;
 }
 
-/* An empty key is behind all others. */
+/* Compares the keys of two rows. An empty key sorts after all others. */
 static int compare(const struct entry_op *a, const struct entry_op *b)
 {
     if (!a->key_len || !b->key_len)
@@ -147,7 +160,8 @@ static int compare(const struct entry_op *a, const struct entry_op *b)
     return key_order(a->key, a->key_len, b->key, b->key_len);
 }
 
-/* Of rows with one key the end of an answer counts, else the one that was read later. */
+/* Returns the row with the lowest key. If several rows have that key, the end of a response takes
+ * precedence. Otherwise a row from the second group does, because it was read later. */
 static struct entry_op least_row(const struct scan *scan)
 {
     struct entry_op least = scan->responses[0].row;
@@ -160,7 +174,8 @@ static struct entry_op least_row(const struct scan *scan)
     return least;
 }
 
-/* Leaves `start` empty where no other round is needed. */
+/* Passes rows to the caller in key order. If another round is needed, sets `start` to the query
+ * parameter for it; otherwise leaves `start` empty. */
 static void merge_rows(void *arg)
 {
     struct scan *scan = arg;
@@ -190,7 +205,7 @@ static void merged(void *arg)
         begin_round(scan);
 }
 
-/* --- asking --- */
+/* --- Querying the shards --- */
 
 static void continue_round(struct scan *scan)
 {
@@ -237,7 +252,8 @@ static void request_done(void *arg, struct http_call *call, enum status st)
     }
 }
 
-/* A little more than an even share, so that one round is enough as a rule. */
+/* Returns the number of rows to request from each shard. It is slightly more than an even share, so
+ * that one round is usually enough. */
 static uint64_t rows_per_shard(const struct scan *scan)
 {
     uint64_t rows = scan->merge->expected < ROUND_ROWS ? scan->merge->expected + 1 : ROUND_ROWS;
@@ -278,6 +294,8 @@ static void send_requests(struct scan *scan, bool second)
         continue_round(scan);
 }
 
+/* Runs on the timer. During a round, checks that each shard with a pending request is still
+ * available at the same address. Between rounds, tries to start the next one. */
 static void poll_shards(void *arg)
 {
     struct scan *scan = arg;

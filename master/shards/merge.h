@@ -1,9 +1,10 @@
 /*
- * A scan of all shards as of one index, also while keys move.
+ * Scans all shards as if they were a single index, even while keys are moving between them.
  *
- * Each is asked for PATH&own&rows&start=KEY&limit=N, passes shards_settle(), and answers with rows:
- * operations of entry.h in the order of their keys, and a last one without a value, whose key is
- * where it would go on, or empty.
+ * Each shard receives a request for PATH&own&rows&start=KEY&limit=N. It waits until its index is up
+ * to date (see shards_submit()), and then responds with rows in key order. A row is a key and a
+ * value, encoded as an operation of entry.h. The last row has no value. Its key is the start of the
+ * shard's next page, or is empty if the shard has no more rows.
  */
 #ifndef LARDER_MASTER_MERGE_H
 #define LARDER_MASTER_MERGE_H
@@ -13,30 +14,38 @@
 #include "common/format/entry.h"
 #include "master/shards/map/shards.h"
 
+/* The content type of a response that consists of rows. */
 #define MERGE_ROWS "application/octet-stream"
 
-/* The caller's; untouched by it from merge_start() to `done`. */
+/* The caller owns this struct, and sets the members up to `arg`. It must not touch the struct
+ * between merge_start() and `done`. */
 struct merge {
     struct worker *worker;
     struct buf path; /* The path and query to request from each shard. Freed before `done`. */
-    const struct buf *start; /* NULL: the beginning */
-    uint64_t expected;       /* rows that `take` will want */
-    bool takers_first;       /* else those who give keys are asked first, and no key is missed */
-    /* On the pool, once for each key, until it returns false. */
+    const struct buf *start; /* The key at which to start, or NULL for the first key. */
+    uint64_t expected;       /* The number of rows that `add_row` is expected to accept. */
+    /* Queries destination shards before source shards. Leave this false when listing keys, or a key
+     * that is moving may be missed. */
+    bool takers_first;
+    /* Called on the thread pool, once for each key in ascending order, until it returns false. */
     bool (*take)(void *arg, const struct entry_op *row);
-    /* Once; with an error perhaps before merge_start() returns. `why` is for people, or NULL. */
+    /* Called once at the end. `why` is an error message for the client, or NULL. */
     void (*done)(void *arg, enum status st, const char *why);
     void *arg;
-    unsigned last, leaves; /* are set: of the map by which the shards were asked */
+    /* Results from the shard map of the last round: the highest shard number ever assigned, and the
+     * shard that is leaving, or 0. */
+    unsigned last, leaves;
     struct loop_message message;
 };
 
-/* `path` has a query; it is taken over, and empty afterwards. */
+/* Starts the scan. The struct may be reused or freed once `done` is called. */
 void merge_start(struct merge *merge);
 
-/* Appends &NAME=BYTES to a path, without what no key is long enough to tell apart. */
+/* Appends "&NAME=BYTES" to a path, percent-encoded. BYTES is cut to one byte more than the longest
+ * possible key, which does not change how it compares with any key. */
 void merge_add_key(struct buf *path, const char *name, const struct buf *bytes);
 
+/* Appends the last row of a response. `next` is the start of the next page, or empty. */
 static inline void merge_end_rows(struct buf *rows, const struct buf *next)
 {
     entry_add_op(rows, "", buf_text(next), next->len, NULL, 0);

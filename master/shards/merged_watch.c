@@ -1,14 +1,19 @@
 /*
- * The path:
- *   ask_ranges   what the rings have. Takers first: so "now" has no event of a key without those
- *                before it
- *   ranged       the answer begins, or the client is told that he is behind
- *   tend_feeds   at each tick: a feed from every shard, also from new ones, and again where one
- * broke pump         rows become events, a piece at a time; a feed stands at a mark until its
- * giver's has come that far
+ * Serves a watch in a store with shards, by merging the feeds of all shards. merged_watch.h defines
+ * feeds, rings and markers.
  *
- * A feed is read only when its rows are used up: what a slow client has not taken stays in the
- * rings.
+ * 1. request_ranges() asks each shard which changes its ring holds. Destination shards are queried
+ *    first. As a result, a watch that starts now never receives an event for a moving key while
+ *    missing a later one.
+ * 2. ranges_received() begins the response, or reports that the client's position is no longer
+ *    available.
+ * 3. open_feeds() runs on a timer. It opens a feed from every shard that has none, including new
+ *    shards and those whose feed has failed.
+ * 4. pump() turns rows into events, and sends them one piece at a time. A feed pauses at a marker
+ *    until the source shard's feed has caught up.
+ *
+ * More data is read from a feed only when its rows have been used up. Events that a slow client has
+ * not read therefore stay in the shards' rings.
  */
 #include "master/shards/merged_watch.h"
 
@@ -28,33 +33,37 @@
 enum {
     TICK_MS = 100,
     STALL_MS = 2 * WATCH_HEARTBEAT_MS,
-    OFFLINE_MS = 10000, /* without a shard; then the watch ends, and the next one is told why */
+    /* How long a shard may be unreachable before the watch ends. The client gets the reason when it
+     * reconnects. */
+    OFFLINE_MS = 10000,
     FEED_MAX = 4 * 1024 * 1024
 };
 
 struct feed {
-    struct follow *follow;
+    struct merged_watch *watch;
     unsigned shard;
     struct http_call *call;
     struct buf rows;
     size_t used;
-    uint64_t offline_ms; /* since when it is asked for in vain; 0: it is not */
+    uint64_t offline_ms; /* The time of the first request that has not yet produced data, or 0. */
 };
 
-struct follow {
+struct merged_watch {
     struct worker *worker;
     struct http_request *req;
-    struct buf path;                /* of the feeds */
-    struct watch_id id;             /* without a `last` until the ranges tell what is now */
-    struct feed *feeds[SHARDS_MAX]; /* of id.places; NULL: not asked yet */
-    size_t next_feed;               /* the one that is read next */
+    struct buf path; /* The path and query for requesting a feed. */
+    /* The client's position. If the watch starts now, `id.last` is 0 until the ranges arrive. */
+    struct watch_id id;
+    /* The feed for each element of id.positions, or NULL if it has not been opened. */
+    struct feed *feeds[SHARDS_MAX];
+    size_t next_feed; /* A counter for reading the feeds in rotation. */
     struct merge merge;
     struct watch_id oldest, newest;
     struct loop_timer *timer;
     struct loop_later later;
     struct buf text, id_text;
     uint64_t heartbeat_ms;
-    enum status st; /* why it is to end; ST_GONE: events cannot be had */
+    enum status st; /* The reason to end the watch, if any. ST_GONE means that events were lost. */
     bool begun, sending, last;
 };
 
@@ -70,26 +79,26 @@ static void feed_free(struct feed *feed)
     free(feed);
 }
 
-static void stop_feeds(struct follow *follow)
+static void stop_feeds(struct merged_watch *watch)
 {
-    for (size_t i = 0; i < follow->id.count; i++) {
-        feed_free(follow->feeds[i]);
-        follow->feeds[i] = NULL;
+    for (size_t i = 0; i < watch->id.count; i++) {
+        feed_free(watch->feeds[i]);
+        watch->feeds[i] = NULL;
     }
-    loop_timer_clear(follow->timer);
-    loop_later_clear(follow->worker->loop, &follow->later);
+    loop_timer_clear(watch->timer);
+    loop_later_clear(watch->worker->loop, &watch->later);
 }
 
-/* It was answered. */
-static void follow_free(struct follow *follow)
+/* Frees a watch whose response has ended. */
+static void watch_free(struct merged_watch *watch)
 {
-    stop_feeds(follow);
-    changes_leave(follow->worker->master->changes);
-    loop_timer_free(follow->timer);
-    buf_free(&follow->path);
-    buf_free(&follow->text);
-    buf_free(&follow->id_text);
-    free(follow);
+    stop_feeds(watch);
+    changes_leave(watch->worker->master->changes);
+    loop_timer_free(watch->timer);
+    buf_free(&watch->path);
+    buf_free(&watch->text);
+    buf_free(&watch->id_text);
+    free(watch);
 }
 
 static void fail_request(struct http_request *req, bool begun, enum status st, const char *why)
@@ -100,44 +109,44 @@ static void fail_request(struct http_request *req, bool begun, enum status st, c
         http_reply_status(req, st, why);
 }
 
-/* --- to the client --- */
+/* --- Sending to the client --- */
 
-static const char *id_text(struct follow *follow, const struct watch_id *id)
+static const char *id_text(struct merged_watch *watch, const struct watch_id *id)
 {
-    buf_truncate(&follow->id_text, 0);
-    watch_id_write(id, &follow->id_text);
-    return buf_text(&follow->id_text);
+    buf_truncate(&watch->id_text, 0);
+    watch_id_write(id, &watch->id_text);
+    return buf_text(&watch->id_text);
 }
 
-static void add_comment(struct follow *follow, const char *text)
+static void add_comment(struct merged_watch *watch, const char *text)
 {
-    buf_addf(&follow->text, ": %s\nid: %s\n\n", text, id_text(follow, &follow->id));
+    buf_addf(&watch->text, ": %s\nid: %s\n\n", text, id_text(watch, &watch->id));
 }
 
 static void sent(void *arg, bool alive)
 {
-    struct follow *follow = arg;
-    follow->sending = false;
-    buf_clear(&follow->text);
-    if (alive && !follow->last) {
-        loop_later(follow->worker->loop, &follow->later);
+    struct merged_watch *watch = arg;
+    watch->sending = false;
+    buf_clear(&watch->text);
+    if (alive && !watch->last) {
+        loop_later(watch->worker->loop, &watch->later);
         return;
     }
-    http_reply_end(follow->req, alive);
-    follow_free(follow);
+    http_reply_end(watch->req, alive);
+    watch_free(watch);
 }
 
-static void send_text(struct follow *follow)
+static void send_text(struct merged_watch *watch)
 {
-    follow->sending = true;
-    follow->heartbeat_ms = loop_now_ms() + WATCH_HEARTBEAT_MS;
-    if (buf_ok(&follow->text) && buf_ok(&follow->id_text))
-        http_reply_piece(follow->req, follow->text.data, follow->text.len, sent, follow);
+    watch->sending = true;
+    watch->heartbeat_ms = loop_now_ms() + WATCH_HEARTBEAT_MS;
+    if (buf_ok(&watch->text) && buf_ok(&watch->id_text))
+        http_reply_piece(watch->req, watch->text.data, watch->text.len, sent, watch);
     else
-        sent(follow, false);
+        sent(watch, false);
 }
 
-/* --- what the rings have --- */
+/* --- The range of changes in each ring --- */
 
 struct range {
     struct master *master;
@@ -190,106 +199,110 @@ void follow_range(struct worker *worker, struct http_request *req)
 
 static bool add_range_row(void *arg, const struct entry_op *row)
 {
-    struct follow *follow = arg;
+    struct merged_watch *watch = arg;
     char text[64], *rest;
     (void)snprintf(text, sizeof text, "%.*s %.*s", (int)row->key_len, row->key, (int)row->value_len,
                    row->value);
     unsigned shard = (unsigned)strtoul(text, &rest, 10);
-    follow->oldest.places[follow->oldest.count++] =
+    watch->oldest.places[watch->oldest.count++] =
         (struct watch_place){shard, strtoull(rest, &rest, 10)};
-    follow->newest.places[follow->newest.count++] =
+    watch->newest.places[watch->newest.count++] =
         (struct watch_place){shard, strtoull(rest, NULL, 10)};
-    return follow->newest.count < SHARDS_MAX;
+    return watch->newest.count < SHARDS_MAX;
 }
 
-/* Shards that have joined since are followed from their first change. */
+/* Extends the ID with the shards that have joined since it was issued. They are read from their
+ * first change. */
 static void add_shards(struct watch_id *id, unsigned last)
 {
     while (id->last < last && id->count < SHARDS_MAX)
         id->places[id->count++] = (struct watch_place){++id->last, 0};
 }
 
-static bool can_resume(const struct follow *follow)
+/* Returns whether the rings still hold every event after the client's position. */
+static bool can_resume(const struct merged_watch *watch)
 {
-    const struct watch_id *id = &follow->id;
+    const struct watch_id *id = &watch->id;
     for (const struct watch_place *position = id->places; position < id->places + id->count;
          position++) {
-        const struct watch_place *oldest = watch_id_find(&follow->oldest, position->shard),
-                                 *newest = watch_id_find(&follow->newest, position->shard);
+        const struct watch_place *oldest = watch_id_find(&watch->oldest, position->shard),
+                                 *newest = watch_id_find(&watch->newest, position->shard);
         if (!oldest || !newest || position->seen < oldest->seen || position->seen > newest->seen)
             return false;
     }
-    unsigned leaves = follow->merge.leaves; /* only that one may have told all */
+    /* Only a shard that is leaving may be missing from the ID, after all its events have been
+     * delivered. */
+    unsigned leaves = watch->merge.leaves;
     bool skips_leaving = leaves && !watch_id_find(id, leaves);
-    return id->last == follow->newest.last && id->count + skips_leaving == follow->newest.count;
+    return id->last == watch->newest.last && id->count + skips_leaving == watch->newest.count;
 }
 
-static void add_range(struct follow *follow)
+static void add_range(struct merged_watch *watch)
 {
-    buf_adds(&follow->text, "{\"oldest\":\"");
-    watch_id_write(&follow->oldest, &follow->text);
-    buf_adds(&follow->text, "\",\"sequence\":\"");
-    watch_id_write(&follow->newest, &follow->text);
-    buf_adds(&follow->text, "\"}\n");
+    buf_adds(&watch->text, "{\"oldest\":\"");
+    watch_id_write(&watch->oldest, &watch->text);
+    buf_adds(&watch->text, "\",\"sequence\":\"");
+    watch_id_write(&watch->newest, &watch->text);
+    buf_adds(&watch->text, "\"}\n");
 }
 
 static void ranges_received(void *arg, enum status st, const char *why)
 {
-    struct follow *follow = arg;
-    struct http_request *req = follow->req;
-    follow->oldest.last = follow->newest.last = follow->merge.last;
-    if (!follow->id.last)
-        follow->id = follow->newest;
-    add_shards(&follow->id, follow->merge.last);
+    struct merged_watch *watch = arg;
+    struct http_request *req = watch->req;
+    watch->oldest.last = watch->newest.last = watch->merge.last;
+    if (!watch->id.last)
+        watch->id = watch->newest;
+    add_shards(&watch->id, watch->merge.last);
     if (st) {
-        fail_request(req, follow->begun, st, why);
-        follow_free(follow);
-    } else if (follow->begun) {
-        buf_adds(&follow->text, "event: behind\ndata: ");
-        add_range(follow);
-        buf_addc(&follow->text, '\n');
-        follow->last = true;
-        send_text(follow);
-    } else if (!can_resume(follow)) {
-        add_range(follow);
-        http_text_reply(req, 410, HTTP_TEXT_JSON, &follow->text);
-        follow_free(follow);
+        fail_request(req, watch->begun, st, why);
+        watch_free(watch);
+    } else if (watch->begun) {
+        buf_adds(&watch->text, "event: behind\ndata: ");
+        add_range(watch);
+        buf_addc(&watch->text, '\n');
+        watch->last = true;
+        send_text(watch);
+    } else if (!can_resume(watch)) {
+        add_range(watch);
+        http_text_reply(req, 410, HTTP_TEXT_JSON, &watch->text);
+        watch_free(watch);
     } else {
         http_reply_header(req, "Content-Type", "text/event-stream");
         http_reply_header(req, "Cache-Control", "no-store");
-        http_reply_header(req, "Larder-Sequence", id_text(follow, &follow->id));
+        http_reply_header(req, "Larder-Sequence", id_text(watch, &watch->id));
         http_reply_start(req, 200);
-        follow->begun = true;
-        follow->last = http_request_method(req) == HTTP_HEAD;
-        loop_timer_set(follow->timer, 0);
-        add_comment(follow, "watching");
-        send_text(follow);
+        watch->begun = true;
+        watch->last = http_request_method(req) == HTTP_HEAD;
+        loop_timer_set(watch->timer, 0);
+        add_comment(watch, "watching");
+        send_text(watch);
     }
 }
 
-static void request_ranges(struct follow *follow)
+static void request_ranges(struct merged_watch *watch)
 {
-    stop_feeds(follow);
-    follow->oldest.count = follow->newest.count = 0;
-    follow->merge = (struct merge){.worker = follow->worker,
-                                   .takers_first = true,
-                                   .take = add_range_row,
-                                   .done = ranges_received,
-                                   .arg = follow};
-    buf_adds(&follow->merge.path, "/admin/events?range");
-    merge_start(&follow->merge);
+    stop_feeds(watch);
+    watch->oldest.count = watch->newest.count = 0;
+    watch->merge = (struct merge){.worker = watch->worker,
+                                  .takers_first = true,
+                                  .take = add_range_row,
+                                  .done = ranges_received,
+                                  .arg = watch};
+    buf_adds(&watch->merge.path, "/admin/events?range");
+    merge_start(&watch->merge);
 }
 
-/* --- feeds --- */
+/* --- Reading the feeds --- */
 
 static bool feed_received(void *arg, const char *data, size_t len)
 {
     struct feed *feed = arg;
-    struct follow *follow = feed->follow;
+    struct merged_watch *watch = feed->watch;
     int status = shards_answered(feed->call, feed->shard) ? http_call_status(feed->call) : 0;
-    loop_later(follow->worker->loop, &follow->later);
+    loop_later(watch->worker->loop, &watch->later);
     if (status == 410)
-        follow->st = ST_GONE;
+        watch->st = ST_GONE;
     if (status != 200)
         return false;
     feed->offline_ms = 0;
@@ -303,17 +316,18 @@ static void feed_ended(void *arg, struct http_call *call UNUSED, enum status st 
     feed->call = NULL;
 }
 
-/* Its first row that is not used, and how many bytes that has; 0: it has not come yet. */
+/* Decodes the feed's next row without consuming it. Returns its size in bytes, or 0 if no complete
+ * row has arrived. */
 static size_t feed_peek(const struct feed *feed, struct entry_op *row)
 {
     const char *rows = buf_text(&feed->rows), *at = rows + feed->used;
     return entry_next_op(&at, rows + feed->rows.len, row) ? (size_t)(at - rows) - feed->used : 0;
 }
 
-/* An error is one that asking again does not help against. */
+/* Requests the feed from the given position. Returns an error only if retrying would not help. */
 static enum status feed_open(struct feed *feed, uint64_t since)
 {
-    struct worker *worker = feed->follow->worker;
+    struct worker *worker = feed->watch->worker;
     struct buf url = BUF_INIT;
     enum status st = ST_NO_MEMORY;
     bool known = shard_map_find(shards_hold(worker->master->shards), feed->shard) != NULL;
@@ -324,7 +338,7 @@ static enum status feed_open(struct feed *feed, uint64_t since)
         return known ? ST_SHARD_UNAVAILABLE : ST_GONE;
     buf_clear(&feed->rows);
     feed->used = 0;
-    buf_addf(&url, "%s&since=%" PRIu64, buf_text(&feed->follow->path), since);
+    buf_addf(&url, "%s&since=%" PRIu64, buf_text(&feed->watch->path), since);
     const struct http_call_spec spec = {.method = "GET",
                                         .url = url.data,
                                         .write = feed_received,
@@ -332,7 +346,7 @@ static enum status feed_open(struct feed *feed, uint64_t since)
                                         .done = feed_ended,
                                         .arg = feed,
                                         .stall_ms = STALL_MS};
-    if (buf_ok(&url) && buf_ok(&feed->follow->path))
+    if (buf_ok(&url) && buf_ok(&feed->watch->path))
         feed->call = shards_call(worker, feed->shard, &spec, &st);
     buf_free(&url);
     return st == ST_SHARD_UNAVAILABLE ? ST_OK : st;
@@ -340,78 +354,82 @@ static enum status feed_open(struct feed *feed, uint64_t since)
 
 static void open_feeds(void *arg)
 {
-    struct follow *follow = arg;
-    struct shards *shards = follow->worker->master->shards;
+    struct merged_watch *watch = arg;
+    struct shards *shards = watch->worker->master->shards;
     struct entry_op row;
-    add_shards(&follow->id, shards_hold(shards)->last);
+    add_shards(&watch->id, shards_hold(shards)->last);
     shards_release(shards);
-    for (size_t i = 0; i < follow->id.count && !follow->st && !follow->last; i++) {
-        struct feed *feed = follow->feeds[i];
-        if (!feed && (feed = follow->feeds[i] = malloc(sizeof *feed)))
-            *feed = (struct feed){.follow = follow, .shard = follow->id.places[i].shard};
+    for (size_t i = 0; i < watch->id.count && !watch->st && !watch->last; i++) {
+        struct feed *feed = watch->feeds[i];
+        if (!feed && (feed = watch->feeds[i] = malloc(sizeof *feed)))
+            *feed = (struct feed){.watch = watch, .shard = watch->id.places[i].shard};
         if (!feed)
-            follow->st = ST_NO_MEMORY;
+            watch->st = ST_NO_MEMORY;
         else if (!feed->call && !feed_peek(feed, &row))
-            follow->st = feed_open(feed, follow->id.places[i].seen);
+            watch->st = feed_open(feed, watch->id.places[i].seen);
     }
-    loop_timer_set(follow->timer, TICK_MS);
-    pump(follow);
+    loop_timer_set(watch->timer, TICK_MS);
+    pump(watch);
 }
 
-/* --- events --- */
+/* --- Turning rows into events --- */
 
-static void drop_shard(struct follow *follow, size_t i)
+/* Removes a shard that has left the store, after its last event. */
+static void drop_shard(struct merged_watch *watch, size_t i)
 {
-    feed_free(follow->feeds[i]);
-    for (follow->id.count--; i < follow->id.count; i++) {
-        follow->id.places[i] = follow->id.places[i + 1];
-        follow->feeds[i] = follow->feeds[i + 1];
+    feed_free(watch->feeds[i]);
+    for (watch->id.count--; i < watch->id.count; i++) {
+        watch->id.places[i] = watch->id.places[i + 1];
+        watch->feeds[i] = watch->feeds[i + 1];
     }
-    follow->feeds[i] = NULL;
-    add_comment(follow, "a shard has left");
+    watch->feeds[i] = NULL;
+    add_comment(watch, "a shard has left");
 }
 
-/* Whether a taker's mark has to wait for the giver's events up to `needed`. */
-static bool must_wait(const struct follow *follow, struct watch_place mark,
+/* Returns whether a destination shard's marker must wait until the source shard's events up to
+ * `needed` have been delivered. */
+static bool must_wait(const struct merged_watch *watch, struct watch_place mark,
                       struct watch_place needed)
 {
-    const struct watch_place *source = watch_id_find(&follow->id, needed.shard),
-                             *source_newest = watch_id_find(&follow->newest, needed.shard),
-                             *dest_newest = watch_id_find(&follow->newest, mark.shard);
+    const struct watch_place *source = watch_id_find(&watch->id, needed.shard),
+                             *source_newest = watch_id_find(&watch->newest, needed.shard),
+                             *dest_newest = watch_id_find(&watch->newest, mark.shard);
     if (source_newest && dest_newest && mark.seen <= dest_newest->seen &&
         needed.seen > source_newest->seen)
-        return false; /* that is a number of an index that the giver has lost */
-    return source ? source->seen < needed.seen : needed.shard > follow->id.last;
+        return false; /* The number refers to an index that the source shard has since lost. */
+    return source ? source->seen < needed.seen : needed.shard > watch->id.last;
 }
 
-/* False: that feed has none that can be used now. */
-static bool use_row(struct follow *follow, size_t i)
+/* Consumes the next row of feed `i`. Returns false if the feed has no row, or is waiting at a
+ * marker. */
+static bool use_row(struct merged_watch *watch, size_t i)
 {
-    struct feed *feed = follow->feeds[i];
+    struct feed *feed = watch->feeds[i];
     struct entry_op row;
     char text[64], *rest;
     size_t len = feed ? feed_peek(feed, &row) : 0;
     if (!len)
         return false;
     if (!row.value) {
-        drop_shard(follow, i);
+        drop_shard(watch, i);
         return true;
     }
     (void)snprintf(text, sizeof text, "%.*s", (int)row.key_len, row.key);
     struct watch_place place = {feed->shard, strtoull(text, &rest, 10)};
     unsigned source = (unsigned)strtoul(rest, &rest, 10);
-    if (source && must_wait(follow, place, (struct watch_place){source, strtoull(rest, NULL, 10)}))
+    if (source && must_wait(watch, place, (struct watch_place){source, strtoull(rest, NULL, 10)}))
         return false;
-    follow->id.places[i] = place;
+    watch->id.places[i] = place;
     feed->used += len;
     if (row.value_len) {
-        const char *id = id_text(follow, &follow->id);
-        buf_addf(&follow->text, "id: %s\n%.*s,\"sequence\":\"%s\"}\n\n", id, (int)row.value_len,
+        const char *id = id_text(watch, &watch->id);
+        buf_addf(&watch->text, "id: %s\n%.*s,\"sequence\":\"%s\"}\n\n", id, (int)row.value_len,
                  row.value, id);
     }
     return true;
 }
 
+/* Reads more from a feed whose complete rows have all been consumed. */
 static void feed_resume(struct feed *feed)
 {
     struct entry_op row;
@@ -425,44 +443,44 @@ static void feed_resume(struct feed *feed)
 
 static void pump(void *arg)
 {
-    struct follow *follow = arg;
-    if (follow->sending)
+    struct merged_watch *watch = arg;
+    if (watch->sending)
         return;
-    if (follow->st == ST_GONE) {
-        request_ranges(follow);
+    if (watch->st == ST_GONE) {
+        request_ranges(watch);
         return;
     }
-    for (size_t idle = 0; idle < follow->id.count && follow->text.len < WATCH_PIECE;)
-        idle = use_row(follow, follow->next_feed++ % follow->id.count) ? 0 : idle + 1;
-    for (size_t i = 0; i < follow->id.count; i++)
-        feed_resume(follow->feeds[i]);
-    follow->last = follow->st || changes_stopped(follow->worker->master->changes);
-    if (follow->last || loop_now_ms() >= follow->heartbeat_ms)
-        add_comment(follow, follow->st ? status_text(follow->st) : "heartbeat");
-    if (follow->text.len || !buf_ok(&follow->text))
-        send_text(follow);
+    for (size_t idle = 0; idle < watch->id.count && watch->text.len < WATCH_PIECE;)
+        idle = use_row(watch, watch->next_feed++ % watch->id.count) ? 0 : idle + 1;
+    for (size_t i = 0; i < watch->id.count; i++)
+        feed_resume(watch->feeds[i]);
+    watch->last = watch->st || changes_stopped(watch->worker->master->changes);
+    if (watch->last || loop_now_ms() >= watch->heartbeat_ms)
+        add_comment(watch, watch->st ? status_text(watch->st) : "heartbeat");
+    if (watch->text.len || !buf_ok(&watch->text))
+        send_text(watch);
 }
 
 void follow_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
                   const struct watch_id *since, bool begun)
 {
-    struct follow *follow = calloc(1, sizeof *follow);
-    if (!follow || !(follow->timer = loop_timer_new(worker->loop, open_feeds, follow))) {
+    struct merged_watch *watch = calloc(1, sizeof *watch);
+    if (!watch || !(watch->timer = loop_timer_new(worker->loop, open_feeds, watch))) {
         fail_request(req, begun, ST_NO_MEMORY, NULL);
         changes_leave(worker->master->changes);
-        free(follow);
+        free(watch);
         return;
     }
-    follow->worker = worker;
-    follow->req = req;
-    follow->begun = begun;
-    follow->later = (struct loop_later){.fn = pump, .arg = follow};
-    buf_adds(&follow->path, "/admin/events?rows");
-    merge_add_key(&follow->path, "prefix", prefix);
+    watch->worker = worker;
+    watch->req = req;
+    watch->begun = begun;
+    watch->later = (struct loop_later){.fn = pump, .arg = watch};
+    buf_adds(&watch->path, "/admin/events?rows");
+    merge_add_key(&watch->path, "prefix", prefix);
     if (since)
-        follow->id = *since;
+        watch->id = *since;
     if (begun)
-        open_feeds(follow);
+        open_feeds(watch);
     else
-        request_ranges(follow);
+        request_ranges(watch);
 }

@@ -1,12 +1,20 @@
 /*
- * A watch of all shards. Each is asked at /admin/events, and answers in rows (merge.h):
- *   ?range            one, with its name in ten digits, and "OLDEST NEWEST" of its ring
- *   ?prefix=&since=   its feed, without an end. The key of a row is the number that it has come to,
- *                     and the text of a mark, if it is one; the value is an event as clients get
- *                     it, without its id and its closing brace, or empty. Without a value: the
- * shard has given all its keys away, and no event follows
+ * Serves a watch that covers all shards.
  *
- * A taker's mark is " GIVER NUMBER": what follows is later than the giver's events up to there.
+ * Each shard keeps its recent changes in a ring buffer (changes.h), and serves them at
+ * /admin/events as rows (merge.h). There are two requests:
+ *
+ * - ?range returns a single row. Its key is the shard's number as ten digits. Its value is "OLDEST
+ *   NEWEST", the range of sequence numbers in the ring.
+ * - ?prefix=P&since=N returns the shard's feed, an endless stream of rows. The key of a row is the
+ *   sequence number reached so far, followed by the text of a marker if the row is one. The value
+ *   is either empty or an event in the format for clients, without its ID and closing brace. A row
+ *   with no value at all means that the shard has handed over all its keys, and that no more events
+ *   will follow.
+ *
+ * A marker is inserted whenever a batch of keys moves between shards. At the destination shard, its
+ * text is " SOURCE NUMBER". The events after it must not be delivered until those of shard SOURCE
+ * up to NUMBER have been. This keeps the events of each key in order.
  */
 #ifndef LARDER_MASTER_MERGED_WATCH_H
 #define LARDER_MASTER_MERGED_WATCH_H
@@ -18,12 +26,13 @@ struct worker;
 
 enum { WATCH_PIECE = 64 * 1024, WATCH_HEARTBEAT_MS = 15000 };
 
-/* Takes a watch over that changes_admit() has counted; with `begun` its answer has. `since` NULL:
- * from now on. Prefix and id are copied. */
+/* Takes over a watch that changes_admit() has already counted. `since` is the starting position, or
+ * NULL to start now. `begun` is true if the response headers have been sent. `prefix` and `since`
+ * are copied. */
 void follow_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
                   const struct watch_id *since, bool begun);
 
-/* GET /admin/events?range. */
+/* Serves GET /admin/events?range. */
 void follow_range(struct worker *worker, struct http_request *req);
 
 #endif

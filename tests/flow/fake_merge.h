@@ -1,4 +1,4 @@
-/* For lists and watches of a store with one master: no other shard is asked. */
+/* Stubs for tests of lists and watches in a store without shards. They must not be called. */
 #ifndef LARDER_TESTS_FLOW_FAKE_MERGE_H
 #define LARDER_TESTS_FLOW_FAKE_MERGE_H
 
