@@ -31,7 +31,7 @@
 #include "common/base/loop.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
-#include "master/api/flows.h"
+#include "master/admin/admin.h"
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/shards/broadcast.h"

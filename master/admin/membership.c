@@ -28,7 +28,7 @@
 #include "common/format/record.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
-#include "master/api/flows.h"
+#include "master/admin/admin.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"

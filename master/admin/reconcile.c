@@ -22,7 +22,7 @@
 #include "common/format/key.h"
 #include "common/format/record.h"
 #include "common/http/http_server.h"
-#include "master/api/flows.h"
+#include "master/admin/admin.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"

@@ -22,7 +22,7 @@
 #include "common/base/json.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"

@@ -12,7 +12,7 @@
 #include "common/format/key.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
 

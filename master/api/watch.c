@@ -30,7 +30,7 @@
 #include "common/format/key.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"

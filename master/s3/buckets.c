@@ -12,10 +12,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/api/shard_rpc.h"
 #include "master/context.h"
 #include "master/objects/catalog.h"
 #include "master/objects/put.h"
+#include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"

@@ -32,7 +32,6 @@
 #include "common/base/text.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
-#include "master/api/copy_object.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/objects/put.h"

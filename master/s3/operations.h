@@ -7,6 +7,7 @@
 
 #include "master/objects/edit.h"
 
+struct http_request;
 struct s3;
 
 /* buckets.c */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/api/shard_rpc.h"
+#include "master/objects/shard_client.h"
 
 enum { AT_ONCE = 32 };
 

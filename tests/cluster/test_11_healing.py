@@ -299,12 +299,12 @@ class ScrubTest(HealingTest):
         for key in ("/heal/1", "/heal/2", "/heal/3"):
             self.remove_file(c, key)
         done = self.run_tool(c, 0, "scrub", "--wait")
-        self.assertIn("3 with a missing or wrong copy", done.stdout.decode())
+        self.assertIn("3 with a missing or wrong replica", done.stdout.decode())
         self.assertIsNone(self.wrong(c, values, 3))
         audit = c.admin("/admin/status")["audit"]
         self.assertEqual((audit["running"], audit["keys"], audit["rounds"]), (False, 20, 1))
         done = self.run_tool(c, 0, "scrub", "--wait", "--master-only")
-        self.assertIn("0 with a missing or wrong copy", done.stdout.decode())
+        self.assertIn("0 with a missing or wrong replica", done.stdout.decode())
         self.run_tool(c, 2, "scrub", "--volumes-only", "--master-only")
 
     def test_removed_file_is_healed_by_rebalancing_all(self):
@@ -350,7 +350,7 @@ class ScrubTest(HealingTest):
         young = plant("/orphan/young")
         done = self.run_tool(c, 0, "scrub", "--wait", "--master-only").stdout.decode()
         self.assertEqual([p for p in gone if os.path.exists(p)], [], done)
-        self.assertIn("3 of them in no record", done)
+        self.assertIn("3 unreferenced and removed", done)
         for path in stays + [young]:
             os.remove(path)
         self.assertIsNone(self.wrong(c, values, 3))
@@ -370,13 +370,13 @@ class ScrubTest(HealingTest):
                 f.seek(1234)
                 f.write(bytes([byte ^ 4]))
         done = self.run_tool(c, 0, "scrub", "--wait", "--volumes-only").stdout.decode()
-        self.assertIn("3 damaged", done)
+        self.assertIn("3 corrupt", done)
         self.assertIsNone(self.wrong(c, values, 3))
         kept = [os.path.join(folder, n) for v in c.volumes
                 for folder, _, names in os.walk(v.dir) if "quarantine" in folder for n in names]
         self.assertGreaterEqual(len(kept), 3)
         self.assertTrue(self.verify(c)["ok"])
-        self.assertIn("0 damaged", self.run_tool(c, 0, "scrub", "--wait").stdout.decode())
+        self.assertIn("0 corrupt", self.run_tool(c, 0, "scrub", "--wait").stdout.decode())
 
 
 class IdentityTest(HealingTest):

@@ -193,7 +193,7 @@ class EventsTest(WatchTest):
         event = json.loads(done.stdout)
         self.assertEqual((event["event"], event["key"]), ("put", key + "/0"))
         done = self.run_tool(c, 1, "watch", "--since", str(10 ** 17))
-        self.assertIn(b"not kept any more", done.stderr)
+        self.assertIn(b"no longer has the changes", done.stderr)
 
 
 class LimitsTest(WatchTest):
@@ -274,7 +274,7 @@ class LimitsTest(WatchTest):
         self.assertGreater(told["oldest"], start)
         self.assertEqual(self.watch(c, since=told["oldest"]).status, 200)
         done = self.run_tool(c, 1, "watch", "--since", str(start))
-        self.assertIn(b"not kept any more", done.stderr)
+        self.assertIn(b"no longer has the changes", done.stderr)
 
     @unittest.skipIf(SMALL, "needs many writes")
     def test_slow_reader_is_cut_off(self):

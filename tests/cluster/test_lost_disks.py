@@ -220,7 +220,7 @@ class DownTest(ClusterTest):
         sentence = "%d of %d keys have fewer than 3 copies" % (missing, len(objects))
         repair, status = c.larder("repair", "--wait"), c.larder("status")
         self.assertEqual((repair.returncode, status.returncode), (1, 1))
-        self.assertIn("%d of them with too few copies" % missing, repair.stdout.decode())
+        self.assertIn("; %d under-replicated" % missing, repair.stdout.decode())
         for text in (repair.stderr.decode(), status.stdout.decode()):
             self.assertIn(sentence, text)
             self.assertIn("remove-volume --lost HOST:PORT/svXX", text)

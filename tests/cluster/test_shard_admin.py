@@ -93,7 +93,7 @@ class Keys(Operated):
             self.tool(store, second, *command)
         self.assertEqual(sorted(file.read_text() for file in back.iterdir()), KEYS)
         self.assertEqual(self.tool(store, second, "ls").split(), ["/c" + key for key in KEYS])
-        self.assertIn("30 keys, 0 of them to be moved", self.tool(store, second, "rebalance"))
+        self.assertIn("Checked 30 keys; 0 selected for moving", self.tool(store, second, "rebalance"))
         self.assertTrue(store.files(new))
 
     def test_who_may_only_write_finds_it_too(self):
@@ -183,7 +183,7 @@ class Removal(Operated):
             self.assertIn("no shard", self.tool(store, first, "remove-shard", name, status=1))
         self.assertIn("only shard", self.tool(store, stranger, "remove-shard", stranger.url, status=1))
         for name in "HTTP://LocalHost:%d/" % first.port, first.address, "1":
-            self.assertIn("can be stopped", self.tool(store, first, "remove-shard", name))
+            self.assertIn("You can stop its master", self.tool(store, first, "remove-shard", name))
         self.assert_ready(first, 200, "was removed")
         self.counted(store, first)
         self.tool(store, first, "status")
@@ -217,7 +217,7 @@ class Removal(Operated):
             says("keep its master running")
             third.start()
         self.tool(store, first, "remove-shard", second.url)
-        scrub_says("30 keys compared, 0 with a missing or wrong copy; 30 files")
+        scrub_says("30 keys compared, 0 with a missing or wrong replica; 30 files")
 
 
 class Volumes(Operated):
@@ -228,7 +228,7 @@ class Volumes(Operated):
         self.tool(store, second, "add-volume", new.url)
         self.assertIn(new.address, str(store.admin("/admin/volumes", third)))
         self.assertIn("30 keys still", self.tool(store, second, "remove-volume", old.url, status=1))
-        self.assertIn("no key has a copy", self.tool(store, third, "drain", "--wait", old.url))
+        self.assertIn("no key has a replica", self.tool(store, third, "drain", "--wait", old.url))
         self.assertEqual((len(store.files(old)), len(store.files(new))), (0, 30))
         third.kill()
         self.assertIn(b"shard 3", self.expect(

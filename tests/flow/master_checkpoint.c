@@ -1,8 +1,8 @@
 /* Checkpoints, over fakes: whole streams, clients that go away and come back, snapshots that are
  * held and let go, an index that fails. The table of snapshots is the real one. */
 #include "common/checkpoint/checkpoint.h"
+#include "master/admin/admin.h"
 #include "master/admin/snapshots.h"
-#include "master/api/flows.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
 #include "tests/flow/fake_http.h"

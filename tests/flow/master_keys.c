@@ -1,6 +1,6 @@
 /* GET /admin/keys and ?record, over fakes. */
 #include "common/base/json.h"
-#include "master/api/flows.h"
+#include "master/admin/admin.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_merge.h"

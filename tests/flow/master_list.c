@@ -1,5 +1,5 @@
 /* Lists, over fakes: pages, pieces, readers that go away, an index that fails in the middle. */
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_merge.h"

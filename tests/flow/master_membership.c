@@ -1,5 +1,5 @@
 /* Volumes are drained and removed, over fakes; what is added goes on in join.c. */
-#include "master/api/flows.h"
+#include "master/admin/admin.h"
 #include "master/shards/broadcast.h"
 #include "master/shards/members.h"
 #include "master/shards/route.h"

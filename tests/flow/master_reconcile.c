@@ -1,5 +1,5 @@
 /* Who may bring a restored index and the volumes together, over fakes: one at a time. */
-#include "master/api/flows.h"
+#include "master/admin/admin.h"
 #include "master/repair/janitor.h"
 #include "master/shards/members.h"
 #include "master/shards/restored.h"

@@ -1,5 +1,5 @@
 /* Watches, over a fake client and the real ring: where they begin, what is sent, who is cut off. */
-#include "master/api/flows.h"
+#include "master/api/api.h"
 #include "master/index/changes.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
