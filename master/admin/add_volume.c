@@ -41,37 +41,38 @@
 
 enum {
     SETTLE_MS = 3000,
-    SETTLE_LOOK_MS = 50,
-    HEARD_MS = 1500, /* longer than a volume says that it has heard its owner, right or wrong */
-    HEARD_LOOK_MS = 300,
-    HEARD_LOOKS = 5 /* health checks may be late */
+    SETTLE_POLL_MS = 50,
+    CONTACT_DELAY_MS =
+        1500, /* longer than a volume says that it has heard its owner, right or wrong */
+    CONTACT_RETRY_MS = 300,
+    CONTACT_PROBES = 5 /* health checks may be late */
 };
 
 struct join;
 /* Somebody was asked, or did not answer: `st` says which. */
-typedef void join_step(struct join *join, const struct volume_report *report, enum status st);
+typedef void probe_handler(struct join *join, const struct volume_report *report, enum status st);
 
 /* Lives on one loop, from join_start() to join_finish(), which answers the request. */
 struct join {
     struct worker *worker;
     struct http_request *req;
     char address[VOLUME_NAME_MAX + 1];
-    join_step *answered;            /* who gets the answer that is waited for */
+    probe_handler *on_probe;        /* who gets the answer that is waited for */
     char id[IDENTITY_SIZE + 1];     /* of who answers at the address; "": nobody, or has none */
-    bool answers;                   /* somebody does, */
+    bool responds;                  /* somebody does, */
     bool registers;                 /* the volume sent the request itself */
     bool is_master;                 /* … who is no volume */
     bool unowned;                   /* it tells whose it is, and is nobody's */
     char name[VOLUME_NAME_MAX + 1]; /* of the volume that is changed */
-    char was[VOLUME_NAME_MAX + 1];  /* where that was reached before; "": it has not moved */
+    char old_address[VOLUME_NAME_MAX + 1]; /* where that was reached before; "": it has not moved */
     struct registry_change change;
     const char *event; /* for the log, when it is done */
     struct loop_timer *timer;
-    unsigned looks; /* for join_heard() */
+    unsigned probes; /* for join_heard() */
     uint64_t until_ms;
 };
 
-static join_step join_met, join_compared, join_heard;
+static probe_handler join_probed, join_probed_old, join_probed_again;
 static void join_recorded(void *arg, enum status st);
 static void join_due(void *arg);
 static void join_settle(struct join *join);
@@ -80,21 +81,21 @@ static void join_finish(struct join *join, enum status st, const char *format, .
 
 /* --- asking who answers at an address --- */
 
-static void take_answer(void *arg, struct http_call *call, enum status st)
+static void probe_done(void *arg, struct http_call *call, enum status st)
 {
     struct join *join = arg;
     struct volume_report report = {0};
     probe_read(&report, call, st);
     join->is_master = !st && probe_is_master(call);
-    join->answered(join, &report, st); /* which may be the end of the join */
+    join->on_probe(join, &report, st); /* which may be the end of the join */
     free(report.subvolumes);
     free(report.owners);
 }
 
-static void ask(struct join *join, const char *address, join_step *answered)
+static void probe(struct join *join, const char *address, probe_handler *on_probe)
 {
-    join->answered = answered;
-    if (!probe_start(join->worker, address, NULL, take_answer, join))
+    join->on_probe = on_probe;
+    if (!probe_start(join->worker, address, NULL, probe_done, join))
         join_finish(join, ST_NO_MEMORY, NULL);
 }
 
@@ -113,7 +114,7 @@ void join_start(struct worker *worker, struct http_request *req, const char *add
     join->change =
         (struct registry_change){.done = join_recorded, .arg = join, .loop = worker->loop};
     memcpy(join->address, address, strlen(address) + 1);
-    ask(join, address, join_met);
+    probe(join, address, join_probed);
 }
 
 /* --- what is done to the facts: the registry calls decide() when it is this change's turn, so
@@ -129,7 +130,7 @@ static void submit(struct join *join, const char *name, const char *event,
 }
 
 /* A volume that was removed cannot register itself again; only an operator can add it back. */
-static bool stays_out(const struct join *join)
+static bool is_barred(const struct join *join)
 {
     return join->registers && join->id[0] &&
            volumes_removed_id(join->worker->master->volumes, join->id);
@@ -142,7 +143,7 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
     struct volumes *volumes = join->worker->master->volumes;
     char name[VOLUME_NAME_MAX + 1];
     if ((known && !facts->removed) || volumes_at(volumes, join->address, name) ||
-        (join->id[0] && volumes_with_id(volumes, join->id, name)) || stays_out(join))
+        (join->id[0] && volumes_with_id(volumes, join->id, name)) || is_barred(join))
         return ST_CONFLICT;
     facts->removed = facts->draining = false;
     facts->fresh = true;
@@ -170,7 +171,7 @@ static enum status decide_moved(void *arg, bool known, struct volume_facts *fact
 {
     const struct join *join = arg;
     if (!known || facts->removed || strcmp(facts->id, join->id) != 0 ||
-        strcmp(facts->address, join->was) != 0)
+        strcmp(facts->address, join->old_address) != 0)
         return ST_CONFLICT; /* it is not what it was when it was asked */
     memcpy(facts->address, join->address, sizeof facts->address);
     return ST_OK;
@@ -216,11 +217,11 @@ static void add(struct join *join)
     struct volume_facts facts;
     if (volumes_at(volumes, join->address, join->name)) {
         (void)volumes_facts(volumes, join->name, &facts);
-        bool other = facts.id[0] && join->answers && strcmp(facts.id, join->id) != 0;
+        bool differs = facts.id[0] && join->responds && strcmp(facts.id, join->id) != 0;
         join_finish(join, ST_OK, "the volume was there already%s",
-                    other ? ", but what answers there is not what it was: it is not used; see "
-                            "'Replaced' in larder-volume(8)"
-                          : "");
+                    differs ? ", but what answers there is not what it was: it is not used; see "
+                              "'Replaced' in larder-volume(8)"
+                            : "");
     } else if (volumes_facts(volumes, join->address, &facts) && !facts.removed) {
         join_finish(join, ST_CONFLICT,
                     "%s is the name of a volume of this store, which is reached at %s by now: "
@@ -231,11 +232,12 @@ static void add(struct join *join)
     }
 }
 
-static void join_met(struct join *join, const struct volume_report *report, enum status st UNUSED)
+static void join_probed(struct join *join, const struct volume_report *report,
+                        enum status st UNUSED)
 {
     struct volumes *volumes = join->worker->master->volumes;
     struct volume_facts facts;
-    join->answers = report->answered;
+    join->responds = report->answered;
     join->unowned = report->owners && !report->owners->owner.store[0];
     memcpy(join->id, report->id, sizeof join->id);
     /* A volume that registers itself must be found where it says that it is. */
@@ -245,7 +247,7 @@ static void join_met(struct join *join, const struct volume_report *report, enum
     bool known = join->id[0] && volumes_with_id(volumes, join->id, join->name);
     if (known)
         (void)volumes_facts(volumes, join->name, &facts);
-    if (misplaced && join->answers) {
+    if (misplaced && join->responds) {
         join_finish(join, ST_CONFLICT,
                     "another server than you answers at %s: is --base right? (%s)", join->address,
                     join->id[0] ? join->id : "it has no identity");
@@ -256,13 +258,13 @@ static void join_met(struct join *join, const struct volume_report *report, enum
         join_finish(join, ST_CONFLICT, "a master answers at %s, not a volume: is the port right?",
                     join->address);
     } else if (known && strcmp(facts.address, join->address) != 0) {
-        memcpy(join->was, facts.address, sizeof join->was);
-        ask(join, join->was, join_compared);
+        memcpy(join->old_address, facts.address, sizeof join->old_address);
+        probe(join, join->old_address, join_probed_old);
     } else if (http_request_has(join->req, "replace")) {
         replace(join);
     } else if (known) {
         join_finish(join, ST_OK, "the volume was there already");
-    } else if (stays_out(join)) {
+    } else if (is_barred(join)) {
         join_finish(join, ST_CONFLICT,
                     "this volume was removed from the store with 'larder remove-volume', so it "
                     "cannot register again. Stop it, or run 'larder add-volume %s' to add it back",
@@ -292,39 +294,40 @@ static void move(struct join *join)
 /* Three ends: it has left; it is there, too; or nobody knows yet, and the volume asks again. Where
  * nobody listens there is nobody; one that is slow, or answers with an error, may be there all the
  * same: it must have been silent for longer. */
-static void join_compared(struct join *join, const struct volume_report *report, enum status st)
+static void join_probed_old(struct join *join, const struct volume_report *report, enum status st)
 {
-    bool silent = st == ST_UNAVAILABLE ||
-                  volumes_state(join->worker->master->volumes, join->name) >= VOLUME_DOWN;
-    if (report->answered ? strcmp(report->id, join->id) != 0 : silent)
+    bool gone = st == ST_UNAVAILABLE ||
+                volumes_state(join->worker->master->volumes, join->name) >= VOLUME_DOWN;
+    if (report->answered ? strcmp(report->id, join->id) != 0 : gone)
         move(join);
     else if (report->answered)
-        loop_timer_set(join->timer, HEARD_MS);
+        loop_timer_set(join->timer, CONTACT_DELAY_MS);
     else
         join_finish(join, ST_UNAVAILABLE,
                     "it is not certain yet that the volume %s has left %s; try again in a second",
-                    join->name, join->was);
+                    join->name, join->old_address);
 }
 
 /* The health checks of this master go to the old address, and nobody but the process there hears
  * them. One that was just started says so, too, but not for long. */
-static void join_heard(struct join *join, const struct volume_report *report, enum status st UNUSED)
+static void join_probed_again(struct join *join, const struct volume_report *report,
+                              enum status st UNUSED)
 {
-    struct epoch turn;
+    struct epoch epoch;
     bool same = false;
-    if (index_epoch(join->worker->master->index, &turn) && strcmp(report->id, join->id) == 0)
+    if (index_epoch(join->worker->master->index, &epoch) && strcmp(report->id, join->id) == 0)
         for (size_t i = 0; report->owners && i < report->subvolume_count; i++)
             same = same || (report->owners[i].heard &&
-                            strcmp(report->owners[i].owner.turn.id, turn.id) == 0);
+                            strcmp(report->owners[i].owner.turn.id, epoch.id) == 0);
     if (same)
         move(join);
-    else if (++join->looks < HEARD_LOOKS)
-        loop_timer_set(join->timer, HEARD_LOOK_MS);
+    else if (++join->probes < CONTACT_PROBES)
+        loop_timer_set(join->timer, CONTACT_RETRY_MS);
     else
         join_finish(join, ST_CONFLICT,
                     "the volume %s is up at %s, with the same identity: a volume cannot be in the "
                     "store twice. Stop one of the two; a copy of its directory is no other volume",
-                    join->name, join->was);
+                    join->name, join->old_address);
 }
 
 /* --- the end --- */
@@ -342,7 +345,8 @@ static void join_recorded(void *arg, enum status st)
         move(join);
     } else {
         log_event(LOG_INFO, "volumes", "volume=%s event=%s address=%s%s%s", join->change.name,
-                  join->event, join->address, join->was[0] ? " before=" : "", join->was);
+                  join->event, join->address, join->old_address[0] ? " before=" : "",
+                  join->old_address);
         join->until_ms = loop_now_ms() + SETTLE_MS;
         join_settle(join);
     }
@@ -355,7 +359,7 @@ static void join_due(void *arg)
     if (join->event)
         join_settle(join);
     else
-        ask(join, join->address, join_heard);
+        probe(join, join->address, join_probed_again);
 }
 
 /* Who is told that the volume is there may use it: so its disks are waited for, but not for long,
@@ -365,9 +369,9 @@ static void join_settle(struct join *join)
     struct volumes *volumes = join->worker->master->volumes;
     const char *name = join->change.name;
     char why[VOLUMES_WHY];
-    if (join->answers && loop_now_ms() < join->until_ms && !volumes_are_claimed(volumes, name))
-        loop_timer_set(join->timer, SETTLE_LOOK_MS);
-    else if (join->was[0])
+    if (join->responds && loop_now_ms() < join->until_ms && !volumes_are_claimed(volumes, name))
+        loop_timer_set(join->timer, SETTLE_POLL_MS);
+    else if (join->old_address[0])
         join_finish(join, ST_OK, "the volume %s is reached at %s from now on", join->name,
                     join->address);
     else if (volumes_refused(volumes, name, why))
@@ -376,18 +380,18 @@ static void join_settle(struct join *join)
         join_finish(join, ST_OK, "the volume is accepted as it is now");
     else
         join_finish(join, ST_OK, "the volume is added%s",
-                    join->answers ? "" : "; it does not answer yet");
+                    join->responds ? "" : "; it does not answer yet");
 }
 
 /* `format`: the text of the answer; NULL: that of the status. */
 static void join_finish(struct join *join, enum status st, const char *format, ...)
 {
     char text[VOLUMES_WHY + 64];
-    va_list values;
-    va_start(values, format);
+    va_list args;
+    va_start(args, format);
     if (format)
-        (void)vsnprintf(text, sizeof text, format, values);
-    va_end(values);
+        (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
     if (st || !format)
         http_reply_status(join->req, st, format ? text : NULL);
     else

@@ -39,8 +39,8 @@ struct checkpoint {
     struct http_request *req;
     struct pool_job job;
     struct loop_timer *timer;
-    bool leaving;               /* the block is on its way: else the timer is that of the pause */
-    uint64_t began_ms;          /* of the block at hand */
+    bool sending;               /* the block is on its way: else the timer is that of the pause */
+    uint64_t block_start_ms;    /* of the block at hand */
     char id[IDENTITY_SIZE + 1]; /* of the snapshot that is wanted; "": a new one */
     struct snapshot *snapshot;
     struct checkpoint_point point;
@@ -58,7 +58,7 @@ static void checkpoint_read(void *arg);
 static void checkpoint_block_read(void *arg);
 static void checkpoint_block_sent(void *arg, bool alive);
 static void checkpoint_due(void *arg);
-static void checkpoint_finish(struct checkpoint *checkpoint, bool whole);
+static void checkpoint_finish(struct checkpoint *checkpoint, bool complete);
 
 /* --- what is asked for --- */
 
@@ -108,7 +108,7 @@ void checkpoint_start(struct worker *worker, struct http_request *req)
                                         .done = checkpoint_block_read,
                                         .arg = checkpoint,
                                         .loop = worker->loop};
-    checkpoint->began_ms = loop_now_ms();
+    checkpoint->block_start_ms = loop_now_ms();
     enum status st = checkpoint->timer ? parse(checkpoint) : ST_NO_MEMORY;
     if (!st && pool_submit(worker->master->pool, &checkpoint->job))
         return; /* it is the pool's from here on */
@@ -129,8 +129,8 @@ static enum status open_snapshot(struct checkpoint *checkpoint)
     return st;
 }
 
-static bool take_entry(void *arg, const char *key, size_t key_len, const char *value,
-                       size_t value_len)
+static bool add_entry(void *arg, const char *key, size_t key_len, const char *value,
+                      size_t value_len)
 {
     struct checkpoint *checkpoint = arg;
     /* These entries change without a commit, and two checkpoints with the same sequence number must
@@ -160,7 +160,7 @@ static enum status read_block(struct checkpoint *checkpoint)
     buf_add(&after, checkpoint->after.data, checkpoint->after.len);
     enum status st = buf_ok(&after) ? ST_OK : ST_NO_MEMORY;
     if (!st)
-        st = index_snapshot_scan(checkpoint->snapshot->index, &after, take_entry, checkpoint);
+        st = index_snapshot_scan(checkpoint->snapshot->index, &after, add_entry, checkpoint);
     buf_free(&after);
     if (!st && !buf_ok(&checkpoint->after))
         st = ST_NO_MEMORY;
@@ -198,7 +198,7 @@ static void checkpoint_block_read(void *arg)
         http_reply_start(checkpoint->req, 200);
         checkpoint->started = true;
     }
-    checkpoint->leaving = true;
+    checkpoint->sending = true;
     loop_timer_set(checkpoint->timer, BLOCK_MS);
     http_reply_piece(checkpoint->req, checkpoint->block.data, checkpoint->block.len,
                      checkpoint_block_sent, checkpoint);
@@ -207,33 +207,33 @@ static void checkpoint_block_read(void *arg)
 static void checkpoint_block_sent(void *arg, bool alive)
 {
     struct checkpoint *checkpoint = arg;
-    checkpoint->leaving = false;
+    checkpoint->sending = false;
     if (!alive || checkpoint->last || snapshots_stopped(checkpoint->worker->master->snapshots))
         checkpoint_finish(checkpoint, alive && checkpoint->last);
     else
-        loop_timer_set(checkpoint->timer, loop_now_ms() - checkpoint->began_ms + 1);
+        loop_timer_set(checkpoint->timer, loop_now_ms() - checkpoint->block_start_ms + 1);
 }
 
 static void checkpoint_due(void *arg)
 {
     struct checkpoint *checkpoint = arg;
-    if (checkpoint->leaving) {
+    if (checkpoint->sending) {
         log_event(LOG_WARN, "checkpoint",
                   "request=%s error=\"its reader is too slow, and cut off\"",
                   http_request_id(checkpoint->req));
         checkpoint_finish(checkpoint, false);
         return;
     }
-    checkpoint->began_ms = loop_now_ms();
+    checkpoint->block_start_ms = loop_now_ms();
     pool_continue(checkpoint->worker->master->pool, &checkpoint->job);
 }
 
 /* `whole`: all of it has left. */
-static void checkpoint_finish(struct checkpoint *checkpoint, bool whole)
+static void checkpoint_finish(struct checkpoint *checkpoint, bool complete)
 {
     enum status st = checkpoint->st;
     if (checkpoint->started)
-        http_reply_end(checkpoint->req, whole);
+        http_reply_end(checkpoint->req, complete);
     else
         http_reply_status(checkpoint->req, st,
                           st == ST_GONE ? "this checkpoint is not held any more; begin anew"
@@ -243,7 +243,7 @@ static void checkpoint_finish(struct checkpoint *checkpoint, bool whole)
                               : NULL);
     if (checkpoint->snapshot)
         snapshots_release(checkpoint->worker->master->snapshots, checkpoint->snapshot,
-                          !whole && st != ST_GONE);
+                          !complete && st != ST_GONE);
     loop_timer_free(checkpoint->timer);
     buf_free(&checkpoint->after);
     buf_free(&checkpoint->entries);

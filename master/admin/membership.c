@@ -47,26 +47,26 @@
 
 enum { COUNT_MS = 280 * 1000 }; /* for a shard to look through its index */
 
-enum wish {
-    WISH_ADD,
-    WISH_DRAIN,
-    WISH_KEEP,
-    WISH_REMOVE,
-    WISH_REMOVE_LOST,
-    WISH_GIVE_UP_DISK,
-    WISH_COUNT
+enum action {
+    ACTION_ADD,
+    ACTION_DRAIN,
+    ACTION_STOP_DRAIN,
+    ACTION_REMOVE,
+    ACTION_REMOVE_LOST,
+    ACTION_GIVE_UP_DISK,
+    ACTION_COUNT
 };
 
 /* One request, on its loop but for the count on the pool. */
 struct member {
     struct worker *worker;
     struct http_request *req;
-    enum wish wish;
+    enum action action;
     char name[VOLUME_NAME_MAX + 1];
-    size_t disk;    /* the number of the disk to give up */
-    bool with_work; /* that is counted too, after a flush */
-    bool draining;  /* when the removal was asked for */
-    unsigned turns; /* of its facts, then */
+    size_t disk;            /* the number of the disk to give up */
+    bool with_work;         /* that is counted too, after a flush */
+    bool draining;          /* when the removal was asked for */
+    unsigned drain_changes; /* of its facts, then */
     struct flush_loops flush;
     struct pool_job job;
     uint64_t keys; /* visible keys with a copy there */
@@ -77,7 +77,7 @@ struct member {
 
 static void member_flushed(void *arg, enum status st);
 static void member_counted(struct member *member);
-static void count_everywhere(struct member *member);
+static void count_on_shards(struct member *member);
 static void member_recorded(void *arg, enum status st);
 static void member_finish(struct member *member, enum status st, const char *format, ...)
     PRINTF_LIKE(3, 4);
@@ -91,14 +91,15 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
     struct member *member = arg;
     if (!known || facts->removed)
         return ST_NOT_FOUND;
-    if (member->wish == WISH_GIVE_UP_DISK) {
+    if (member->action == ACTION_GIVE_UP_DISK) {
         facts->given_up[member->disk] = true;
         return ST_OK;
     }
-    if (member->wish == WISH_REMOVE && (!facts->draining || facts->turns != member->turns))
+    if (member->action == ACTION_REMOVE &&
+        (!facts->draining || facts->turns != member->drain_changes))
         return ST_CONFLICT;
-    facts->draining = member->wish == WISH_DRAIN;
-    facts->removed = member->wish == WISH_REMOVE || member->wish == WISH_REMOVE_LOST;
+    facts->draining = member->action == ACTION_DRAIN;
+    facts->removed = member->action == ACTION_REMOVE || member->action == ACTION_REMOVE_LOST;
     if (facts->removed) /* what comes to that address later is no business of it */
         memcpy(facts->address, member->name, sizeof facts->address);
     return ST_OK;
@@ -143,11 +144,11 @@ static bool count_work(void *arg, const char *key UNUSED, size_t len UNUSED,
                        const struct record *rec)
 {
     struct member *member = arg;
-    bool concerns = any_is_on(rec->holders, rec->holder_count, member->name) ||
+    bool involved = any_is_on(rec->holders, rec->holder_count, member->name) ||
                     any_is_on(rec->maybes, rec->maybe_count, member->name);
     for (size_t i = 0; i < rec->garbage.count; i++)
-        concerns = concerns || is_on(rec->garbage.list[i].place, member->name);
-    member->work += concerns;
+        involved = involved || is_on(rec->garbage.list[i].place, member->name);
+    member->work += involved;
     return true;
 }
 
@@ -166,16 +167,16 @@ static void count_keys(void *arg)
 static bool is_for_all_shards(const struct member *member)
 {
     return shards_active(member->worker->master->shards) &&
-           (member->wish == WISH_REMOVE || !http_request_has(member->req, "own"));
+           (member->action == ACTION_REMOVE || !http_request_has(member->req, "own"));
 }
 
 /* A shard that has joined meanwhile may have taken keys before they were counted. */
-static void counted_here(void *arg)
+static void counted_locally(void *arg)
 {
     struct member *member = arg;
     if (is_for_all_shards(member)) {
         member->keys = member->work = 0;
-        count_everywhere(member);
+        count_on_shards(member);
     } else {
         member_counted(member);
     }
@@ -185,7 +186,7 @@ static void member_flushed(void *arg, enum status st)
 {
     struct member *member = arg;
     member->job = (struct pool_job){
-        .run = count_keys, .done = counted_here, .arg = member, .loop = member->worker->loop};
+        .run = count_keys, .done = counted_locally, .arg = member, .loop = member->worker->loop};
     if (!st && !pool_submit(member->worker->master->pool, &member->job))
         st = ST_BUSY;
     if (st)
@@ -210,7 +211,7 @@ static void member_counted(struct member *member)
 {
     if (member->st)
         member_finish(member, member->st, NULL);
-    else if (member->wish == WISH_COUNT)
+    else if (member->action == ACTION_COUNT)
         reply_count(member);
     else if (member->keys)
         member_finish(member, ST_CONFLICT,
@@ -255,10 +256,10 @@ static void member_summed(void *arg, const struct shard_answers *all)
         member_counted(member);
 }
 
-static void count_everywhere(struct member *member)
+static void count_on_shards(struct member *member)
 {
     struct shards *shards = member->worker->master->shards;
-    unsigned unaware = member->wish == WISH_REMOVE ? shards_unaware(shards, true) : 0;
+    unsigned unaware = member->action == ACTION_REMOVE ? shards_unaware(shards, true) : 0;
     char why[SHARDS_WHY];
     struct buf path = BUF_INIT;
     buf_addf(&path, "/admin/volume-keys?own%s&volume=", member->with_work ? "&work" : "");
@@ -279,9 +280,9 @@ static void member_count(struct member *member)
     struct worker *worker = member->worker;
     struct master *master = worker->master;
     bool sharded = shards_active(master->shards);
-    member->with_work = member->wish == WISH_REMOVE || http_request_has(member->req, "work");
+    member->with_work = member->action == ACTION_REMOVE || http_request_has(member->req, "work");
     if (is_for_all_shards(member))
-        count_everywhere(member);
+        count_on_shards(member);
     else if (sharded && index_restored(master->index))
         member_finish(member, ST_SHARD_UNAVAILABLE,
                       "its index is out of date: run 'larder verify --repair'");
@@ -301,7 +302,7 @@ static void give_up_disk(struct member *member)
     char disk[DISK_NAME], place[VOLUME_NAME_MAX + DISK_NAME + 1];
     struct volumes *volumes = member->worker->master->volumes;
     (void)snprintf(place, sizeof place, "%s/%s", member->name, disks_name(member->disk, disk));
-    if (member->wish != WISH_REMOVE_LOST) {
+    if (member->action != ACTION_REMOVE_LOST) {
         member_finish(member, ST_BAD_REQUEST,
                       "%s is one disk of a volume, and cannot be drained or removed on its own. If "
                       "it has failed, give it up with 'larder remove-volume --lost %s'",
@@ -312,14 +313,14 @@ static void give_up_disk(struct member *member)
                       "status'; to give up a disk that still works, unmount it first",
                       disk);
     } else {
-        member->wish = WISH_GIVE_UP_DISK;
+        member->action = ACTION_GIVE_UP_DISK;
         submit(member);
     }
 }
 
 /* Only a count is also of a volume that is not in the store (any more): it may have keys, too. A
  * write chooses its volumes and hands its intent to the index in one turn of its loop. */
-static void member_start(struct worker *worker, struct http_request *req, enum wish wish,
+static void member_start(struct worker *worker, struct http_request *req, enum action action,
                          const char *name)
 {
     struct volumes *volumes = worker->master->volumes;
@@ -329,9 +330,9 @@ static void member_start(struct worker *worker, struct http_request *req, enum w
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *member = (struct member){.worker = worker, .req = req, .wish = wish};
+    *member = (struct member){.worker = worker, .req = req, .action = action};
     bool known = volumes_find(volumes, name, member->name);
-    if (!known && wish != WISH_COUNT) {
+    if (!known && action != ACTION_COUNT) {
         if ((member->disk = disks_find(volumes, name, member->name)))
             give_up_disk(member);
         else
@@ -342,8 +343,8 @@ static void member_start(struct worker *worker, struct http_request *req, enum w
         memcpy(member->name, name, strlen(name) + 1);
     (void)volumes_facts(volumes, member->name, &facts);
     member->draining = facts.draining;
-    member->turns = facts.turns;
-    if (wish == WISH_REMOVE || wish == WISH_COUNT)
+    member->drain_changes = facts.turns;
+    if (action == ACTION_REMOVE || action == ACTION_COUNT)
         member_count(member);
     else
         submit(member);
@@ -351,7 +352,7 @@ static void member_start(struct worker *worker, struct http_request *req, enum w
 
 /* White space around the name, as `curl -d "$(cat file)"` may leave it, is no part of it. */
 static void member_named(struct worker *worker, struct http_request *req, enum status st,
-                         const struct buf *body, int wish)
+                         const struct buf *body, int action)
 {
     char name[VOLUME_NAME_MAX + 1];
     const char *text = buf_text(body);
@@ -369,31 +370,31 @@ static void member_named(struct worker *worker, struct http_request *req, enum s
         http_reply_status(req, st, NULL);
     else if (route_to_first(worker, req))
         return;
-    else if (wish == WISH_ADD)
+    else if (action == ACTION_ADD)
         join_start(worker, req, name);
     else
-        member_start(worker, req, (enum wish)wish, name);
+        member_start(worker, req, (enum action)action, name);
 }
 
-static void read_name(struct worker *worker, struct http_request *req, enum wish wish)
+static void read_name(struct worker *worker, struct http_request *req, enum action action)
 {
-    input_body(worker, req, VOLUME_NAME_MAX + 64, member_named, (int)wish,
+    input_body(worker, req, VOLUME_NAME_MAX + 64, member_named, (int)action,
                "send the volume's base URL as the body, e.g. http://host:3001");
 }
 
 void membership_add(struct worker *worker, struct http_request *req)
 {
-    read_name(worker, req, WISH_ADD);
+    read_name(worker, req, ACTION_ADD);
 }
 
 void membership_drain(struct worker *worker, struct http_request *req)
 {
-    read_name(worker, req, http_request_has(req, "stop") ? WISH_KEEP : WISH_DRAIN);
+    read_name(worker, req, http_request_has(req, "stop") ? ACTION_STOP_DRAIN : ACTION_DRAIN);
 }
 
 void membership_remove(struct worker *worker, struct http_request *req)
 {
-    read_name(worker, req, http_request_has(req, "lost") ? WISH_REMOVE_LOST : WISH_REMOVE);
+    read_name(worker, req, http_request_has(req, "lost") ? ACTION_REMOVE_LOST : ACTION_REMOVE);
 }
 
 void membership_count(struct worker *worker, struct http_request *req)
@@ -406,7 +407,7 @@ void membership_count(struct worker *worker, struct http_request *req)
     if (len <= 0 || placement_volume_name(text, (size_t)len, name))
         http_reply_status(req, ST_BAD_REQUEST, "name a volume: ?volume=host:port");
     else
-        member_start(worker, req, WISH_COUNT, name);
+        member_start(worker, req, ACTION_COUNT, name);
 }
 
 /* Copies that have nowhere to go are an operator's to know, but no reason to refuse the draining:
@@ -416,16 +417,16 @@ static void member_recorded(void *arg, enum status st)
     static const struct {
         const char *event, *text;
     } done[] = {
-        [WISH_DRAIN] = {"drains", "the volume's copies are moved to others from now on"},
-        [WISH_KEEP] = {"kept", "the volume stays"},
-        [WISH_REMOVE] = {"removed", "the volume is removed"},
-        [WISH_REMOVE_LOST] = {"removed-as-lost",
-                              "the volume is removed; what it held is copied from other volumes"},
-        [WISH_GIVE_UP_DISK] = {"disk-given-up",
-                               "the disk is given up; what it held is copied to other volumes"}};
+        [ACTION_DRAIN] = {"drains", "the volume's copies are moved to others from now on"},
+        [ACTION_STOP_DRAIN] = {"kept", "the volume stays"},
+        [ACTION_REMOVE] = {"removed", "the volume is removed"},
+        [ACTION_REMOVE_LOST] = {"removed-as-lost",
+                                "the volume is removed; what it held is copied from other volumes"},
+        [ACTION_GIVE_UP_DISK] = {"disk-given-up",
+                                 "the disk is given up; what it held is copied to other volumes"}};
     struct member *member = arg;
     struct master *master = member->worker->master;
-    struct health verdict = {.count = 0};
+    struct health health = {.count = 0};
     if (st) {
         member_finish(member, st,
                       st == ST_CONFLICT    ? "it is not drained any more: drain it first"
@@ -437,29 +438,29 @@ static void member_recorded(void *arg, enum status st)
     char disk[DISK_NAME];
     log_event(LOG_INFO, "volumes", "volume=%s%s%s event=%s", member->name,
               member->disk ? " disk=" : "", disks_name(member->disk, disk),
-              done[member->wish].event);
-    if (member->wish == WISH_DRAIN)
-        health_of_draining(master->volumes, master->config->replicas, &verdict);
+              done[member->action].event);
+    if (member->action == ACTION_DRAIN)
+        health_of_draining(master->volumes, master->config->replicas, &health);
     if (member->disk && volumes_keeping(master->volumes) <= master->config->replicas)
         member_finish(member, ST_OK,
                       "the disk is given up, but every other volume already has a replica of its "
                       "objects. Replace the disk as larder-volume(8) describes, or add a volume");
-    else if (verdict.count)
-        member_finish(member, ST_OK, "%s\nBut %s. %s", done[member->wish].text,
-                      verdict.list[0].what, verdict.list[0].advice);
+    else if (health.count)
+        member_finish(member, ST_OK, "%s\nBut %s. %s", done[member->action].text,
+                      health.list[0].what, health.list[0].advice);
     else
-        member_finish(member, ST_OK, "%s", done[member->wish].text);
+        member_finish(member, ST_OK, "%s", done[member->action].text);
 }
 
 /* `format`: the text of the answer; NULL: that of the status. */
 static void member_finish(struct member *member, enum status st, const char *format, ...)
 {
     char text[HEALTH_TEXT + 128];
-    va_list values;
-    va_start(values, format);
+    va_list args;
+    va_start(args, format);
     if (format)
-        (void)vsnprintf(text, sizeof text, format, values);
-    va_end(values);
+        (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
     if (st || !format)
         http_reply_status(member->req, st, format ? text : NULL);
     else

@@ -33,9 +33,9 @@
 
 enum {
     BODY_MAX = 4 * 1024 * 1024,
-    SILENCE_MS = 4000, /* another master that was killed counts as heard for a second */
-    LOOK_MS = 200,
-    REPAIR_MS = 60000, /* a repair that says nothing for so long is forgotten */
+    WAIT_MS = 4000, /* another master that was killed counts as heard for a second */
+    POLL_MS = 200,
+    LEASE_MS = 60000, /* a repair that says nothing for so long is forgotten */
     NAME_MAX_LEN = 64
 };
 
@@ -44,7 +44,7 @@ struct reconcile {
     struct worker *worker;
     struct http_request *req;
     char busy[VOLUME_NAME_MAX + 1]; /* a volume that another master is using; "": none */
-    struct epoch *turns;            /* whose the disks were, each with its highest number */
+    struct epoch *epochs;           /* whose the disks were, each with its highest number */
     size_t epoch_count;
     struct loop_timer *timer; /* while such a one is waited for, */
     uint64_t until_ms;        /* but not for long */
@@ -67,9 +67,9 @@ static struct {
     pthread_mutex_t lock;
     char name[NAME_MAX_LEN + 1]; /* "": nobody */
     uint64_t until_ms;           /* of loop_now_ms() */
-} holder = {.lock = PTHREAD_MUTEX_INITIALIZER};
+} lease = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-static const char *who(const struct http_request *req)
+static const char *repair_id(const struct http_request *req)
 {
     const char *name = http_request_header(req, "Larder-Repair");
     return name ? name : "";
@@ -77,27 +77,27 @@ static const char *who(const struct http_request *req)
 
 /* One without a name is let through while nobody is at it, and does not keep others out. One whose
  * time is over goes on where nobody else has come. */
-static bool may_repair(const struct http_request *req)
+static bool acquire_lease(const struct http_request *req)
 {
-    const char *name = who(req);
+    const char *name = repair_id(req);
     uint64_t now = loop_now_ms();
-    (void)pthread_mutex_lock(&holder.lock);
-    bool may = strlen(name) <= NAME_MAX_LEN &&
-               (!holder.name[0] || strcmp(holder.name, name) == 0 || now >= holder.until_ms);
-    if (may) {
-        memcpy(holder.name, name, strlen(name) + 1);
-        holder.until_ms = now + REPAIR_MS;
+    (void)pthread_mutex_lock(&lease.lock);
+    bool granted = strlen(name) <= NAME_MAX_LEN &&
+                   (!lease.name[0] || strcmp(lease.name, name) == 0 || now >= lease.until_ms);
+    if (granted) {
+        memcpy(lease.name, name, strlen(name) + 1);
+        lease.until_ms = now + LEASE_MS;
     }
-    (void)pthread_mutex_unlock(&holder.lock);
-    return may;
+    (void)pthread_mutex_unlock(&lease.lock);
+    return granted;
 }
 
-static void leave(const struct http_request *req)
+static void release_lease(const struct http_request *req)
 {
-    (void)pthread_mutex_lock(&holder.lock);
-    if (strcmp(holder.name, who(req)) == 0)
-        holder.name[0] = 0;
-    (void)pthread_mutex_unlock(&holder.lock);
+    (void)pthread_mutex_lock(&lease.lock);
+    if (strcmp(lease.name, repair_id(req)) == 0)
+        lease.name[0] = 0;
+    (void)pthread_mutex_unlock(&lease.lock);
 }
 
 /* --- ?begin and ?end: the state of the index --- */
@@ -115,7 +115,7 @@ static struct reconcile *reconcile_new(struct worker *worker, struct http_reques
     }
     reconcile->worker = worker;
     reconcile->req = req;
-    reconcile->until_ms = loop_now_ms() + SILENCE_MS;
+    reconcile->until_ms = loop_now_ms() + WAIT_MS;
     index_change_begin(&reconcile->change, worker->loop, reconcile_committed, reconcile);
     /* Watchers cannot be told what became of each key since the backup. */
     index_change_event(&reconcile->change, CHANGES_RESET, NULL, 0, "");
@@ -132,30 +132,30 @@ static void change_state(struct reconcile *reconcile, bool restored)
     index_commit(reconcile->worker->master->index, &reconcile->change);
 }
 
-static void note_busy(void *arg, const char *volume, const struct epoch *owner UNUSED, bool heard)
+static void note_busy(void *arg, const char *volume, const struct epoch *owner UNUSED, bool active)
 {
     struct reconcile *reconcile = arg;
-    if (heard)
+    if (active)
         (void)snprintf(reconcile->busy, sizeof reconcile->busy, "%s", volume);
 }
 
 /* Whose the disks were last, before their files are read: so all that was written up to now is
  * known when those have been gone through. */
 static void note_owner(void *arg, const char *volume UNUSED, const struct epoch *owner,
-                       bool heard UNUSED)
+                       bool active UNUSED)
 {
     struct reconcile *reconcile = arg;
     size_t i = 0;
-    while (i < reconcile->epoch_count && strcmp(reconcile->turns[i].id, owner->id) != 0)
+    while (i < reconcile->epoch_count && strcmp(reconcile->epochs[i].id, owner->id) != 0)
         i++;
     if (i == reconcile->epoch_count) {
-        struct epoch *more = realloc(reconcile->turns, (i + 1) * sizeof *more);
+        struct epoch *more = realloc(reconcile->epochs, (i + 1) * sizeof *more);
         if (!more)
             return; /* its disks are not ours then, and the repair has to be made once more */
-        reconcile->turns = more;
+        reconcile->epochs = more;
         more[reconcile->epoch_count++] = *owner;
-    } else if (owner->number > reconcile->turns[i].number) {
-        reconcile->turns[i].number = owner->number;
+    } else if (owner->number > reconcile->epochs[i].number) {
+        reconcile->epochs[i].number = owner->number;
     }
 }
 
@@ -177,13 +177,13 @@ static void reconcile_begin(void *arg)
     reconcile->busy[0] = '\0';
     volumes_each_owner(master->volumes, note_busy, reconcile);
     if ((reconcile->busy[0] || lacks_owners(master)) && loop_now_ms() < reconcile->until_ms) {
-        loop_timer_set(reconcile->timer, LOOK_MS);
+        loop_timer_set(reconcile->timer, POLL_MS);
     } else if (reconcile->busy[0]) {
         (void)snprintf(detail, sizeof detail,
                        "another master of this store is using %s (GET /admin/health?owners there "
                        "names it): stop it first",
                        reconcile->busy);
-        leave(reconcile->req);
+        release_lease(reconcile->req);
         reconcile_finish(reconcile, ST_CONFLICT,
                          shards_are_unknown(master->shards) ? SHARDS_UNKNOWN
                              ". " SHARDS_UNKNOWN_ADVICE
@@ -191,7 +191,7 @@ static void reconcile_begin(void *arg)
     } else {
         volumes_each_owner(master->volumes, note_owner, reconcile);
         for (size_t i = 0; i < reconcile->epoch_count; i++)
-            index_change_known_epoch(master->index, &reconcile->change, &reconcile->turns[i]);
+            index_change_known_epoch(master->index, &reconcile->change, &reconcile->epochs[i]);
         change_state(reconcile, true);
     }
 }
@@ -209,7 +209,7 @@ static void reconcile_end(void *arg, enum status st)
 /* --- records --- */
 
 /* One record, as the index keeps it: two texts, either may be null. */
-static enum status take_record(struct reconcile *reconcile, const struct json *json)
+static enum status add_record(struct reconcile *reconcile, const struct json *json)
 {
     const char *name = json_text(json_member(json, "key"));
     const char *value = json_text(json_member(json, "value"));
@@ -243,7 +243,7 @@ static void reconcile_read(struct worker *worker, struct http_request *req, enum
     if (!st && !records)
         st = ST_BAD_REQUEST;
     for (size_t i = 0; i < json_count(records) && !st; i++)
-        st = take_record(reconcile, json_item(records, i));
+        st = add_record(reconcile, json_item(records, i));
     json_free(json);
     if (st)
         reconcile_finish(
@@ -262,11 +262,11 @@ void reconcile_start(struct worker *worker, struct http_request *req)
     bool begins = http_request_has(req, "begin");
     bool ends = http_request_has(req, "end");
     if (http_request_has(req, "leave")) {
-        leave(req);
+        release_lease(req);
         http_reply(req, 204, NULL, 0);
     } else if (!begins && !index_restored(worker->master->index)) {
         http_reply_status(req, ST_CONFLICT, "this index does not count as restored");
-    } else if (!may_repair(req)) {
+    } else if (!acquire_lease(req)) {
         http_reply_status(req, ST_CONFLICT,
                           "another 'larder verify --repair' is at work on this index: wait for its "
                           "end (one that was killed is forgotten after a minute)");
@@ -289,7 +289,7 @@ void reconcile_start(struct worker *worker, struct http_request *req)
     }
 }
 
-static void reconcile_seeks(void *reconcile, enum status st)
+static void reconcile_sought(void *reconcile, enum status st)
 {
     reconcile_finish(reconcile, st,
                      st == ST_SHARD_UNAVAILABLE ? "this master is no shard of the store" : NULL);
@@ -303,10 +303,10 @@ static void reconcile_committed(void *arg, enum status st)
     if (!st && !index_restored(master->index)) {
         volumes_will_be_claimed(master->volumes); /* writes wait for that */
         janitor_demand_sweep(master->janitor);
-        leave(reconcile->req);
+        release_lease(reconcile->req);
     }
     if (!st && shards_active(master->shards) && http_request_has(reconcile->req, "begin"))
-        shards_seek(reconcile->worker, reconcile_seeks, reconcile);
+        shards_seek(reconcile->worker, reconcile_sought, reconcile);
     else
         reconcile_finish(reconcile, st, NULL);
 }
@@ -318,7 +318,7 @@ static void reconcile_finish(struct reconcile *reconcile, enum status st, const 
     else
         http_reply(reconcile->req, reconcile->again ? 202 : 204, NULL, 0);
     loop_timer_free(reconcile->timer);
-    free(reconcile->turns);
+    free(reconcile->epochs);
     index_change_free(&reconcile->change);
     free(reconcile);
 }

@@ -36,7 +36,7 @@ struct replica {
     char place[VOLUME_NAME_MAX + DISK_MAX + 1];
 };
 
-static bool is_in(const struct replica *replica, const struct record *rec)
+static bool is_recorded(const struct replica *replica, const struct record *rec)
 {
     return rec->generation == replica->generation && record_has_place(rec, replica->place) &&
            (rec->naming == replica->naming || name_same(&replica->key));
@@ -68,7 +68,7 @@ static void describe(const struct replica *replica)
         return;
     }
     enum status st = index_get(master->index, key, &rec);
-    if (!st && rec.md5[0] && is_in(replica, &rec))
+    if (!st && rec.md5[0] && is_recorded(replica, &rec))
         st = add_description(&text, master->index, key, &rec);
     else if (!st)
         st = ST_NOT_FOUND;

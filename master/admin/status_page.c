@@ -28,7 +28,7 @@
 enum { SHARD_MS = 1500 }; /* for a shard to tell its part of the status */
 
 /* Of all loops together. */
-static struct http_server_stats add_requests(const struct master *master)
+static struct http_server_stats sum_http_stats(const struct master *master)
 {
     struct http_server_stats sum = {0};
     for (size_t i = 0; i < master->worker_count; i++) {
@@ -46,9 +46,9 @@ static struct http_server_stats add_requests(const struct master *master)
 enum { SAMPLE = 10000, SAMPLE_PART = 10, DEVICES = 4096 };
 
 struct capacity {
-    uint64_t total, free; /* bytes, of the volumes that are within reach and tell them */
-    uint64_t values;      /* bytes of all values, one copy of each; estimated where not known */
-    bool at_most;         /* … which may have counted what others keep on these disks */
+    uint64_t total, free;  /* bytes, of the volumes that are within reach and tell them */
+    uint64_t object_bytes; /* bytes of all values, one copy of each; estimated where not known */
+    bool at_most;          /* … which may have counted what others keep on these disks */
     uint64_t devices[DEVICES]; /* that were counted */
     size_t device_count;
 };
@@ -65,7 +65,8 @@ static bool is_counted(struct capacity *capacity, uint64_t device)
 
 /* Each file system once, also where several volumes stand on it. Of a volume that does not tell
  * them apart only the sum is known. */
-static void add_room(struct capacity *capacity, const struct volume *volume, unsigned subvolumes)
+static void add_capacity(struct capacity *capacity, const struct volume *volume,
+                         unsigned subvolumes)
 {
     if (volume->subvolume_count == 0 || !volume->subvolumes[0].device) {
         capacity->total += volume->total;
@@ -87,22 +88,22 @@ static void add_room(struct capacity *capacity, const struct volume *volume, uns
  * the start of this master, and those that the volumes' scrubs have read in this round or the last,
  * which come in the order of digests. Until there were enough of them, the room that is taken on
  * the disks is all there is to go by. */
-static void look_at_room(struct master *master, const struct census_report *census,
-                         struct capacity *capacity)
+static void measure_capacity(struct master *master, const struct census_report *census,
+                             struct capacity *capacity)
 {
     struct volumes *volumes = master->volumes;
-    uint64_t values;
+    uint64_t objects;
     uint64_t bytes;
     uint64_t copies = 0;
-    *capacity = (struct capacity){.values = census->bytes};
-    changes_sizes(master->changes, &values, &bytes);
+    *capacity = (struct capacity){.object_bytes = census->bytes};
+    changes_sizes(master->changes, &objects, &bytes);
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed || !volume_readable(volume->state))
             continue;
-        add_room(capacity, volume, volumes->subvolumes);
-        values += volume->scrub_values;
+        add_capacity(capacity, volume, volumes->subvolumes);
+        objects += volume->scrub_values;
         bytes += volume->scrub_bytes;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
@@ -110,13 +111,13 @@ static void look_at_room(struct master *master, const struct census_report *cens
         copies += i * census->count.copies[i];
     if (!copies || census->sized == census->keys)
         return;
-    capacity->at_most = !values || (values < SAMPLE && values < copies / SAMPLE_PART);
+    capacity->at_most = !objects || (objects < SAMPLE && objects < copies / SAMPLE_PART);
     if (capacity->at_most)
-        capacity->values = (uint64_t)((double)(capacity->total - capacity->free) / (double)copies *
-                                      (double)census->keys);
+        capacity->object_bytes = (uint64_t)((double)(capacity->total - capacity->free) /
+                                            (double)copies * (double)census->keys);
     else
-        capacity->values +=
-            (uint64_t)((double)bytes / (double)values * (double)(census->keys - census->sized));
+        capacity->object_bytes +=
+            (uint64_t)((double)bytes / (double)objects * (double)(census->keys - census->sized));
 }
 
 /* --- GET /admin/status --- */
@@ -127,32 +128,32 @@ static void reply_status(struct master *master, struct http_request *req,
 {
     bool part = http_request_has(req, "part");
     struct buf text = BUF_INIT;
-    struct http_server_stats sum = add_requests(master);
+    struct http_server_stats sum = sum_http_stats(master);
     const struct config *config = master->config;
     uint64_t waiting;
     uint64_t settled;
     char id[IDENTITY_SIZE + 1];
-    struct health verdict;
+    struct health health;
     struct census_report census;
     struct capacity capacity;
     janitor_counters(master->janitor, &waiting, &settled);
     index_id(master->index, id);
-    (all || part ? health_of_master : health_assess)(master, &verdict);
+    (all || part ? health_of_master : health_assess)(master, &health);
     census_look(master->census, &census);
-    look_at_room(master, &census, &capacity);
+    measure_capacity(master, &census, &capacity);
     if (all) {
         waiting = status_fold(all, NULL, "work", STATUS_SUM);
         settled = status_fold(all, NULL, "settled", STATUS_SUM);
         /* What goes by the room that is taken is of all shards already. */
         capacity.at_most = status_fold(all, "room", "at_most", STATUS_MOST);
-        capacity.values = status_fold(all, "room", "values_estimate",
-                                      capacity.at_most ? STATUS_MOST : STATUS_SUM);
+        capacity.object_bytes = status_fold(all, "room", "values_estimate",
+                                            capacity.at_most ? STATUS_MOST : STATUS_SUM);
         status_sum_census(all, &census);
-        status_add_problems(all, &verdict);
-        health_of_copies(master->volumes, &census, config->replicas, &verdict);
+        status_add_problems(all, &health);
+        health_of_copies(master->volumes, &census, config->replicas, &health);
     }
     buf_addc(&text, '{');
-    health_json(&verdict, &text);
+    health_json(&health, &text);
     buf_addf(&text,
              "\"version\":\"%s\",\"id\":\"%s\",\"sequence\":%" PRIu64 ",\"uptime\":%" PRIu64
              ",\"restored\":%s,\"restored_made\":%" PRIu64
@@ -173,8 +174,8 @@ static void reply_status(struct master *master, struct http_request *req,
     buf_addf(&text,
              "\"room\":{\"total\":%" PRIu64 ",\"free\":%" PRIu64 ",\"values_estimate\":%" PRIu64
              ",\"at_most\":%s,\"exact\":%s},\n",
-             capacity.total, capacity.free, capacity.values, capacity.at_most ? "true" : "false",
-             census.exact ? "true" : "false");
+             capacity.total, capacity.free, capacity.object_bytes,
+             capacity.at_most ? "true" : "false", census.exact ? "true" : "false");
     if (all)
         status_write_shards(all, &text);
     else
@@ -261,14 +262,14 @@ static void add_shard_metrics(const struct shard_view *view, struct buf *out)
 static void add_latency_metrics(const struct master *master, struct buf *out)
 {
     static const char name[] = "larder_request_duration_seconds";
-    struct http_latency plain = {0};
+    struct http_latency native = {0};
     struct http_latency s3 = {0};
     for (size_t i = 0; i < master->worker_count; i++) {
-        http_latency_add(&plain, master->workers[i].latency);
+        http_latency_add(&native, master->workers[i].latency);
         http_latency_add(&s3, master->workers[i].s3_latency);
     }
     buf_addf(out, "# HELP %s " HTTP_LATENCY_HELP "\n# TYPE %s histogram\n", name, name);
-    http_latency_metrics(&plain, name, "api=\"plain\",", out);
+    http_latency_metrics(&native, name, "api=\"plain\",", out);
     if (master->config->s3)
         http_latency_metrics(&s3, name, "api=\"s3\",", out);
 }
@@ -276,17 +277,17 @@ static void add_latency_metrics(const struct master *master, struct buf *out)
 static void add_store_metrics(struct master *master, struct buf *out)
 {
     unsigned wanted = master->config->replicas;
-    struct health verdict;
+    struct health health;
     struct census_report census;
     struct capacity capacity;
     struct shard_view view;
-    health_assess(master, &verdict);
+    health_assess(master, &health);
     census_look(master->census, &census);
-    look_at_room(master, &census, &capacity);
+    measure_capacity(master, &census, &capacity);
     if (shards_view(master->shards, &view))
         add_shard_metrics(&view, out);
     const struct metric store[] = {
-        {"larder_ready", "1 if this master accepts PUTs.", health_is_ready(&verdict)},
+        {"larder_ready", "1 if this master accepts PUTs.", health_is_ready(&health)},
         {"larder_copies_wanted", "Number of replicas that each object should have.", wanted},
         {"larder_census_whole", "1 if all keys have been counted.", census.whole},
         {"larder_census_age_seconds", "Maximum age of the key counts.", census.age_ms / 1000},
@@ -301,7 +302,8 @@ static void add_store_metrics(struct master *master, struct buf *out)
          census_below(&census.count, wanted) + census_below(&census.own, wanted)},
         {"larder_keys_unreadable", "Keys with no available replica, including internal keys.",
          census.count.copies[0] + census.own.copies[0]},
-        {"larder_values_bytes", "Estimated size of one replica of every object.", capacity.values},
+        {"larder_values_bytes", "Estimated size of one replica of every object.",
+         capacity.object_bytes},
     };
     add_metrics(out, 0, store, sizeof store / sizeof *store);
     add_metrics(out, view.name, shard, sizeof shard / sizeof *shard);
@@ -309,7 +311,7 @@ static void add_store_metrics(struct master *master, struct buf *out)
 
 static void add_master_metrics(struct master *master, struct buf *out)
 {
-    struct http_server_stats sum = add_requests(master);
+    struct http_server_stats sum = sum_http_stats(master);
     struct index *index = master->index;
     uint64_t waiting, settled, changes, writes, hits, misses, cached;
     janitor_counters(master->janitor, &waiting, &settled);

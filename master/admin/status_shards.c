@@ -82,7 +82,7 @@ void status_sum_census(const struct shard_answers *all, struct census_report *ce
 }
 
 /* As janitor_json() has them. */
-static void write_upkeep(const struct shard_answers *all, struct buf *out)
+static void write_maintenance(const struct shard_answers *all, struct buf *out)
 {
     static const struct {
         const char *group, *name;
@@ -122,20 +122,20 @@ static void write_upkeep(const struct shard_answers *all, struct buf *out)
 
 /* --- each shard --- */
 
-void status_add_problems(const struct shard_answers *all, struct health *verdict)
+void status_add_problems(const struct shard_answers *all, struct health *health)
 {
     for (size_t i = 0; i < all->map->count; i++) {
-        const struct shard_answer *answer = &all->list[i];
+        const struct shard_answer *response = &all->list[i];
         unsigned name = all->map->shards[i].name;
-        if (answer->json)
-            health_adopt(verdict, json_member(answer->json, "problems"), name, answer->address);
+        if (response->json)
+            health_adopt(health, json_member(response->json, "problems"), name, response->address);
         else
-            health_add(verdict, HEALTH_SOME_KEYS,
+            health_add(health, HEALTH_SOME_KEYS,
                        "Start its master; if it runs, look at its --advertise and --db. For a "
                        "lost index see larder-recovery(7)",
                        "shard %u (%s) does not answer: its keys and all lists are out of reach, "
                        "and counts are partial",
-                       name, answer->address);
+                       name, response->address);
     }
 }
 
@@ -149,29 +149,29 @@ static const char *state_of(const struct shard_map *map, unsigned name, const st
 }
 
 static void write_shard(const struct shard_map *map, const struct shard *shard,
-                        const struct shard_answer *answer, struct buf *out)
+                        const struct shard_answer *response, struct buf *out)
 {
     char address[SHARD_ADDRESS];
     buf_addf(out, "{\"name\":%u,\"state\":\"%s\",\"masters\":[", shard->name,
-             state_of(map, shard->name, answer->json));
-    json_add_string(out, answer->address, strlen(answer->address));
+             state_of(map, shard->name, response->json));
+    json_add_string(out, response->address, strlen(response->address));
     for (size_t i = 0; shard_master(shard, i, address); i++)
-        if (strcmp(address, answer->address) != 0) {
+        if (strcmp(address, response->address) != 0) {
             buf_addc(out, ',');
             json_add_string(out, address, strlen(address));
         }
     buf_addc(out, ']');
-    if (answer->json)
+    if (response->json)
         buf_addf(out, ",\"keys\":%" PRIu64 ",\"list\":%" PRIu64 ",\"rounds\":%" PRIu64,
-                 number_of(answer->json, "census", "keys"), answer->number,
-                 number_of(answer->json, "repair", "rounds"));
+                 number_of(response->json, "census", "keys"), response->number,
+                 number_of(response->json, "repair", "rounds"));
     buf_addc(out, '}');
 }
 
 void status_write_shards(const struct shard_answers *all, struct buf *out)
 {
     const struct shard_map *map = all->map;
-    write_upkeep(all, out);
+    write_maintenance(all, out);
     buf_addf(out, "\"partial\":%s,\"shards\":[", is_partial(all) ? "true" : "false");
     for (size_t i = 0; i < map->count; i++) {
         buf_adds(out, i ? ",\n" : "\n");

@@ -19,7 +19,7 @@ uint64_t status_fold(const struct shard_answers *all, const char *group, const c
 
 void status_sum_census(const struct shard_answers *all, struct census_report *census);
 /* Adds what the shards have found and `verdict` has not, and who does not answer. */
-void status_add_problems(const struct shard_answers *all, struct health *verdict);
+void status_add_problems(const struct shard_answers *all, struct health *health);
 
 /* Both append members of a JSON object, with a comma behind: "part"; and "repair", "sweep",
  * "audit", "partial", "shards", "move". */

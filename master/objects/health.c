@@ -26,37 +26,37 @@
 
 #define ADD_VOLUME_ADVICE "Add a volume with 'larder add-volume HOST:PORT'"
 
-void health_add(struct health *verdict, enum health_effect effect, const char *advice,
+void health_add(struct health *health, enum health_effect effect, const char *advice,
                 const char *format, ...)
 {
-    va_list values;
-    bool full = verdict->count == HEALTH_FINDINGS;
-    if (full && verdict->list[HEALTH_FINDINGS - 1].effect >= effect)
+    va_list args;
+    bool full = health->count == HEALTH_FINDINGS;
+    if (full && health->list[HEALTH_FINDINGS - 1].effect >= effect)
         return;
-    size_t at = full ? HEALTH_FINDINGS - 1 : verdict->count++;
-    for (; at > 0 && verdict->list[at - 1].effect < effect; at--)
-        verdict->list[at] = verdict->list[at - 1];
-    struct health_finding *finding = &verdict->list[at];
+    size_t at = full ? HEALTH_FINDINGS - 1 : health->count++;
+    for (; at > 0 && health->list[at - 1].effect < effect; at--)
+        health->list[at] = health->list[at - 1];
+    struct health_finding *finding = &health->list[at];
     finding->effect = effect;
-    va_start(values, format);
-    (void)vsnprintf(finding->what, sizeof finding->what, format, values);
-    va_end(values);
+    va_start(args, format);
+    (void)vsnprintf(finding->what, sizeof finding->what, format, args);
+    va_end(args);
     (void)snprintf(finding->advice, sizeof finding->advice, "%s", advice ? advice : "");
 }
 
-enum health_effect health_effect(const struct health *verdict)
+enum health_effect health_effect(const struct health *health)
 {
-    return verdict->count ? verdict->list[0].effect : HEALTH_OK;
+    return health->count ? health->list[0].effect : HEALTH_OK;
 }
 
-bool health_is_ready(const struct health *verdict)
+bool health_is_ready(const struct health *health)
 {
-    return health_effect(verdict) < HEALTH_WRITES;
+    return health_effect(health) < HEALTH_WRITES;
 }
 
-void health_sentence(const struct health *verdict, char text[HEALTH_TEXT])
+void health_sentence(const struct health *health, char text[HEALTH_TEXT])
 {
-    static const char *const beginnings[] = {
+    static const char *const prefixes[] = {
         "ready",
         "ready, but ",
         "ready, but some keys cannot be read: ",
@@ -65,8 +65,8 @@ void health_sentence(const struct health *verdict, char text[HEALTH_TEXT])
         "writes are refused: ",
         "writes and reads are refused: ",
     };
-    (void)snprintf(text, HEALTH_TEXT, "%s%s", beginnings[health_effect(verdict)],
-                   verdict->count ? verdict->list[0].what : "");
+    (void)snprintf(text, HEALTH_TEXT, "%s%s", prefixes[health_effect(health)],
+                   health->count ? health->list[0].what : "");
 }
 
 static void add_text(struct buf *out, const char *name, const char *text)
@@ -78,15 +78,15 @@ static void add_text(struct buf *out, const char *name, const char *text)
 static const char *const effects[] = {
     "", "nothing", "some reads", "some writes", "some reads and writes", "writes", "all"};
 
-void health_json(const struct health *verdict, struct buf *out)
+void health_json(const struct health *health, struct buf *out)
 {
     char sentence[HEALTH_TEXT];
-    health_sentence(verdict, sentence);
-    buf_addf(out, "\"ready\":%s,", health_is_ready(verdict) ? "true" : "false");
+    health_sentence(health, sentence);
+    buf_addf(out, "\"ready\":%s,", health_is_ready(health) ? "true" : "false");
     add_text(out, "verdict", sentence);
     buf_adds(out, ",\"problems\":[");
-    for (size_t i = 0; i < verdict->count; i++) {
-        const struct health_finding *finding = &verdict->list[i];
+    for (size_t i = 0; i < health->count; i++) {
+        const struct health_finding *finding = &health->list[i];
         buf_adds(out, i ? ",\n{" : "\n{");
         add_text(out, "problem", finding->what);
         buf_addc(out, ',');
@@ -96,17 +96,17 @@ void health_json(const struct health *verdict, struct buf *out)
     buf_adds(out, "],\n");
 }
 
-void health_adopt(struct health *verdict, const struct json *problems, unsigned shard,
+void health_adopt(struct health *health, const struct json *problems, unsigned shard,
                   const char *address)
 {
     for (size_t i = 0; i < json_count(problems); i++) {
         const struct json *problem = json_item(problems, i);
         const char *what = json_text(json_member(problem, "problem"));
         const char *refuses = json_text(json_member(problem, "refuses"));
-        bool news = what && refuses;
-        for (size_t n = 0; news && n < verdict->count; n++)
-            news = !strstr(verdict->list[n].what, what);
-        if (!news)
+        bool is_new = what && refuses;
+        for (size_t n = 0; is_new && n < health->count; n++)
+            is_new = !strstr(health->list[n].what, what);
+        if (!is_new)
             continue;
         enum health_effect effect = HEALTH_WARNING;
         while (effect < HEALTH_ALL && strcmp(effects[effect], refuses) != 0)
@@ -117,7 +117,7 @@ void health_adopt(struct health *verdict, const struct json *problems, unsigned 
         if (advice && strstr(advice, "--lost")) /* this master has not found them so */
             advice = "See that its machine reaches the volumes by these names (their --listen and "
                      "--base)";
-        health_add(verdict, effect, advice, "shard %u (%s): %s", shard, address, what);
+        health_add(health, effect, advice, "shard %u (%s): %s", shard, address, what);
     }
 }
 
@@ -126,48 +126,47 @@ void health_adopt(struct health *verdict, const struct json *problems, unsigned 
 /* A move stands still after so long without a batch: where it waits for a shard; where not. */
 enum { AWAITED_MS = 3000, STILL_MS = 60 * 1000 };
 
-static void look_at_shard(struct master *master, const struct shard_view *view,
-                          struct health *verdict)
+static void check_shard(struct master *master, const struct shard_view *view, struct health *health)
 {
     char why[SHARDS_WHY];
     if (!view->serves && !index_restored(master->index))
-        health_add(verdict, HEALTH_ALL, "Ask another master meanwhile", "%s",
+        health_add(health, HEALTH_ALL, "Ask another master meanwhile", "%s",
                    shards_why(master->shards, 0, why));
     if (view->removed)
-        health_add(verdict, HEALTH_WARNING,
+        health_add(health, HEALTH_WARNING,
                    "Give clients and volumes another master, and stop this one",
                    "this master has no keys: its shard %u was removed", view->name);
     if (view->cramped)
-        health_add(verdict, HEALTH_WARNING, "Make room there",
+        health_add(health, HEALTH_WARNING, "Make room there",
                    "shard %u takes no keys: the disk of its index is nearly full", view->name);
     if (view->wanted[0])
-        health_add(verdict, HEALTH_WARNING,
+        health_add(health, HEALTH_WARNING,
                    "Restart that shard's master, without options that differ",
                    "shard %u runs with '%s', the first shard with '%s'", view->name, view->settings,
                    view->wanted);
     if (view->awaited && view->still_ms >= AWAITED_MS)
         health_add(
-            verdict, HEALTH_WARNING,
+            health, HEALTH_WARNING,
             "It goes on by itself when that shard is up, and reaches the volumes (their --base) "
             "and all masters (their --advertise). A new one that was sent no keys yet can be "
             "removed",
             "the move of keys waits for shard %u", view->awaited);
     else if (view->still_ms >= STILL_MS)
-        health_add(verdict, HEALTH_WARNING,
+        health_add(health, HEALTH_WARNING,
                    "A long upload holds it up until it ends; else that master's log says why",
                    "the move of keys from shard %u has stood still for over a minute", view->name);
 }
 
 /* --- the index, and other masters --- */
 
-static void look_at_backup(struct master *master, struct health *verdict)
+static void check_restored(struct master *master, struct health *health)
 {
     if (!index_restored(master->index))
         return;
     if (shards_are_unknown(master->shards))
-        health_add(verdict, HEALTH_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
+        health_add(health, HEALTH_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
     else
-        health_add(verdict, shards_active(master->shards) ? HEALTH_ALL : HEALTH_WRITES,
+        health_add(health, shards_active(master->shards) ? HEALTH_ALL : HEALTH_WRITES,
                    "Where a newer index is left, restart the master that has the old one on that; "
                    "else run 'larder verify --repair', which brings the two together",
                    "the index was restored from a backup or is an older copy, %s",
@@ -178,45 +177,44 @@ static void look_at_backup(struct master *master, struct health *verdict)
 }
 
 /* `partial` is the effect of the doubts that leave the index readable. */
-static void look_at_doubt(enum index_doubt doubt, enum health_effect partial,
-                          struct health *verdict)
+static void check_doubt(enum index_doubt doubt, enum health_effect partial, struct health *health)
 {
     const char *advice;
     const char *cause = shards_explain_doubt(doubt, &advice);
     if (cause)
-        health_add(verdict, doubt < DOUBT_ASKING ? partial : HEALTH_ALL, advice, "%s", cause);
+        health_add(health, doubt < DOUBT_ASKING ? partial : HEALTH_ALL, advice, "%s", cause);
 }
 
 /* Another master may write where this one does not: then it is sent all changes. */
-static void look_at_cluster(struct master *master, struct health *verdict)
+static void check_cluster(struct master *master, struct health *health)
 {
     struct cluster *cluster = master->cluster;
     enum status st = cluster_ready(cluster);
     char trouble[ETCD_TROUBLE_MAX];
-    const char *empty = st ? cluster_why_void(cluster) : NULL;
-    bool silent = st && !cluster_hears_etcd(cluster);
+    const char *why_void = st ? cluster_why_void(cluster) : NULL;
+    bool no_etcd = st && !cluster_hears_etcd(cluster);
     enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
-    if (empty)
-        health_add(verdict, HEALTH_ALL, "Ask another master", "%s", empty);
+    if (why_void)
+        health_add(health, HEALTH_ALL, "Ask another master", "%s", why_void);
     else if (etcd_is_emptied())
-        health_add(verdict, unusable, ETCD_EMPTIED_ADVICE, ETCD_EMPTIED);
-    else if (silent)
-        health_add(verdict, unusable,
+        health_add(health, unusable, ETCD_EMPTIED_ADVICE, ETCD_EMPTIED);
+    else if (no_etcd)
+        health_add(health, unusable,
                    "Look whether a majority of etcd's nodes is up. GETs with ?stale are answered "
                    "meanwhile",
                    "%s", etcd_trouble(trouble) ? trouble : "etcd has not answered lately");
     else if (st == ST_LAGGING)
-        health_add(verdict, HEALTH_WRITES, "Wait for it, or ask another master",
+        health_add(health, HEALTH_WRITES, "Wait for it, or ask another master",
                    "this master has not caught up with the log in etcd yet");
     else if (st)
-        health_add(verdict, HEALTH_WRITES,
+        health_add(health, HEALTH_WRITES,
                    "Wait for it: another master takes over within --session-ttl", "%s",
                    etcd_trouble(trouble) ? trouble : "no master writes just now");
 }
 
 /* For want of room a write fails only as long as there is none: on the index' disk, which is looked
  * at, or, of several masters, in etcd. */
-static void look_at_index(struct master *master, struct health *verdict)
+static void check_index(struct master *master, struct health *health)
 {
     enum status st = index_health(master->index);
     uint64_t damaged = index_damaged(master->index);
@@ -225,20 +223,19 @@ static void look_at_index(struct master *master, struct health *verdict)
     struct statvfs disk;
     char trouble[ETCD_TROUBLE_MAX];
     if (statvfs(path, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < reserve)
-        health_add(verdict, master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING,
+        health_add(health, master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING,
                    "Make room on that disk; writes go on by themselves then",
                    "the disk of the index, %s, has less than %" PRIu64 " MiB left (--reserve)",
                    path, reserve >> 20);
     else if (st == ST_NO_SPACE && master->cluster)
-        health_add(verdict, HEALTH_WRITES,
+        health_add(health, HEALTH_WRITES,
                    "Make room in it: etcdctl compact, etcdctl defrag, etcdctl alarm disarm", "%s",
                    etcd_trouble(trouble) ? trouble : "etcd is out of space");
     else if (st && st != ST_NO_SPACE)
-        health_add(verdict, HEALTH_WRITES, "The master's log has the error",
+        health_add(health, HEALTH_WRITES, "The master's log has the error",
                    "the index in %s cannot be written: %s", path, status_text(st));
     if (damaged)
-        health_add(verdict, HEALTH_SOME_READS,
-                   "The master's log names them; see larder-recovery(7)",
+        health_add(health, HEALTH_SOME_READS, "The master's log names them; see larder-recovery(7)",
                    "the index has damaged records (%" PRIu64 ")", damaged);
 }
 
@@ -257,10 +254,10 @@ static void append(phrase text, const char *format, ...) PRINTF_LIKE(2, 3);
 static void append(phrase text, const char *format, ...)
 {
     size_t len = strlen(text);
-    va_list values;
-    va_start(values, format);
-    (void)vsnprintf(text + len, sizeof(phrase) - len, format, values);
-    va_end(values);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text + len, sizeof(phrase) - len, format, args);
+    va_end(args);
 }
 
 /* Those in one state, by name. */
@@ -269,15 +266,15 @@ struct group {
     phrase names;
 };
 
-struct tally {
+struct volume_summary {
     size_t members, readable;
-    bool settling; /* see volumes_settling() */
-    size_t whole;  /* volumes that take a value whichever its key is, */
-    size_t part;   /* and those where that depends on the disk */
+    bool settling;          /* see volumes_settling() */
+    size_t writable;        /* volumes that take a value whichever its key is, */
+    size_t partly_writable; /* and those where that depends on the disk */
     struct group volumes[STATES];
     struct group disks[STATES];
     struct group replaced;    /* disks and volumes that are unswept (disks.h) */
-    struct group plain;       /* volumes with disks that keep no attributes */
+    struct group no_xattrs;   /* volumes with disks that keep no attributes */
     struct group quarantines; /* … and with values that were set aside */
     uint64_t quarantined;     /* such values */
     phrase notes[NAMES_MAX];  /* the explanations of the first volumes that have one */
@@ -328,18 +325,18 @@ static int group_of(const struct volume *volume, const struct subvolume_report *
 
 /* Disks that it does not report are directories that the first value makes, where the volume's own
  * is. */
-static void look_at_disks(struct tally *tally, const struct volumes *volumes,
-                          const struct volume *volume)
+static void summarize_disks(struct volume_summary *summary, const struct volumes *volumes,
+                            const struct volume *volume)
 {
-    enum volume_state own = VOLUME_UP;
+    enum volume_state root = VOLUME_UP;
     enum volume_state worst = VOLUME_UP;
     size_t reported = 0;
-    size_t closed = 0;
+    size_t unwritable = 0;
     size_t holding = 0, stalling = 0; /* disks that hold objects, and those that are stalled */
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if (!*disk->name)
-            own = disk->state;
+            root = disk->state;
         if (layout_holds_objects(volume, volumes->subvolumes, disk->name)) {
             holding++;
             stalling += group_of(volume, disk) == STALLED;
@@ -347,63 +344,63 @@ static void look_at_disks(struct tally *tally, const struct volumes *volumes,
         if (!layout_uses(volumes->subvolumes, disk->name))
             continue;
         reported++;
-        closed += !volume_writable(disk->state);
+        unwritable += !volume_writable(disk->state);
         worst = disk->state > worst ? disk->state : worst;
     }
-    if (reported < volumes->subvolumes && !volume_writable(own)) {
-        closed += volumes->subvolumes - reported;
-        worst = own > worst ? own : worst;
+    if (reported < volumes->subvolumes && !volume_writable(root)) {
+        unwritable += volumes->subvolumes - reported;
+        worst = root > worst ? root : worst;
     }
-    tally->whole += closed == 0;
-    tally->part += closed > 0 && closed < volumes->subvolumes;
+    summary->writable += unwritable == 0;
+    summary->partly_writable += unwritable > 0 && unwritable < volumes->subvolumes;
     bool stalled = stalling && stalling == holding;
     /* This volume responds, so it is not called down even if all of its disks are. */
-    bool disks_down = worst == VOLUME_DOWN && own != VOLUME_DOWN;
-    if (stalled || (closed >= volumes->subvolumes && !disks_down)) {
-        add_name(&tally->volumes[stalled ? STALLED : (int)worst], volume->name, "");
+    bool disks_down = worst == VOLUME_DOWN && root != VOLUME_DOWN;
+    if (stalled || (unwritable >= volumes->subvolumes && !disks_down)) {
+        add_name(&summary->volumes[stalled ? STALLED : (int)worst], volume->name, "");
         return;
     }
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if ((!volume_writable(disk->state) || disk->stalled_ms) &&
             layout_uses(volumes->subvolumes, disk->name))
-            add_name(&tally->disks[group_of(volume, disk)], volume->name, disk->name);
+            add_name(&summary->disks[group_of(volume, disk)], volume->name, disk->name);
     }
 }
 
 /* What does no harm to writes. */
-static void look_at_values(struct tally *tally, const struct volume *volume)
+static void summarize_warnings(struct volume_summary *summary, const struct volume *volume)
 {
     uint64_t quarantined = 0;
-    bool plain = false;
+    bool no_xattrs = false;
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         quarantined += volume->subvolumes[i].quarantined;
-        plain = plain || volume->subvolumes[i].plain_files;
+        no_xattrs = no_xattrs || volume->subvolumes[i].plain_files;
     }
     for (size_t i = 0; i < VOLUME_DISKS; i++) {
         char disk[DISK_NAME];
         if (!disks_is_unswept(volume, i))
             continue;
-        add_name(&tally->replaced, volume->name, disks_name(i, disk));
+        add_name(&summary->replaced, volume->name, disks_name(i, disk));
         if (i == 0) /* That stands for all of its disks. */
             break;
     }
-    tally->quarantined += quarantined;
+    summary->quarantined += quarantined;
     if (quarantined)
-        add_name(&tally->quarantines, volume->name, "");
-    if (plain)
-        add_name(&tally->plain, volume->name, "");
+        add_name(&summary->quarantines, volume->name, "");
+    if (no_xattrs)
+        add_name(&summary->no_xattrs, volume->name, "");
 }
 
 /* What is said of a volume, with its name once. */
-static void tell_why(phrase text, const struct volume *volume)
+static void append_why(phrase text, const struct volume *volume)
 {
     if (!strstr(volume->why, volume->name))
         append(text, "%s: ", volume->name);
     append(text, "%s", volume->why);
 }
 
-static void count_volumes(struct tally *tally, struct volumes *volumes)
+static void summarize_volumes(struct volume_summary *summary, struct volumes *volumes)
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
@@ -411,23 +408,24 @@ static void count_volumes(struct tally *tally, struct volumes *volumes)
         if (volume->facts.removed)
             continue;
         enum volume_state state = volumes_state_of(volume, NULL);
-        tally->members++;
-        tally->readable += volume_readable(state);
-        look_at_values(tally, volume);
-        if (state == VOLUME_FOREIGN && *volume->why && !*tally->foreign)
-            tell_why(tally->foreign, volume);
-        if (*volume->why && tally->note_count < NAMES_MAX)
-            tell_why(tally->notes[tally->note_count++], volume);
+        summary->members++;
+        summary->readable += volume_readable(state);
+        summarize_warnings(summary, volume);
+        if (state == VOLUME_FOREIGN && *volume->why && !*summary->foreign)
+            append_why(summary->foreign, volume);
+        if (*volume->why && summary->note_count < NAMES_MAX)
+            append_why(summary->notes[summary->note_count++], volume);
         if (volume_writable(state))
-            look_at_disks(tally, volumes, volume);
+            summarize_disks(summary, volumes, volume);
         else
-            add_name(&tally->volumes[state], volume->name, "");
+            add_name(&summary->volumes[state], volume->name, "");
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 /* ", 2 are down (a:1, b:1)" */
-static void tell_group(phrase text, const struct group *group, const char *what, const char *state)
+static void append_group(phrase text, const struct group *group, const char *what,
+                         const char *state)
 {
     if (group->count)
         append(text, "%s%zu%s %s %s (%s)", *text ? ", " : "", group->count, what,
@@ -436,98 +434,101 @@ static void tell_group(phrase text, const struct group *group, const char *what,
 
 /* What is wrong; and what to do about the first of it, or NULL. Those that are drained are a reason
  * only where there are too few others. */
-static const char *tell_reasons(const struct tally *tally, bool few, phrase text)
+static const char *append_reasons(const struct volume_summary *summary, bool too_few, phrase text)
 {
     const char *advice = NULL;
     for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
-        const struct group *volumes = &tally->volumes[reasons[i].state];
-        const struct group *disks = &tally->disks[reasons[i].state];
-        if (!reasons[i].advice && !few)
+        const struct group *volumes = &summary->volumes[reasons[i].state];
+        const struct group *disks = &summary->disks[reasons[i].state];
+        if (!reasons[i].advice && !too_few)
             continue;
-        tell_group(text, volumes, "", reasons[i].text);
-        tell_group(text, disks, disks->count == 1 ? " disk" : " disks", reasons[i].text);
+        append_group(text, volumes, "", reasons[i].text);
+        append_group(text, disks, disks->count == 1 ? " disk" : " disks", reasons[i].text);
         if (!advice && !volumes->count && disks->count)
             advice = reasons[i].disk_advice;
         if (!advice && (volumes->count || disks->count))
-            advice = reasons[i].state == VOLUME_FOREIGN && *tally->foreign ? tally->foreign
-                                                                           : reasons[i].advice;
+            advice = reasons[i].state == VOLUME_FOREIGN && *summary->foreign ? summary->foreign
+                                                                             : reasons[i].advice;
     }
     return advice;
 }
 
-static void judge(const struct tally *tally, unsigned replicas, unsigned least,
-                  struct health *verdict)
+static void report_availability(const struct volume_summary *summary, unsigned replicas,
+                                unsigned min_replicas, struct health *health)
 {
     static const char first[] =
         ADD_VOLUME_ADVICE ". If the store had volumes before, this is "
                           "not its index: is --db right? See larder-recovery(7)";
     phrase text = "";
-    bool few = tally->whole < least;
-    const char *advice = tell_reasons(tally, few, text);
-    const char *plural = tally->members == 1 ? "" : "s";
-    if (tally->settling)
-        health_add(verdict, HEALTH_WRITES, "Wait a moment",
+    bool too_few = summary->writable < min_replicas;
+    const char *advice = append_reasons(summary, too_few, text);
+    const char *plural = summary->members == 1 ? "" : "s";
+    if (summary->settling)
+        health_add(health, HEALTH_WRITES, "Wait a moment",
                    "not every volume was asked yet how it is, or has had its disks claimed");
-    else if (tally->members < least)
-        health_add(verdict, HEALTH_WRITES, tally->members ? ADD_VOLUME_ADVICE : first,
-                   "a write needs %u volumes, and the store has %zu", least, tally->members);
-    else if (few)
-        health_add(verdict,
-                   !tally->readable                     ? HEALTH_ALL
-                   : tally->whole + tally->part < least ? HEALTH_WRITES
-                                                        : HEALTH_SOME_WRITES,
+    else if (summary->members < min_replicas)
+        health_add(health, HEALTH_WRITES, summary->members ? ADD_VOLUME_ADVICE : first,
+                   "a write needs %u volumes, and the store has %zu", min_replicas,
+                   summary->members);
+    else if (too_few)
+        health_add(health,
+                   !summary->readable ? HEALTH_ALL
+                   : summary->writable + summary->partly_writable < min_replicas
+                       ? HEALTH_WRITES
+                       : HEALTH_SOME_WRITES,
                    advice ? advice : ADD_VOLUME_ADVICE, "of %zu volume%s, %s, and a write needs %u",
-                   tally->members, plural, text, least);
+                   summary->members, plural, text, min_replicas);
     else if (*text)
-        health_add(verdict, HEALTH_WARNING, advice, "of %zu volume%s, %s", tally->members, plural,
+        health_add(health, HEALTH_WARNING, advice, "of %zu volume%s, %s", summary->members, plural,
                    text);
-    if (tally->members >= least && tally->members < replicas)
-        health_add(verdict, HEALTH_WARNING, ADD_VOLUME_ADVICE,
-                   "%u copies are wanted, and the store has %zu volume%s", replicas, tally->members,
-                   plural);
+    if (summary->members >= min_replicas && summary->members < replicas)
+        health_add(health, HEALTH_WARNING, ADD_VOLUME_ADVICE,
+                   "%u copies are wanted, and the store has %zu volume%s", replicas,
+                   summary->members, plural);
 }
 
 #define REPAIR_ADVICE                                                                              \
     "The master is copying the missing replicas; 'larder repair --wait' waits for that"
 
-static void judge_values(const struct tally *tally, struct health *verdict)
+static void report_warnings(const struct volume_summary *summary, struct health *health)
 {
-    if (tally->replaced.count)
-        health_add(verdict, HEALTH_WARNING, REPAIR_ADVICE,
+    if (summary->replaced.count)
+        health_add(health, HEALTH_WARNING, REPAIR_ADVICE,
                    "%s %s replaced or rolled back, so the replicas there count as missing",
-                   tally->replaced.names, tally->replaced.count == 1 ? "was" : "were");
-    if (tally->plain.count)
-        health_add(verdict, HEALTH_WARNING,
+                   summary->replaced.names, summary->replaced.count == 1 ? "was" : "were");
+    if (summary->no_xattrs.count)
+        health_add(health, HEALTH_WARNING,
                    "Use a file system with user attributes for them, such as ext4 or XFS",
                    "damage is not noticed on disks that keep no user attributes (%s)",
-                   tally->plain.names);
-    if (tally->quarantined)
-        health_add(verdict, HEALTH_WARNING,
+                   summary->no_xattrs.names);
+    if (summary->quarantined)
+        health_add(health, HEALTH_WARNING,
                    "The master replaces each one if an intact replica exists. Check the disk: it "
                    "may be failing. To clear this warning, delete the files in .larder/quarantine "
                    "on that disk once the objects are repaired",
-                   "%" PRIu64 " damaged %s set aside (%s)", tally->quarantined,
-                   tally->quarantined == 1 ? "value was" : "values were", tally->quarantines.names);
+                   "%" PRIu64 " damaged %s set aside (%s)", summary->quarantined,
+                   summary->quarantined == 1 ? "value was" : "values were",
+                   summary->quarantines.names);
 }
 
-static void warn_of_layout(struct volumes *volumes, struct health *verdict)
+static void report_layout(struct volumes *volumes, struct health *health)
 {
-    size_t told = 0;
+    size_t reported = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    for (size_t i = 0; i < volumes->count && told < NAMES_MAX; i++) {
+    for (size_t i = 0; i < volumes->count && reported < NAMES_MAX; i++) {
         const struct volume *volume = volumes->list[i];
         for (size_t j = 0; j < LAYOUT_WARNINGS && !volume->facts.removed; j++) {
             const struct layout_warning *warning = &volume->warnings[j];
             if (!*warning->text)
                 continue;
-            health_add(verdict, HEALTH_WARNING, warning->advice, "%s", warning->text);
-            told++;
+            health_add(health, HEALTH_WARNING, warning->advice, "%s", warning->text);
+            reported++;
         }
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *verdict)
+void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *health)
 {
     size_t draining = 0;
     size_t others = volumes_keeping(volumes);
@@ -536,7 +537,7 @@ void health_of_draining(struct volumes *volumes, unsigned replicas, struct healt
         draining += volumes->list[i]->facts.draining && !volumes->list[i]->facts.removed;
     (void)pthread_rwlock_unlock(&volumes->lock);
     if (draining && others < replicas)
-        health_add(verdict, HEALTH_WARNING,
+        health_add(health, HEALTH_WARNING,
                    ADD_VOLUME_ADVICE "; 'larder drain --stop' takes "
                                      "the draining back",
                    "what is drained cannot be emptied: %u copies need %u other volumes, and the "
@@ -544,25 +545,25 @@ void health_of_draining(struct volumes *volumes, unsigned replicas, struct healt
                    replicas, replicas, others);
 }
 
-static void look_at_volumes(struct master *master, struct health *verdict)
+static void check_volumes(struct master *master, struct health *health)
 {
     struct volumes *volumes = master->volumes;
     unsigned replicas = master->config->replicas;
-    struct tally tally = {.settling = volumes_settling(volumes, replicas)};
+    struct volume_summary summary = {.settling = volumes_settling(volumes, replicas)};
     enum index_doubt doubt = shards_doubt(master->shards);
-    count_volumes(&tally, volumes);
+    summarize_volumes(&summary, volumes);
     /* Without a quorum the master holds back writes to healthy volumes, so that cause is first. */
-    bool held = doubt == DOUBT_NO_QUORUM && tally.whole + tally.part == 0;
+    bool held = doubt == DOUBT_NO_QUORUM && summary.writable + summary.partly_writable == 0;
     if (held)
-        look_at_doubt(doubt, HEALTH_WRITES, verdict);
-    judge(&tally, replicas, master->config->min_replicas, verdict);
-    health_of_draining(volumes, replicas, verdict);
-    for (size_t i = 0; i < tally.note_count; i++)
-        health_add(verdict, HEALTH_WARNING, NULL, "%s", tally.notes[i]);
-    judge_values(&tally, verdict);
-    warn_of_layout(volumes, verdict);
+        check_doubt(doubt, HEALTH_WRITES, health);
+    report_availability(&summary, replicas, master->config->min_replicas, health);
+    health_of_draining(volumes, replicas, health);
+    for (size_t i = 0; i < summary.note_count; i++)
+        health_add(health, HEALTH_WARNING, NULL, "%s", summary.notes[i]);
+    report_warnings(&summary, health);
+    report_layout(volumes, health);
     if (!held)
-        look_at_doubt(doubt, HEALTH_SOME_READS, verdict);
+        check_doubt(doubt, HEALTH_SOME_READS, health);
 }
 
 /* --- all of it --- */
@@ -584,14 +585,14 @@ static bool any_is_down(struct volumes *volumes)
     return down;
 }
 
-static void judge_copies(const struct census_count *count, const char *what, unsigned wanted,
-                         bool down, struct health *verdict)
+static void report_replicas(const struct census_count *count, const char *what, unsigned wanted,
+                            bool down, struct health *health)
 {
     uint64_t below = census_below(count, wanted);
     uint64_t none = count->copies[0];
     if (none)
         health_add(
-            verdict, HEALTH_SOME_READS,
+            health, HEALTH_SOME_READS,
             count->doubtful && down ? "Bring back the volumes or disks that are down. The replicas "
                                       "on the others may be missing, outdated or corrupt"
             : count->doubtful
@@ -602,7 +603,7 @@ static void judge_copies(const struct census_count *count, const char *what, uns
                 : "Bring back the volumes or disks that are down: no other has these values",
             "%" PRIu64 " of %" PRIu64 " %s have no copy within reach", none, count->keys, what);
     if (below > none)
-        health_add(verdict, HEALTH_WARNING,
+        health_add(health, HEALTH_WARNING,
                    count->reported > none
                        ? "Replicas were found to be missing or corrupt; 'larder verify' lists "
                          "them. Run 'larder repair --wait' to replace them. If an object has no "
@@ -618,52 +619,52 @@ static void judge_copies(const struct census_count *count, const char *what, uns
 
 /* A part of the keys tells as well how many copies are away as long as not all were counted. */
 void health_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
-                      struct health *verdict)
+                      struct health *health)
 {
     bool down = any_is_down(volumes);
-    judge_copies(&census->count, "keys", wanted, down, verdict);
-    judge_copies(&census->own, "buckets and parts of uploads", wanted, down, verdict);
+    report_replicas(&census->count, "keys", wanted, down, health);
+    report_replicas(&census->own, "buckets and parts of uploads", wanted, down, health);
 }
 
-void health_of_master(struct master *master, struct health *verdict)
+void health_of_master(struct master *master, struct health *health)
 {
     struct shard_view view;
     bool sharded = shards_view(master->shards, &view);
-    verdict->count = 0;
-    look_at_backup(master, verdict);
-    look_at_cluster(master, verdict);
+    health->count = 0;
+    check_restored(master, health);
+    check_cluster(master, health);
     if (sharded)
-        look_at_shard(master, &view, verdict);
-    look_at_index(master, verdict);
+        check_shard(master, &view, health);
+    check_index(master, health);
     if (!sharded || !view.emptied)
-        look_at_volumes(master, verdict);
+        check_volumes(master, health);
     else
-        look_at_doubt(shards_doubt(master->shards), HEALTH_SOME_READS, verdict);
+        check_doubt(shards_doubt(master->shards), HEALTH_SOME_READS, health);
 }
 
-void health_assess(struct master *master, struct health *verdict)
+void health_assess(struct master *master, struct health *health)
 {
     struct census_report census;
     struct shard_view view;
     char why[SHARDS_WHY];
     census_look(master->census, &census);
-    health_of_master(master, verdict);
+    health_of_master(master, health);
     if (shards_view(master->shards, &view) && view.away)
-        health_add(verdict, view.away < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL, "%s",
+        health_add(health, view.away < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL, "%s",
                    shards_why(master->shards, view.first_away, why));
-    health_of_copies(master->volumes, &census, master->config->replicas, verdict);
+    health_of_copies(master->volumes, &census, master->config->replicas, health);
 }
 
 const char *health_explain(struct master *master, enum status st, char text[HEALTH_TEXT])
 {
-    struct health verdict;
+    struct health health;
     if (status_http(st) < 500)
         return NULL;
-    health_of_master(master, &verdict);
-    if (health_effect(&verdict) < HEALTH_SOME_WRITES)
+    health_of_master(master, &health);
+    if (health_effect(&health) < HEALTH_SOME_WRITES)
         return NULL;
-    const char *advice = verdict.list[0].advice;
-    health_sentence(&verdict, text);
+    const char *advice = health.list[0].advice;
+    health_sentence(&health, text);
     size_t len = strlen(text);
     if (*advice)
         (void)snprintf(text + len, HEALTH_TEXT - len, ". %s", advice);

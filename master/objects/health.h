@@ -44,19 +44,19 @@ struct health {
 };
 
 /* Looks at everything. On any loop: it asks nobody who would have to be waited for. */
-void health_assess(struct master *master, struct health *verdict);
+void health_assess(struct master *master, struct health *health);
 
 /* The same without the other shards, and without the count of copies. */
-void health_of_master(struct master *master, struct health *verdict);
+void health_of_master(struct master *master, struct health *health);
 
 /* The worst that was found; HEALTH_OK where nothing was. */
-enum health_effect health_effect(const struct health *verdict);
+enum health_effect health_effect(const struct health *health);
 /* True where the master should get requests: it takes PUTs, if not those of all keys. */
-bool health_is_ready(const struct health *verdict);
+bool health_is_ready(const struct health *health);
 
 /* The verdict in one sentence, without its full stop: "ready", "ready, but …", "writes are refused:
  * …". Only who is ready says that word. */
-void health_sentence(const struct health *verdict, char text[HEALTH_TEXT]);
+void health_sentence(const struct health *health, char text[HEALTH_TEXT]);
 
 /* What a client is told whose change was refused with `st`: the verdict with its advice, in `text`,
  * which is returned; NULL where the store as a whole is no reason for it. */
@@ -64,18 +64,18 @@ const char *health_explain(struct master *master, enum status st,
                            char text[HEALTH_TEXT]) MUST_CHECK;
 
 /* Appends "ready":…,"verdict":…,"problems":[…] as members of a JSON object, with a comma behind. */
-void health_json(const struct health *verdict, struct buf *out);
+void health_json(const struct health *health, struct buf *out);
 
 /* Adds a finding. What is too long is cut. `advice` may be NULL. */
-void health_add(struct health *verdict, enum health_effect effect, const char *advice,
+void health_add(struct health *health, enum health_effect effect, const char *advice,
                 const char *format, ...) PRINTF_LIKE(4, 5);
 /* Adds whether volumes that are drained have no others to which their copies can go. */
-void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *verdict);
+void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *health);
 /* Adds how many keys lack copies. */
 void health_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
-                      struct health *verdict);
+                      struct health *health);
 /* Adds those of a shard's "problems" that are new. They concern only some keys. */
-void health_adopt(struct health *verdict, const struct json *problems, unsigned shard,
+void health_adopt(struct health *health, const struct json *problems, unsigned shard,
                   const char *address);
 
 #endif

@@ -19,7 +19,7 @@
 struct console_options {
     char *master;
     unsigned port;
-    bool opens;
+    bool open;
 };
 
 static bool is_set(const char *variable)
@@ -34,20 +34,20 @@ static void open_browser(char *url)
 {
     char *argv[] = {"env", "-u", "LARDER_SECRET_KEY", "xdg-open", url, NULL};
     posix_spawn_file_actions_t files;
-    posix_spawnattr_t how;
+    posix_spawnattr_t attributes;
     pid_t child;
     (void)signal(SIGCHLD, SIG_IGN); /* nobody waits for it */
     sigset_t all;
     (void)sigfillset(&all);
-    (void)posix_spawnattr_init(&how);
-    (void)posix_spawnattr_setsigdefault(&how, &all);
-    (void)posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF);
+    (void)posix_spawnattr_init(&attributes);
+    (void)posix_spawnattr_setsigdefault(&attributes, &all);
+    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF);
     (void)posix_spawn_file_actions_init(&files);
     for (int fd = 0; fd <= 2; fd++)
         (void)posix_spawn_file_actions_addopen(&files, fd, "/dev/null", O_RDWR, 0);
-    (void)posix_spawnp(&child, argv[0], &files, &how, argv, environ);
+    (void)posix_spawnp(&child, argv[0], &files, &attributes, argv, environ);
     (void)posix_spawn_file_actions_destroy(&files);
-    (void)posix_spawnattr_destroy(&how);
+    (void)posix_spawnattr_destroy(&attributes);
 }
 
 static int serve(struct console *console, struct console_options *options)
@@ -65,16 +65,16 @@ static int serve(struct console *console, struct console_options *options)
     }
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/", options->port);
     say("%s\n", url);
-    bool told = output_flush();
+    bool printed = output_flush();
     if (isatty(STDOUT_FILENO)) {
         output_note("The console is at this address until you press Ctrl-C.");
-        if (options->opens && (is_set("DISPLAY") || is_set("WAYLAND_DISPLAY")))
+        if (options->open && (is_set("DISPLAY") || is_set("WAYLAND_DISPLAY")))
             open_browser(url);
     }
-    if (told)
+    if (printed)
         web_run(web);
     web_free(web);
-    return told ? EXIT_OK : EXIT_FAILED;
+    return printed ? EXIT_OK : EXIT_FAILED;
 }
 
 static int run(void *arg, char *const *none UNUSED, int count UNUSED)
@@ -98,12 +98,12 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
 
 int console_run(int argc, char **argv)
 {
-    struct console_options of = {.port = 3080, .opens = true};
+    struct console_options settings = {.port = 3080, .open = true};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &of.master, 0, 0, NULL, "URL", "the master"},
-        {"port", 'p', OPTION_UNSIGNED, &of.port, 0, 65535, NULL, "PORT",
+        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "the master"},
+        {"port", 'p', OPTION_UNSIGNED, &settings.port, 0, 65535, NULL, "PORT",
          "of the page, on 127.0.0.1 (3080; 0: any that is free)"},
-        {"open", 0, OPTION_FLAG, &of.opens, 0, 0, NULL, NULL,
+        {"open", 0, OPTION_FLAG, &settings.open, 0, 0, NULL, NULL,
          "open a browser, on a terminal with a display (the default; --no-open: do not)"},
     };
     const struct option_program program = {
@@ -113,5 +113,5 @@ int console_run(int argc, char **argv)
         "Every user of this machine can use it, with your credentials, until it is interrupted.\n"
         "Exit status: 0 it was interrupted, 1 it cannot listen, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 0, 0, run, &of);
+    return arguments_run(&program, argc, argv, 0, 0, run, &settings);
 }

@@ -44,14 +44,14 @@ static void add_bytes_of(struct buf *out, uint64_t bytes, uint64_t total)
 /* The master's sentence first, as /admin/ready has it, then what is wrong and what to do. True
  * where no request is refused and no key is under-replicated, as far as the master says: an older
  * one says nothing. */
-static bool print_verdict(const struct json *master)
+static bool print_health(const struct json *master)
 {
-    const char *verdict = json_text(json_member(master, "verdict"));
+    const char *summary = json_text(json_member(master, "verdict"));
     const struct json *problems = json_member(master, "problems");
     bool good = true;
-    if (!verdict)
+    if (!summary)
         return true;
-    say("%s\n", verdict);
+    say("%s\n", summary);
     for (size_t i = 0; i < json_count(problems); i++) {
         const struct json *problem = json_item(problems, i);
         const char *what = json_text(json_member(problem, "problem"));
@@ -80,13 +80,13 @@ static bool is_bool(const struct json *value)
 
 /* A member that is a number, a text, or yes or no; all else is passed over. `arg` is its
  * indentation. Negative numbers do not occur. */
-static void print_number(void *arg, const char *name, const struct json *value)
+static void print_scalar(void *arg, const char *name, const struct json *value)
 {
     struct buf number = BUF_INIT;
     const char *indent = arg;
-    int64_t of = json_int(value, -1);
-    if (of >= 0) {
-        progress_number(&number, (uint64_t)of);
+    int64_t n = json_int(value, -1);
+    if (n >= 0) {
+        progress_number(&number, (uint64_t)n);
         say("%s%-20s %s\n", indent, name, buf_text(&number));
     } else if (json_text(value)) {
         say("%s%-20s %s\n", indent, name, json_text(value));
@@ -133,30 +133,30 @@ static void add_census(struct buf *out, const struct json *census)
 }
 
 /* "1.2T of 3.0T are free; the values take about 560G, once" */
-static void add_room(struct buf *out, const struct json *room)
+static void add_space(struct buf *out, const struct json *room)
 {
     uint64_t total = watch_number(room, "total");
-    uint64_t values = watch_number(room, "values_estimate");
+    uint64_t object_bytes = watch_number(room, "values_estimate");
     if (total) {
         add_bytes_of(out, watch_number(room, "free"), total);
-        buf_adds(out, values ? " are free; " : " are free");
+        buf_adds(out, object_bytes ? " are free; " : " are free");
     }
-    if (values) {
+    if (object_bytes) {
         buf_addf(out, "one copy of all values takes %s ",
                  flag(room, "at_most") ? "at most" : "about");
-        progress_bytes(out, values);
+        progress_bytes(out, object_bytes);
     }
-    if (!total && !values)
+    if (!total && !object_bytes)
         buf_addc(out, '-');
 }
 
 /* "running: …", "ended 0:07 ago: …", "none yet". `finished` is of the master's clock. */
-static bool add_when(struct buf *out, const struct json *of)
+static bool add_run_state(struct buf *out, const struct json *object)
 {
-    int64_t finished = json_int(json_member(of, "finished"), 0);
+    int64_t finished = json_int(json_member(object, "finished"), 0);
     int64_t now = (int64_t)loop_wall_ms();
-    if (flag(of, "running")) {
-        buf_adds(out, flag(of, "forced") ? "running at full speed: " : "running: ");
+    if (flag(object, "running")) {
+        buf_adds(out, flag(object, "forced") ? "running at full speed: " : "running: ");
     } else if (finished > 0) {
         buf_adds(out, "ended ");
         progress_duration(out, now > finished ? (uint64_t)(now - finished) : 0);
@@ -171,7 +171,7 @@ static bool add_when(struct buf *out, const struct json *of)
 /* What it found to be repaired is in the queue from then on. */
 static void add_sweep(struct buf *out, const struct json *sweep)
 {
-    if (add_when(out, sweep))
+    if (add_run_state(out, sweep))
         progress_counts(out, "# key~ looked at, # to be repaired",
                         (uint64_t[]){watch_number(sweep, "keys"), watch_number(sweep, "flagged")});
 }
@@ -179,7 +179,7 @@ static void add_sweep(struct buf *out, const struct json *sweep)
 /* Figures of the round that runs, or of the last one. */
 static void add_audit(struct buf *out, const struct json *audit)
 {
-    if (add_when(out, audit))
+    if (add_run_state(out, audit))
         progress_counts(out, "# key~ compared, # to be repaired, # file~, # in no record",
                         (uint64_t[]){watch_number(audit, "keys"), watch_number(audit, "suspects"),
                                      watch_number(audit, "files"), watch_number(audit, "orphans")});
@@ -189,9 +189,9 @@ static const struct {
     const char *name; /* the master's */
     const char *label;
     void (*add)(struct buf *out, const struct json *value);
-} sentences[] = {
+} formatters[] = {
     {"census", "keys", add_census},
-    {"room", "room", add_room},
+    {"room", "room", add_space},
     {"repair", "repair", add_repair},
     {"sweep", "sweep", add_sweep},
     {"audit", "audit", add_audit},
@@ -208,42 +208,42 @@ static const struct {
 static void print_member(void *arg, const char *name, const struct json *value)
 {
     char indent[] = "  ";
-    for (size_t i = 0; i < sizeof sentences / sizeof sentences[0]; i++)
-        if (strcmp(name, sentences[i].name) == 0) {
+    for (size_t i = 0; i < sizeof formatters / sizeof formatters[0]; i++)
+        if (strcmp(name, formatters[i].name) == 0) {
             struct buf text = BUF_INIT;
-            if (sentences[i].add) {
-                sentences[i].add(&text, value);
-                say("%-20s %s\n", sentences[i].label, buf_text(&text));
+            if (formatters[i].add) {
+                formatters[i].add(&text, value);
+                say("%-20s %s\n", formatters[i].label, buf_text(&text));
             }
             buf_free(&text);
             return;
         }
     if (json_text(value) || json_int(value, INT64_MIN) != INT64_MIN || is_bool(value)) {
-        print_number(arg, name, value);
+        print_scalar(arg, name, value);
     } else {
         say("%s\n", name);
-        json_each(value, print_number, indent);
+        json_each(value, print_scalar, indent);
     }
 }
 
 /* --- volumes --- */
 
 /* A plain server does not tell its room. */
-static void print_room(const struct json *of)
+static void print_space(const struct json *object)
 {
     struct buf text = BUF_INIT;
-    if (watch_number(of, "total"))
-        add_bytes_of(&text, watch_number(of, "free"), watch_number(of, "total"));
+    if (watch_number(object, "total"))
+        add_bytes_of(&text, watch_number(object, "free"), watch_number(object, "total"));
     else
         buf_addc(&text, '-');
-    say(" %-16s %" PRId64 "\n", buf_text(&text), json_int(json_member(of, "errors"), 0));
+    say(" %-16s %" PRId64 "\n", buf_text(&text), json_int(json_member(object, "errors"), 0));
     buf_free(&text);
 }
 
 /* "-" where there is none, so that columns stay in place. */
-static const char *text_of(const struct json *of, const char *name)
+static const char *text_of(const struct json *object, const char *name)
 {
-    const char *text = json_text(json_member(of, name));
+    const char *text = json_text(json_member(object, name));
     return text ? text : "-";
 }
 
@@ -263,7 +263,7 @@ static void print_disk(void *arg, const char *name, const struct json *disk)
     if (!*name || strcmp(state, "up") == 0 || strcmp(state, text_of(volume, "state")) == 0)
         return;
     say("  /%-30s %-10s %-8s", name, flag(disk, "given_up") ? "given-up" : state, "");
-    print_room(disk);
+    print_space(disk);
 }
 
 /* Where it is reached; its name where an older master does not say. */
@@ -280,12 +280,12 @@ static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
     char why[VOLUME_WHY];
     struct buf text = BUF_INIT;
     struct json *scrub;
-    bool asks = strcmp(text_of(volume, "kind"), "larder") == 0 &&
-                strcmp(text_of(volume, "state"), "down") != 0 &&
-                strcmp(text_of(volume, "state"), "lost") != 0;
-    if (!asks || volume_scrub(fetcher, address_of(volume), false, &scrub, why))
+    bool can_scrub = strcmp(text_of(volume, "kind"), "larder") == 0 &&
+                     strcmp(text_of(volume, "state"), "down") != 0 &&
+                     strcmp(text_of(volume, "state"), "lost") != 0;
+    if (!can_scrub || volume_scrub(fetcher, address_of(volume), false, &scrub, why))
         return;
-    if (scrub && add_when(&text, scrub)) {
+    if (scrub && add_run_state(&text, scrub)) {
         add_bytes_of(&text, watch_number(scrub, "bytes"),
                      watch_number(scrub, "total_bytes_estimate"));
         progress_counts(&text, " read, # damaged", (uint64_t[]){watch_number(scrub, "damaged")});
@@ -308,7 +308,7 @@ static bool print_volumes(const struct json *volumes)
         const char *state = text_of(volume, "state");
         good = good && strcmp(state, "up") == 0;
         say("%-33s %-10s %-8s", text_of(volume, "name"), state, text_of(volume, "kind"));
-        print_room(volume);
+        print_space(volume);
         if (strcmp(address_of(volume), text_of(volume, "name")) != 0)
             say("  at %s\n", address_of(volume));
         const char *why = json_text(json_member(volume, "why"));
@@ -355,7 +355,7 @@ static void print_shards(const struct json *master)
 /* --- all of it --- */
 
 /* False: said. Each body is copied, since the next request replaces it. */
-static bool ask(struct client *client, const char *path, struct buf *body)
+static bool fetch(struct client *client, const char *path, struct buf *body)
 {
     enum status st = client_request(client, "GET", path);
     if (st || client_status(client) != 200) {
@@ -370,10 +370,10 @@ static bool ask(struct client *client, const char *path, struct buf *body)
 
 /* After a start, or when a disk has come, gone or been replaced, the master counts the replicas
  * again. That takes a moment in a small store, and is worth waiting for. */
-static bool ask_when_counted(struct client *client, struct buf *body)
+static bool fetch_when_counted(struct client *client, struct buf *body)
 {
     enum { TRIES = 15, PAUSE_MS = 100 };
-    for (unsigned tries = 1; ask(client, "/admin/status", body); tries++) {
+    for (unsigned tries = 1; fetch(client, "/admin/status", body); tries++) {
         struct json *status = json_parse(buf_text(body), body->len, NULL);
         bool waits = watch_is_counting(status) && flag(status, "ready") &&
                      !flag(status, "partial") && !json_member(status, "move");
@@ -391,27 +391,27 @@ static bool ask_when_counted(struct client *client, struct buf *body)
  * and the status only says whether there is something to be read. */
 static int print_status(const struct buf *master, const struct buf *volumes, bool as_json)
 {
-    struct json *of_master = json_parse(buf_text(master), master->len, NULL);
-    struct json *of_volumes = json_parse(buf_text(volumes), volumes->len, NULL);
-    struct json *list = json_member(of_volumes, "volumes");
+    struct json *master_json = json_parse(buf_text(master), master->len, NULL);
+    struct json *volumes_json = json_parse(buf_text(volumes), volumes->len, NULL);
+    struct json *list = json_member(volumes_json, "volumes");
     int result = EXIT_FAILED;
     char indent[] = "";
     const char *brace = strchr(buf_text(volumes), '{');
-    if (!of_master || !list || !brace) {
+    if (!master_json || !list || !brace) {
         output_error("the master's answer is not understood; is it another version?");
     } else if (as_json) {
         /* Both are whole documents; the second one's members follow the first. */
         say("{\"status\":%s,%s", buf_text(master), brace + 1);
         result = EXIT_OK;
     } else {
-        bool good = print_verdict(of_master);
-        json_each(of_master, print_member, indent);
+        bool good = print_health(master_json);
+        json_each(master_json, print_member, indent);
         say("\n");
-        print_shards(of_master);
+        print_shards(master_json);
         result = print_volumes(list) && good ? EXIT_OK : EXIT_FAILED;
     }
-    json_free(of_master);
-    json_free(of_volumes);
+    json_free(master_json);
+    json_free(volumes_json);
     return output_flush() ? result : EXIT_FAILED;
 }
 
@@ -429,7 +429,7 @@ static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
     struct buf volumes = BUF_INIT;
     struct client *client = client_new(options->master);
     int result = client ? EXIT_FAILED : EXIT_TROUBLE;
-    if (client && ask_when_counted(client, &master) && ask(client, "/admin/volumes", &volumes))
+    if (client && fetch_when_counted(client, &master) && fetch(client, "/admin/volumes", &volumes))
         result = print_status(&master, &volumes, options->json);
     buf_free(&master);
     buf_free(&volumes);
@@ -439,10 +439,10 @@ static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
 
 int status_run(int argc, char **argv)
 {
-    struct status_options of = {0};
+    struct status_options settings = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &of.master, 0, 0, NULL, "URL", "the master"},
-        {"json", 'j', OPTION_FLAG, &of.json, 0, 0, NULL, NULL,
+        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "the master"},
+        {"json", 'j', OPTION_FLAG, &settings.json, 0, 0, NULL, NULL,
          "one JSON document: {\"status\":{...},\"volumes\":[...]}"},
     };
     const struct option_program program = {
@@ -464,5 +464,5 @@ int status_run(int argc, char **argv)
         "Exit status: 0 nothing is refused, all volumes and disks are up, and no key is\n"
         "under-replicated (with --json: the master answers), 1 not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 0, 0, show_status, &of);
+    return arguments_run(&program, argc, argv, 0, 0, show_status, &settings);
 }

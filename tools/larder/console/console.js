@@ -29,7 +29,7 @@ function update(node, fresh) {
   for (const old of rest) old.remove();
 }
 
-function tell(tone, text, stale = false) {
+function showState(tone, text, stale = false) {
   if (live.textContent !== text) live.textContent = text;
   live.className = `state ${tone}`;
   document.body.classList.toggle("stale", stale);
@@ -37,16 +37,16 @@ function tell(tone, text, stale = false) {
 }
 
 async function refresh() {
-  const late = setTimeout(tell, LATE_MS, "care", "waiting for the master", true);
+  const late = setTimeout(showState, LATE_MS, "care", "waiting for the master", true);
   try {
-    const answer = await fetch(location.href, {signal: AbortSignal.timeout(GIVE_UP_MS)});
-    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+    const response = await fetch(location.href, {signal: AbortSignal.timeout(GIVE_UP_MS)});
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
     update(main, page.querySelector("main"));
     document.title = page.title;
-    if (answer.ok) tell("good", "live");
-    else tell("care", "trying again");
+    if (response.ok) showState("good", "live");
+    else showState("care", "trying again");
   } catch {
-    tell("bad", "larder console does not answer", true);
+    showState("bad", "larder console does not answer", true);
   }
   clearTimeout(late);
 }
@@ -65,7 +65,7 @@ async function stayLive(every) {
     events?.close();
     changed();
   });
-  tell("good", "live");
+  showState("good", "live");
   listen();
   for (;;) {
     await new Promise(resolve => setTimeout(resolve, PAUSE_MS));

@@ -12,7 +12,7 @@
 #include "tools/larder/terminal/output.h"
 
 /* U+202A to U+202E and U+2066 to U+2069, by which "gpj.exe" reads "exe.jpg". */
-static bool turns_direction(const unsigned char c[3])
+static bool is_bidi_control(const unsigned char c[3])
 {
     return c[0] == 0xe2 && ((c[1] == 0x80 && c[2] >= 0xaa && c[2] <= 0xae) ||
                             (c[1] == 0x81 && c[2] >= 0xa6 && c[2] <= 0xa9));
@@ -23,7 +23,7 @@ static void add_text(struct buf *out, const char *text, size_t len)
     for (size_t i = 0, n; i < len; i += n) {
         const unsigned char *at = (const unsigned char *)text + i;
         n = text_utf8(at, len - i);
-        if (!n || iscntrl(*at) || (n == 3 && turns_direction(at))) {
+        if (!n || iscntrl(*at) || (n == 3 && is_bidi_control(at))) {
             buf_addf(out, "%%%02X", *at);
             n = 1;
         } else if (strchr("<>&\"'", *at)) {

@@ -32,7 +32,7 @@ static void begin(struct page *page, const char *title)
     html(&page->out, "<main data-refresh=$t>", refresh_ms[page->kind]);
 }
 
-static void begin_verdict(struct page *page, const char *tone, const char *title)
+static void begin_health(struct page *page, const char *tone, const char *title)
 {
     begin(page, title);
     html(&page->out, "<section id=verdict class=$t><h1 aria-live=polite>$t</h1>", tone, title);
@@ -40,7 +40,7 @@ static void begin_verdict(struct page *page, const char *tone, const char *title
 
 void page_trouble(struct page *page, const char *title, const char *text)
 {
-    begin_verdict(page, "bad", title);
+    begin_health(page, "bad", title);
     html(&page->out, "<p>$s</p></section></main>\n", text);
 }
 
@@ -60,7 +60,7 @@ static void add_button(struct page *page, const char *action, const char *volume
 }
 
 /* "Safe" is said only of keys that were all counted, and have more than one copy. */
-static void add_verdict(struct page *page, const struct json *status)
+static void add_health(struct page *page, const struct json *status)
 {
     struct buf *out = &page->out;
     const struct json *problems = json_member(status, "problems");
@@ -69,27 +69,27 @@ static void add_verdict(struct page *page, const struct json *status)
     uint64_t replicas = watch_number(status, "replicas");
     char title[80];
     if (strcmp(refuses, "nothing") == 0) {
-        begin_verdict(page, "care", "The store works, but needs attention");
+        begin_health(page, "care", "The store works, but needs attention");
     } else if (*refuses) {
         (void)snprintf(title, sizeof title, "The store refuses %s",
                        strcmp(refuses, "all") == 0 ? "reads and writes" : refuses);
-        begin_verdict(page, "bad", title);
+        begin_health(page, "bad", title);
     } else if (replicas == 1) {
-        begin_verdict(page, "care", "The store works, with one copy of each value");
+        begin_health(page, "care", "The store works, with one copy of each value");
         html(out, "<p>A disk that fails takes its values with it. For more copies add volumes, and "
                   "start the master with <code>--replicas 3</code>.</p>");
     } else if (!flag(census, "whole") || watch_number(json_member(status, "repair"), "queue")) {
-        begin_verdict(page, "busy", "The store works");
+        begin_health(page, "busy", "The store works");
         html(out, "<p>Copies are being $t.</p>",
              flag(census, "whole") ? "made or moved" : "counted");
     } else if (!watch_number(census, "keys")) {
-        begin_verdict(page, "good", "The store is ready");
+        begin_health(page, "good", "The store is ready");
         html(out,
              "<p>Store a first value with <code>larder put KEY FILE</code>. "
              "It will be kept in $n copies.</p>",
              replicas);
     } else {
-        begin_verdict(page, "good", "Your data is safe");
+        begin_health(page, "good", "Your data is safe");
         html(out, "<p>Every value has $n copies within reach. Reads and writes are served.</p>",
              replicas);
     }
@@ -102,9 +102,9 @@ static void add_verdict(struct page *page, const struct json *status)
 }
 
 /* Of the store, a volume or a disk. */
-static void add_room(struct buf *out, const struct json *of)
+static void add_space(struct buf *out, const struct json *object)
 {
-    uint64_t total = watch_number(of, "total"), left = watch_number(of, "free");
+    uint64_t total = watch_number(object, "total"), left = watch_number(object, "free");
     uint64_t used = total > left ? total - left : 0;
     if (total)
         html(out,
@@ -133,7 +133,7 @@ static void add_figures(struct buf *out, const struct json *status)
     html(out, "</div><div><h2>Room</h2>");
     if (total)
         html(out, "<strong>$n% used</strong>", 100 - watch_number(room, "free") * 100 / total);
-    add_room(out, room);
+    add_space(out, room);
     html(out,
          "</div><div><h2>Requests</h2><strong>$n</strong>"
          "<small>since the master began</small></div></section>\n",
@@ -179,10 +179,10 @@ static void add_scrub(struct page *page, const struct survey *survey)
 {
     struct buf *out = &page->out;
     const struct json *audit = json_member(survey->status, "audit");
-    uint64_t reading = 0, silent = 0, bytes = 0, total = 0, damaged = 0, oldest = UINT64_MAX;
+    uint64_t reading = 0, unreported = 0, bytes = 0, total = 0, damaged = 0, oldest = UINT64_MAX;
     for (size_t i = 0; i < survey->count; i++) {
         const struct json *scrub = survey->volumes[i].scrub;
-        silent += !scrub;
+        unreported += !scrub;
         reading += flag(scrub, "running") && flag(scrub, "forced");
         bytes += watch_number(scrub, "bytes");
         total += watch_number(scrub, flag(scrub, "running") ? "total_bytes_estimate" : "bytes");
@@ -203,8 +203,8 @@ static void add_scrub(struct page *page, const struct survey *survey)
     } else {
         html(out, "Reads all values to find damage. No whole round is known yet.");
     }
-    if (silent)
-        html(out, "<small>No word from $n volume$p.</small>", silent);
+    if (unreported)
+        html(out, "<small>No word from $n volume$p.</small>", unreported);
     html(out, "</p>");
     add_button(page, "scrub", "", "Scrub now");
     html(out, "</div>\n");
@@ -228,17 +228,18 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
 }
 
 /* The cells of a volume or a disk. */
-static void add_state(struct buf *out, const char *name, const struct json *of)
+static void add_state(struct buf *out, const char *name, const struct json *object)
 {
     const char *tone = "bad";
-    if (survey_is(of, "up"))
+    if (survey_is(object, "up"))
         tone = "good";
-    else if (survey_is(of, "draining") || survey_is(of, "unknown"))
+    else if (survey_is(object, "draining") || survey_is(object, "unknown"))
         tone = "busy";
-    else if (survey_is(of, "full") || survey_is(of, "read-only"))
+    else if (survey_is(object, "full") || survey_is(object, "read-only"))
         tone = "care";
-    html(out, "<b>$t</b> <span class='state $t'>$t</span> ", name, tone, survey_text(of, "state"));
-    add_room(out, of);
+    html(out, "<b>$t</b> <span class='state $t'>$t</span> ", name, tone,
+         survey_text(object, "state"));
+    add_space(out, object);
 }
 
 static void add_disk(void *arg, const char *name, const struct json *disk)
@@ -295,12 +296,13 @@ static void add_shards(struct buf *out, const struct json *shards, const struct 
 void page_overview(struct page *page, const struct survey *survey)
 {
     struct buf *out = &page->out;
-    add_verdict(page, survey->status);
+    add_health(page, survey->status);
     add_figures(out, survey->status);
     html(out, "<section id=upkeep><h2>Upkeep</h2><div class=card>");
-    for (const struct surveyed *one = survey->volumes; one < survey->volumes + survey->count; one++)
-        if (survey_is(one->volume, "draining"))
-            add_drain(page, survey_text(one->volume, "name"), one->drain);
+    for (const struct surveyed *entry = survey->volumes; entry < survey->volumes + survey->count;
+         entry++)
+        if (survey_is(entry->volume, "draining"))
+            add_drain(page, survey_text(entry->volume, "name"), entry->drain);
     add_repair(page, survey->status);
     add_scrub(page, survey);
     const struct json *shards = json_member(survey->status, "shards");
@@ -343,7 +345,7 @@ void page_keys(struct page *page, const char *prefix, const struct json *list)
 {
     struct buf *out = &page->out;
     const struct json *folders = json_member(list, "folders"),
-                      *values = json_member(list, "values");
+                      *objects = json_member(list, "values");
     struct key key;
     begin(page, prefix);
     html(out, "<section id=place><h1>");
@@ -358,8 +360,8 @@ void page_keys(struct page *page, const char *prefix, const struct json *list)
             html(out,
                  "<tr id='folder:$u'><td><a class=folder href='/keys?prefix=$u'>$t</a><td><td>\n",
                  key.bytes, key.bytes, key.bytes + above);
-    for (size_t i = 0; i < json_count(values); i++) {
-        const struct json *value = json_item(values, i);
+    for (size_t i = 0; i < json_count(objects); i++) {
+        const struct json *value = json_item(objects, i);
         if (read_key(json_member(value, "key"), prefix, &key))
             html(out, "<tr id='key:$u'><td><a href='/download?key=$u'>$t</a><td>$b<td>$d\n",
                  key.bytes, key.bytes, key.bytes[above] ? key.bytes + above : key.bytes,
@@ -370,7 +372,7 @@ void page_keys(struct page *page, const char *prefix, const struct json *list)
         html(out,
              "<p class=empty><a rel=next href='/keys?prefix=$u&amp;start=$u'>Next page</a></p>",
              prefix, key.bytes);
-    else if (!json_count(folders) && !json_count(values))
+    else if (!json_count(folders) && !json_count(objects))
         html(out, "<p class=empty>No keys here. <code>larder put KEY FILE</code> stores one.</p>");
     html(out, "</section><footer>$t</footer></main>\n", page->master);
 }

@@ -29,7 +29,7 @@ enum {
 
 static const struct change {
     const char *path;
-    const char *at_master; /* NULL: store_scrub() */
+    const char *master_path; /* NULL: store_scrub() */
     const char *doing, *location, *notice;
 } changes[] = {
     {"/repair", "/admin/repair", "begin the repair", "/?repair", "The repair has begun."},
@@ -83,7 +83,7 @@ static bool parameter(const struct visit *visit, const char *name, char *to, siz
 
 /* Sets `key`, and `path` with the query. What is below /admin/ would be a request of another kind.
  */
-static bool take_key(struct visit *visit, const char *name, const char *query)
+static bool parse_key(struct visit *visit, const char *name, const char *query)
 {
     char *key = visit->key;
     bool good = parameter(visit, name, key, KEY_CAPACITY);
@@ -121,7 +121,7 @@ static void show_overview(struct visit *visit)
 static void show_keys(struct visit *visit)
 {
     char start[KEY_CAPACITY + 1];
-    if (!take_key(visit, "prefix", "?list&sizes&delimiter=/"))
+    if (!parse_key(visit, "prefix", "?list&sizes&delimiter=/"))
         return;
     visit->page.kind = PAGE_KEYS;
     buf_addf(&visit->path, "&limit=%d&start=", PAGE_ENTRIES);
@@ -141,7 +141,7 @@ static void show_keys(struct visit *visit)
 
 /* --- streams --- */
 
-static bool pass_piece(void *arg, const char *data, size_t len)
+static bool forward_chunk(void *arg, const char *data, size_t len)
 {
     struct visit *visit = arg;
     visit->streaming = client_status(visit->session.client) == 200;
@@ -149,12 +149,15 @@ static bool pass_piece(void *arg, const char *data, size_t len)
 }
 
 /* Passes on the body of `path`, as fast as the browser takes it. `field` may be NULL. */
-static void stream(struct visit *visit, atomic_uint *count, const char *field, const char *doing)
+static void stream(struct visit *visit, atomic_uint *count, const char *header, const char *doing)
 {
     struct session *session = &visit->session;
-    const char *fields[] = {field, NULL};
-    const struct http_call_spec spec = {
-        .method = "GET", .fields = fields, .write = pass_piece, .arg = visit, .stall_ms = STALL_MS};
+    const char *fields[] = {header, NULL};
+    const struct http_call_spec spec = {.method = "GET",
+                                        .fields = fields,
+                                        .write = forward_chunk,
+                                        .arg = visit,
+                                        .stall_ms = STALL_MS};
     if (atomic_fetch_add(count, 1) < STREAMS_MAX) {
         enum status st = client_send(session->client, &spec, visit->path.data);
         session->status = st ? 0 : client_status(session->client);
@@ -175,7 +178,7 @@ static void download(struct visit *visit)
     struct web_request *request = visit->request;
     struct client *client = visit->session.client;
     struct buf condition = BUF_INIT;
-    if (!take_key(visit, "key", "?relay"))
+    if (!parse_key(visit, "key", "?relay"))
         return;
     if (!store_ask(&visit->session, "HEAD", visit->path.data, NULL) ||
         !client_header(client, "Content-Length")) {
@@ -196,13 +199,13 @@ static void download(struct visit *visit)
 static void watch(struct visit *visit)
 {
     visit->request->type = "text/event-stream";
-    if (take_key(visit, "prefix", "?watch"))
+    if (parse_key(visit, "prefix", "?watch"))
         stream(visit, &visit->console->watches, NULL, "watch the keys");
 }
 
 /* --- changes --- */
 
-static void make_change(struct visit *visit, const struct change *change)
+static void apply_change(struct visit *visit, const struct change *change)
 {
     char token[SHA256_HEX + 1] = "", volume[VOLUME_NAME_MAX + 1];
     if (!parameter(visit, "token", token, sizeof token) ||
@@ -210,9 +213,9 @@ static void make_change(struct visit *visit, const struct change *change)
         !parameter(visit, "volume", volume, sizeof volume)) {
         refuse(visit, 403, "Nothing was changed",
                "The form is not from this run of the console. Open the overview, and try again.");
-    } else if (change->at_master
-                   ? store_ask(&visit->session, "POST", change->at_master, *volume ? volume : NULL)
-                   : store_scrub(&visit->session)) {
+    } else if (change->master_path ? store_ask(&visit->session, "POST", change->master_path,
+                                               *volume ? volume : NULL)
+                                   : store_scrub(&visit->session)) {
         visit->request->status = 303;
         visit->request->location = change->location;
     } else {
@@ -226,18 +229,18 @@ static void route(struct visit *visit)
 {
     static const struct {
         const char *path;
-        void (*answer)(struct visit *visit);
+        void (*handle)(struct visit *visit);
     } reads[] = {
         {"/", show_overview}, {"/keys", show_keys}, {"/download", download}, {"/events", watch}};
     const char *path = buf_text(&visit->request->path);
     for (size_t i = 0; i < sizeof reads / sizeof *reads && !visit->request->post; i++)
         if (strcmp(path, reads[i].path) == 0) {
-            reads[i].answer(visit);
+            reads[i].handle(visit);
             return;
         }
     for (size_t i = 0; i < CHANGES && visit->request->post; i++)
         if (strcmp(path, changes[i].path) == 0) {
-            make_change(visit, &changes[i]);
+            apply_change(visit, &changes[i]);
             return;
         }
     refuse(visit, 404, "There is no such page", "The overview leads to all that there are.");

@@ -22,8 +22,8 @@
 enum {
     IDLE_MAX = 4,
     MASTER_MS = 10 * 1000,
-    VOLUME_LOOK_MS = 1500,      /* for a volume to tell its scrub; after it no other is asked */
-    VOLUME_BEGIN_MS = 5 * 1000, /* for each to begin one */
+    SCRUB_QUERY_MS = 1500,     /* for a volume to tell its scrub; after it no other is asked */
+    SCRUB_START_MS = 5 * 1000, /* for each to begin one */
     COUNT_SHARE = 10
 };
 
@@ -144,8 +144,8 @@ static bool can_scrub(const struct json *volume)
 }
 
 /* Asks once, with a shorter timeout than volume_scrub() has. */
-static struct json *ask_scrub(struct http_fetcher *fetcher, const struct json *volume,
-                              const char *method, unsigned ms)
+static struct json *request_scrub(struct http_fetcher *fetcher, const struct json *volume,
+                                  const char *method, unsigned ms)
 {
     char url[VOLUME_NAME_MAX + 32];
     size_t len;
@@ -169,7 +169,7 @@ bool store_scrub(struct session *session)
         const struct json *volume = json_item(volumes, i);
         if (!can_scrub(volume))
             continue;
-        struct json *scrub = ask_scrub(fetcher, volume, "POST", VOLUME_BEGIN_MS);
+        struct json *scrub = request_scrub(fetcher, volume, "POST", SCRUB_START_MS);
         const char *why = http_fetch_why(fetcher);
         if (!scrub)
             buf_addf(&session->why, "%s on %s: %s", session->why.len ? ";" : "",
@@ -208,7 +208,7 @@ static void count_keys(void *arg)
 }
 
 /* The last count; the next one is begun where it is due. */
-static struct drain_count look_at_drain(struct store *store, const struct json *volume)
+static struct drain_count poll_drain(struct store *store, const struct json *volume)
 {
     struct drain_count count = {.left = -1};
     const char *name = survey_text(volume, "name");
@@ -242,7 +242,7 @@ static struct drain_count look_at_drain(struct store *store, const struct json *
 
 /* Only the master that writes knows of repairs. The others redirect any POST to it, and the client
  * stays there; this one does nothing. */
-static struct json *status_of_writer(struct session *session)
+static struct json *leader_status(struct session *session)
 {
     struct json *status = store_json(session, "/admin/status");
     if (client_is_leader(status) || !json_bool(json_member(status, "ready"), false))
@@ -254,7 +254,7 @@ static struct json *status_of_writer(struct session *session)
 
 bool store_survey(struct session *session, struct survey *survey)
 {
-    *survey = (struct survey){.status = status_of_writer(session)};
+    *survey = (struct survey){.status = leader_status(session)};
     if (!survey->status || !(survey->page = store_json(session, "/admin/volumes")))
         return false;
     const struct json *volumes = json_member(survey->page, "volumes");
@@ -262,13 +262,13 @@ bool store_survey(struct session *session, struct survey *survey)
         return false;
     survey->count = json_count(volumes);
     struct http_fetcher *fetcher = http_fetcher_new();
-    uint64_t until = loop_now_ms() + VOLUME_LOOK_MS;
+    uint64_t until = loop_now_ms() + SCRUB_QUERY_MS;
     for (size_t i = 0; i < survey->count; i++) {
-        struct surveyed *one = &survey->volumes[i];
-        one->volume = json_item(volumes, i);
-        one->drain = look_at_drain(session->store, one->volume);
-        if (fetcher && can_scrub(one->volume) && loop_now_ms() < until)
-            one->scrub = ask_scrub(fetcher, one->volume, "GET", VOLUME_LOOK_MS);
+        struct surveyed *entry = &survey->volumes[i];
+        entry->volume = json_item(volumes, i);
+        entry->drain = poll_drain(session->store, entry->volume);
+        if (fetcher && can_scrub(entry->volume) && loop_now_ms() < until)
+            entry->scrub = request_scrub(fetcher, entry->volume, "GET", SCRUB_QUERY_MS);
     }
     http_fetcher_free(fetcher);
     return true;

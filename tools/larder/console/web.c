@@ -22,10 +22,10 @@
 #include "tools/larder/terminal/interrupt.h"
 
 enum {
-    HEAD_MAX = 64 * 1024, /* browsers send the cookies of all ports of localhost */
+    HEADERS_MAX = 64 * 1024, /* browsers send the cookies of all ports of localhost */
     BODY_MAX = 4096,
-    REQUEST_PAUSE_S = 10,
-    READER_PAUSE_S = 120,
+    REQUEST_TIMEOUT_S = 10,
+    WRITE_TIMEOUT_S = 120,
     SIGNAL_MS = 100
 };
 
@@ -50,19 +50,19 @@ struct exchange {
     /* The piece that the handler waits for: */
     const char *data;
     size_t len;
-    bool taken;
-    sem_t over;
+    bool sent;
+    sem_t done_sem;
 };
 
 /* --- answers --- */
 
-static void add_field(struct evhttp_request *req, const char *name, const char *value)
+static void add_header(struct evhttp_request *req, const char *name, const char *value)
 {
     if (value)
         (void)evhttp_add_header(evhttp_request_get_output_headers(req), name, value);
 }
 
-static void begin_answer(struct exchange *exchange)
+static void begin_response(struct exchange *exchange)
 {
     const struct web_request *request = &exchange->request;
     char length[24];
@@ -70,18 +70,18 @@ static void begin_answer(struct exchange *exchange)
         return;
     exchange->begun = true;
     (void)snprintf(length, sizeof length, "%" PRId64, request->length);
-    add_field(exchange->req, "Content-Length", request->length < 0 ? NULL : length);
-    add_field(exchange->req, "Content-Type", request->type);
-    add_field(exchange->req, "Content-Disposition", request->disposition.data);
-    add_field(exchange->req, "Location", request->location);
+    add_header(exchange->req, "Content-Length", request->length < 0 ? NULL : length);
+    add_header(exchange->req, "Content-Type", request->type);
+    add_header(exchange->req, "Content-Disposition", request->disposition.data);
+    add_header(exchange->req, "Location", request->location);
     evhttp_send_reply_start(exchange->req, request->status, NULL);
 }
 
-static void end_piece(struct exchange *exchange, bool taken)
+static void end_piece(struct exchange *exchange, bool sent)
 {
     exchange->writing = false;
-    exchange->taken = taken;
-    (void)sem_post(&exchange->over);
+    exchange->sent = sent;
+    (void)sem_post(&exchange->done_sem);
 }
 
 static void piece_written(struct evhttp_connection *connection UNUSED, void *arg)
@@ -100,7 +100,7 @@ static void write_piece(void *arg)
         end_piece(exchange, false);
         return;
     }
-    begin_answer(exchange);
+    begin_response(exchange);
     exchange->writing = true;
     evhttp_send_reply_chunk_with_cb(exchange->req, piece, piece_written, exchange);
 }
@@ -114,9 +114,9 @@ bool web_send(struct web_request *request, const char *data, size_t len)
     exchange->data = data;
     exchange->len = len;
     loop_post(exchange->web->loop, &message);
-    while (sem_wait(&exchange->over))
+    while (sem_wait(&exchange->done_sem))
         continue;
-    return exchange->taken;
+    return exchange->sent;
 }
 
 /* A request that evhttp has taken off its connection is ours to free. */
@@ -143,18 +143,18 @@ static void handled(void *arg)
     struct exchange *exchange = arg;
     if (exchange->req) {
         evhttp_connection_set_closecb(evhttp_request_get_connection(exchange->req), NULL, NULL);
-        begin_answer(exchange);
+        begin_response(exchange);
         evhttp_send_reply_end(exchange->req);
     }
     exchange->web->exchanges--;
     buf_free(&exchange->request.path);
     buf_free(&exchange->request.form);
     buf_free(&exchange->request.disposition);
-    (void)sem_destroy(&exchange->over);
+    (void)sem_destroy(&exchange->done_sem);
     free(exchange);
 }
 
-static const char *field(struct evhttp_request *req, const char *name)
+static const char *header(struct evhttp_request *req, const char *name)
 {
     const char *value = evhttp_find_header(evhttp_request_get_input_headers(req), name);
     return value ? value : "";
@@ -178,21 +178,21 @@ static bool is_loopback(const char *host)
 /* Other sites may link to the first page, and no more. */
 static bool is_foreign(struct evhttp_request *req)
 {
-    const char *host = field(req, "Host");
-    const char *origin = field(req, "Origin");
-    const char *site = field(req, "Sec-Fetch-Site");
+    const char *host = header(req, "Host");
+    const char *origin = header(req, "Origin");
+    const char *site = header(req, "Sec-Fetch-Site");
     if (!is_loopback(host) ||
         (*origin && (strncmp(origin, "http://", 7) != 0 || strcasecmp(origin + 7, host) != 0)))
         return true;
     if (!*site || strcmp(site, "none") == 0 || strcmp(site, "same-origin") == 0)
         return false;
-    return strcmp(field(req, "Sec-Fetch-Dest"), "document") != 0 ||
+    return strcmp(header(req, "Sec-Fetch-Dest"), "document") != 0 ||
            strcmp(evhttp_request_get_uri(req), "/") != 0;
 }
 
 static void refuse(struct evhttp_request *req, int status, const char *text)
 {
-    add_field(req, "Content-Type", "text/plain");
+    add_header(req, "Content-Type", "text/plain");
     (void)evbuffer_add(evhttp_request_get_output_buffer(req), text, strlen(text));
     evhttp_send_reply(req, status, NULL, NULL);
 }
@@ -213,13 +213,13 @@ static void copy_request(struct web_request *request, struct evhttp_request *req
 static void arrived(struct evhttp_request *req, void *arg)
 {
     struct web *web = arg;
-    add_field(req, "Connection", "close");
-    add_field(req, "Cache-Control", "no-store");
-    add_field(req, "X-Content-Type-Options", "nosniff");
-    add_field(req, "Cross-Origin-Resource-Policy", "same-origin");
-    add_field(req, "Content-Security-Policy",
-              "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
-              "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'");
+    add_header(req, "Connection", "close");
+    add_header(req, "Cache-Control", "no-store");
+    add_header(req, "X-Content-Type-Options", "nosniff");
+    add_header(req, "Cross-Origin-Resource-Policy", "same-origin");
+    add_header(req, "Content-Security-Policy",
+               "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+               "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'");
     if (is_foreign(req)) {
         refuse(req, 403,
                "This request came by another site or name. Open the address that "
@@ -236,12 +236,12 @@ static void arrived(struct evhttp_request *req, void *arg)
         .web = web,
         .req = req,
         .job = {.run = handle, .done = handled, .arg = exchange, .loop = web->loop}};
-    (void)sem_init(&exchange->over, 0, 0);
+    (void)sem_init(&exchange->done_sem, 0, 0);
     copy_request(&exchange->request, req);
     struct evhttp_connection *connection = evhttp_request_get_connection(req);
     evhttp_connection_set_closecb(connection, closed, exchange);
     (void)bufferevent_set_timeouts(evhttp_connection_get_bufferevent(connection), NULL,
-                                   &(struct timeval){.tv_sec = READER_PAUSE_S});
+                                   &(struct timeval){.tv_sec = WRITE_TIMEOUT_S});
     web->exchanges++;
     pool_continue(web->pool, &exchange->job);
 }
@@ -249,7 +249,7 @@ static void arrived(struct evhttp_request *req, void *arg)
 /* --- the server --- */
 
 /* The loop outlives the connections, since handlers wait for it. */
-static void look_for_signal(void *arg)
+static void check_signal(void *arg)
 {
     struct web *web = arg;
     if (interrupt_seen() && web->http) {
@@ -267,9 +267,9 @@ static bool listen_at(struct web *web, unsigned *port)
     struct sockaddr_in address = {0};
     socklen_t len = sizeof address;
     evhttp_set_allowed_methods(web->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST);
-    evhttp_set_max_headers_size(web->http, HEAD_MAX);
+    evhttp_set_max_headers_size(web->http, HEADERS_MAX);
     evhttp_set_max_body_size(web->http, BODY_MAX);
-    evhttp_set_timeout(web->http, REQUEST_PAUSE_S);
+    evhttp_set_timeout(web->http, REQUEST_TIMEOUT_S);
     evhttp_set_gencb(web->http, arrived, web);
     struct evhttp_bound_socket *bound =
         evhttp_bind_socket_with_handle(web->http, "127.0.0.1", (uint16_t)*port);
@@ -286,8 +286,7 @@ struct web *web_new(unsigned *port, web_handler *handler, void *arg)
         return NULL;
     web->handler = handler;
     web->arg = arg;
-    if ((web->loop = loop_new()) &&
-        (web->timer = loop_timer_new(web->loop, look_for_signal, web)) &&
+    if ((web->loop = loop_new()) && (web->timer = loop_timer_new(web->loop, check_signal, web)) &&
         (web->pool = pool_new(WEB_REQUESTS, WEB_REQUESTS)) && (web->piece = evbuffer_new()) &&
         (web->http = evhttp_new(loop_base(web->loop))) && listen_at(web, port))
         return web;
@@ -299,7 +298,7 @@ struct web *web_new(unsigned *port, web_handler *handler, void *arg)
 
 void web_run(struct web *web)
 {
-    look_for_signal(web);
+    check_signal(web);
     loop_run(web->loop);
 }
 
