@@ -218,14 +218,14 @@ static void add(struct join *join)
     if (volumes_at(volumes, join->address, join->name)) {
         (void)volumes_facts(volumes, join->name, &facts);
         bool differs = facts.id[0] && join->responds && strcmp(facts.id, join->id) != 0;
-        join_finish(join, ST_OK, "the volume was there already%s",
-                    differs ? ", but what answers there is not what it was: it is not used; see "
-                              "'Replaced' in larder-volume(8)"
+        join_finish(join, ST_OK, "the volume is already in the store%s",
+                    differs ? ", but the server at its address has a different identity and is not "
+                              "used; see 'Replaced' in larder-volume(8)"
                             : "");
     } else if (volumes_facts(volumes, join->address, &facts) && !facts.removed) {
         join_finish(join, ST_CONFLICT,
-                    "%s is the name of a volume of this store, which is reached at %s by now: "
-                    "another volume cannot have it; use another address or another port",
+                    "%s is already the name of a volume, which has moved to %s. Use another "
+                    "address or port for the new volume",
                     join->address, facts.address);
     } else {
         submit(join, join->address, "added", decide_new);
@@ -248,14 +248,13 @@ static void join_probed(struct join *join, const struct volume_report *report,
     if (known)
         (void)volumes_facts(volumes, join->name, &facts);
     if (misplaced && join->responds) {
-        join_finish(join, ST_CONFLICT,
-                    "another server than you answers at %s: is --base right? (%s)", join->address,
-                    join->id[0] ? join->id : "it has no identity");
+        join_finish(join, ST_CONFLICT, "a different server responds at %s (%s). Check --base",
+                    join->address, join->id[0] ? join->id : "it has no identity");
     } else if (misplaced) {
-        join_finish(join, ST_UNAVAILABLE, "the master has no answer from %s: %s", join->address,
-                    report->why[0] ? report->why : "is --base right, and can it be reached?");
+        join_finish(join, ST_UNAVAILABLE, "the master got no response from %s: %s", join->address,
+                    report->why[0] ? report->why : "check --base and the network");
     } else if (join->is_master) {
-        join_finish(join, ST_CONFLICT, "a master answers at %s, not a volume: is the port right?",
+        join_finish(join, ST_CONFLICT, "the server at %s is a master, not a volume. Check the port",
                     join->address);
     } else if (known && strcmp(facts.address, join->address) != 0) {
         memcpy(join->old_address, facts.address, sizeof join->old_address);
@@ -263,7 +262,7 @@ static void join_probed(struct join *join, const struct volume_report *report,
     } else if (http_request_has(join->req, "replace")) {
         replace(join);
     } else if (known) {
-        join_finish(join, ST_OK, "the volume was there already");
+        join_finish(join, ST_OK, "the volume is already in the store");
     } else if (is_barred(join)) {
         join_finish(join, ST_CONFLICT,
                     "this volume was removed from the store with 'larder remove-volume', so it "
@@ -304,8 +303,8 @@ static void join_probed_old(struct join *join, const struct volume_report *repor
         loop_timer_set(join->timer, CONTACT_DELAY_MS);
     else
         join_finish(join, ST_UNAVAILABLE,
-                    "it is not certain yet that the volume %s has left %s; try again in a second",
-                    join->name, join->old_address);
+                    "the volume %s may still be running at %s; try again in a second", join->name,
+                    join->old_address);
 }
 
 /* The health checks of this master go to the old address, and nobody but the process there hears
@@ -325,8 +324,8 @@ static void join_probed_again(struct join *join, const struct volume_report *rep
         loop_timer_set(join->timer, CONTACT_RETRY_MS);
     else
         join_finish(join, ST_CONFLICT,
-                    "the volume %s is up at %s, with the same identity: a volume cannot be in the "
-                    "store twice. Stop one of the two; a copy of its directory is no other volume",
+                    "the volume %s is up at %s with the same identity. Stop one of the two: a copy "
+                    "of a volume's directory cannot be added as a new volume",
                     join->name, join->old_address);
 }
 
@@ -338,7 +337,7 @@ static void join_recorded(void *arg, enum status st)
 {
     struct join *join = arg;
     if (st == ST_CONFLICT) {
-        join_finish(join, st, "another request has changed the volume meanwhile; try again");
+        join_finish(join, st, "another request changed the volume; try again");
     } else if (st) {
         join_finish(join, st, NULL);
     } else if (!join->event) { /* what was in its way is not there any more */
@@ -372,15 +371,14 @@ static void join_settle(struct join *join)
     if (join->responds && loop_now_ms() < join->until_ms && !volumes_are_claimed(volumes, name))
         loop_timer_set(join->timer, SETTLE_POLL_MS);
     else if (join->old_address[0])
-        join_finish(join, ST_OK, "the volume %s is reached at %s from now on", join->name,
-                    join->address);
+        join_finish(join, ST_OK, "the volume %s is now at %s", join->name, join->address);
     else if (volumes_refused(volumes, name, why))
         join_finish(join, ST_OK, "the volume is added, but not used: %s", why);
     else if (http_request_has(join->req, "replace"))
-        join_finish(join, ST_OK, "the volume is accepted as it is now");
+        join_finish(join, ST_OK, "the replacement volume is accepted");
     else
         join_finish(join, ST_OK, "the volume is added%s",
-                    join->responds ? "" : "; it does not answer yet");
+                    join->responds ? "" : ", but does not respond yet");
 }
 
 /* `format`: the text of the answer; NULL: that of the status. */

@@ -92,8 +92,8 @@ void checkpoint_start(struct worker *worker, struct http_request *req)
     if (shards_active(worker->master->shards) && !http_request_has(req, "own") &&
         !http_request_has(req, "id")) {
         http_reply_status(req, ST_CONFLICT,
-                          "the store has shards: 'larder backup' of the master's version takes "
-                          "them all, ?own this one alone");
+                          "the store has shards. Back them all up with a current 'larder backup', "
+                          "or add ?own for this shard only");
         return;
     }
     struct checkpoint *checkpoint = calloc(1, sizeof *checkpoint);
@@ -219,7 +219,7 @@ static void checkpoint_due(void *arg)
     struct checkpoint *checkpoint = arg;
     if (checkpoint->sending) {
         log_event(LOG_WARN, "checkpoint",
-                  "request=%s error=\"its reader is too slow, and cut off\"",
+                  "request=%s error=\"the client was too slow and was disconnected\"",
                   http_request_id(checkpoint->req));
         checkpoint_finish(checkpoint, false);
         return;
@@ -236,11 +236,9 @@ static void checkpoint_finish(struct checkpoint *checkpoint, bool complete)
         http_reply_end(checkpoint->req, complete);
     else
         http_reply_status(checkpoint->req, st,
-                          st == ST_GONE ? "this checkpoint is not held any more; begin anew"
-                          : st == ST_BUSY
-                              ? "as many checkpoints or scans as may be are being read; "
-                                "try again later"
-                              : NULL);
+                          st == ST_GONE   ? "this checkpoint has expired; start over"
+                          : st == ST_BUSY ? "too many checkpoints or scans; try again later"
+                                          : NULL);
     if (checkpoint->snapshot)
         snapshots_release(checkpoint->worker->master->snapshots, checkpoint->snapshot,
                           !complete && st != ST_GONE);

@@ -214,17 +214,19 @@ static void member_counted(struct member *member)
     else if (member->action == ACTION_COUNT)
         reply_count(member);
     else if (member->keys)
-        member_finish(member, ST_CONFLICT,
-                      "%" PRIu64 " keys still have a copy there: drain it first, or remove it with "
-                      "?lost",
-                      member->keys);
+        member_finish(
+            member, ST_CONFLICT,
+            "%" PRIu64
+            "  keys still have a replica on the volume. Drain it first, or remove it with ?lost",
+            member->keys);
     else if (!member->draining)
         member_finish(member, ST_CONFLICT,
-                      "new values may come there: drain it first, or remove it with ?lost");
+                      "the volume still accepts writes. Drain it first, or remove it with ?lost");
     else if (member->work)
         member_finish(member, ST_CONFLICT,
-                      "of %" PRIu64 " keys copies are still being written or removed there: try "
-                      "again in a few seconds, or remove it with ?lost",
+                      "replicas of %" PRIu64
+                      " keys are still being written or removed on the volume. Try again in a few "
+                      "seconds, or remove it with ?lost",
                       member->work);
     else
         submit(member);
@@ -249,9 +251,8 @@ static void member_summed(void *arg, const struct shard_answers *all)
         member->draining &= json_bool(json_member(count, "draining"), false);
     }
     if (!all->agree || (member->with_work && shard_map_moves(all->map)))
-        member_finish(
-            member, ST_SHARD_UNAVAILABLE,
-            "keys are moving between shards; try again when 'larder status' shows the end");
+        member_finish(member, ST_SHARD_UNAVAILABLE,
+                      "keys are moving between shards; try again when the move is done");
     else
         member_counted(member);
 }
@@ -265,7 +266,7 @@ static void count_on_shards(struct member *member)
     buf_addf(&path, "/admin/volume-keys?own%s&volume=", member->with_work ? "&work" : "");
     key_encode(&path, member->name, strlen(member->name));
     if (unaware)
-        member_finish(member, ST_SHARD_UNAVAILABLE, "all shards must know of the draining, and %s",
+        member_finish(member, ST_SHARD_UNAVAILABLE, "the drain has not reached all shards: %s",
                       shards_why(shards, unaware, why));
     else if (buf_ok(&path))
         shards_broadcast(member->worker, "GET", buf_text(&path), COUNT_MS, member_summed, member);
@@ -365,7 +366,7 @@ static void member_named(struct worker *worker, struct http_request *req, enum s
         st = placement_volume_name(text, (size_t)(end - text), name);
     if (st == ST_BAD_REQUEST || st == ST_TOO_LARGE)
         http_reply_status(req, ST_BAD_REQUEST,
-                          "that is no base URL of a volume: http://host:port[/path]");
+                          "invalid volume URL; expected http://host:port[/path]");
     else if (st)
         http_reply_status(req, st, NULL);
     else if (route_to_first(worker, req))
@@ -417,19 +418,19 @@ static void member_recorded(void *arg, enum status st)
     static const struct {
         const char *event, *text;
     } done[] = {
-        [ACTION_DRAIN] = {"drains", "the volume's copies are moved to others from now on"},
-        [ACTION_STOP_DRAIN] = {"kept", "the volume stays"},
+        [ACTION_DRAIN] = {"drains", "the volume's replicas are being moved to other volumes"},
+        [ACTION_STOP_DRAIN] = {"kept", "the drain is canceled"},
         [ACTION_REMOVE] = {"removed", "the volume is removed"},
         [ACTION_REMOVE_LOST] = {"removed-as-lost",
-                                "the volume is removed; what it held is copied from other volumes"},
+                                "the volume is removed; its objects will be re-replicated"},
         [ACTION_GIVE_UP_DISK] = {"disk-given-up",
-                                 "the disk is given up; what it held is copied to other volumes"}};
+                                 "the disk is given up; its objects will be re-replicated"}};
     struct member *member = arg;
     struct master *master = member->worker->master;
     struct health health = {.count = 0};
     if (st) {
         member_finish(member, st,
-                      st == ST_CONFLICT    ? "it is not drained any more: drain it first"
+                      st == ST_CONFLICT    ? "the drain was canceled: drain the volume first"
                       : st == ST_NOT_FOUND ? NO_SUCH_VOLUME
                                            : NULL);
         return;

@@ -180,8 +180,8 @@ static void reconcile_begin(void *arg)
         loop_timer_set(reconcile->timer, POLL_MS);
     } else if (reconcile->busy[0]) {
         (void)snprintf(detail, sizeof detail,
-                       "another master of this store is using %s (GET /admin/health?owners there "
-                       "names it): stop it first",
+                       "another master of this store is using %s: stop it first. GET "
+                       "/admin/health?owners on that volume identifies it",
                        reconcile->busy);
         release_lease(reconcile->req);
         reconcile_finish(reconcile, ST_CONFLICT,
@@ -246,11 +246,10 @@ static void reconcile_read(struct worker *worker, struct http_request *req, enum
         st = add_record(reconcile, json_item(records, i));
     json_free(json);
     if (st)
-        reconcile_finish(
-            reconcile, st,
-            st == ST_CONFLICT
-                ? "a key of these is another shard's: is the tool as new as the master?"
-                : NULL);
+        reconcile_finish(reconcile, st,
+                         st == ST_CONFLICT
+                             ? "a key belongs to another shard; upgrade the larder command"
+                             : NULL);
     else
         index_commit(worker->master->index, &reconcile->change);
 }
@@ -265,17 +264,16 @@ void reconcile_start(struct worker *worker, struct http_request *req)
         release_lease(req);
         http_reply(req, 204, NULL, 0);
     } else if (!begins && !index_restored(worker->master->index)) {
-        http_reply_status(req, ST_CONFLICT, "this index does not count as restored");
+        http_reply_status(req, ST_CONFLICT, "this index is not marked as restored");
     } else if (!acquire_lease(req)) {
         http_reply_status(req, ST_CONFLICT,
-                          "another 'larder verify --repair' is at work on this index: wait for its "
-                          "end (one that was killed is forgotten after a minute)");
+                          "another 'larder verify --repair' is running on this index. Wait for it "
+                          "to finish, or for one minute if it was killed");
     } else if (!begins && http_request_has(req, "renew")) {
         http_reply(req, 204, NULL, 0);
     } else if (!begins && !shards_is_placed(worker->master->shards, NULL)) {
-        http_reply_status(
-            req, ST_CONFLICT,
-            "this shard does not know yet which keys it has: all others must hear of it first");
+        http_reply_status(req, ST_CONFLICT,
+                          "this shard must reach all other shards to find out which keys it has");
     } else if (begins || ends) {
         struct reconcile *reconcile = reconcile_new(worker, req);
         if (reconcile && begins)
@@ -292,7 +290,7 @@ void reconcile_start(struct worker *worker, struct http_request *req)
 static void reconcile_sought(void *reconcile, enum status st)
 {
     reconcile_finish(reconcile, st,
-                     st == ST_SHARD_UNAVAILABLE ? "this master is no shard of the store" : NULL);
+                     st == ST_SHARD_UNAVAILABLE ? "this master is not a shard of the store" : NULL);
 }
 
 static void reconcile_committed(void *arg, enum status st)

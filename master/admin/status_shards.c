@@ -131,9 +131,9 @@ void status_add_problems(const struct shard_answers *all, struct health *health)
             health_adopt(health, json_member(response->json, "problems"), name, response->address);
         else
             health_add(health, HEALTH_SOME_KEYS,
-                       "Start its master; if it runs, look at its --advertise and --db. For a "
-                       "lost index see larder-recovery(7)",
-                       "shard %u (%s) does not answer: its keys and all lists are out of reach, "
+                       "Start its master. If it is running, check its --advertise and --db. If its "
+                       "index is lost, see larder-recovery(7)",
+                       "shard %u (%s) does not respond: its keys and all listings are unavailable, "
                        "and counts are partial",
                        name, response->address);
     }

@@ -115,8 +115,7 @@ void health_adopt(struct health *health, const struct json *problems, unsigned s
             effect = effect == HEALTH_ALL ? HEALTH_SOME_KEYS : HEALTH_SOME_WRITES;
         const char *advice = json_text(json_member(problem, "advice"));
         if (advice && strstr(advice, "--lost")) /* this master has not found them so */
-            advice = "See that its machine reaches the volumes by these names (their --listen and "
-                     "--base)";
+            advice = "Check that the shard can reach these volumes (their --listen and --base)";
         health_add(health, effect, advice, "shard %u (%s): %s", shard, address, what);
     }
 }
@@ -130,31 +129,29 @@ static void check_shard(struct master *master, const struct shard_view *view, st
 {
     char why[SHARDS_WHY];
     if (!view->serves && !index_restored(master->index))
-        health_add(health, HEALTH_ALL, "Ask another master meanwhile", "%s",
+        health_add(health, HEALTH_ALL, "Use another master for now", "%s",
                    shards_why(master->shards, 0, why));
     if (view->removed)
         health_add(health, HEALTH_WARNING,
-                   "Give clients and volumes another master, and stop this one",
+                   "Point clients and volumes at another master, then stop this one",
                    "this master has no keys: its shard %u was removed", view->name);
     if (view->cramped)
-        health_add(health, HEALTH_WARNING, "Make room there",
-                   "shard %u takes no keys: the disk of its index is nearly full", view->name);
+        health_add(health, HEALTH_WARNING, "Free up space on that disk",
+                   "shard %u accepts no keys: its index disk is nearly full", view->name);
     if (view->wanted[0])
-        health_add(health, HEALTH_WARNING,
-                   "Restart that shard's master, without options that differ",
-                   "shard %u runs with '%s', the first shard with '%s'", view->name, view->settings,
-                   view->wanted);
+        health_add(health, HEALTH_WARNING, "Restart that shard's master with matching options",
+                   "shard %u runs with '%s', but the first shard with '%s'", view->name,
+                   view->settings, view->wanted);
     if (view->awaited && view->still_ms >= AWAITED_MS)
         health_add(
             health, HEALTH_WARNING,
-            "It goes on by itself when that shard is up, and reaches the volumes (their --base) "
-            "and all masters (their --advertise). A new one that was sent no keys yet can be "
-            "removed",
-            "the move of keys waits for shard %u", view->awaited);
+            "The move resumes when that shard is up and can reach the volumes (their --base) and "
+            "all masters (their --advertise). A new shard that has received no keys can be removed",
+            "the move of keys is waiting for shard %u", view->awaited);
     else if (view->still_ms >= STILL_MS)
         health_add(health, HEALTH_WARNING,
-                   "A long upload holds it up until it ends; else that master's log says why",
-                   "the move of keys from shard %u has stood still for over a minute", view->name);
+                   "A long upload can delay the move. Otherwise, check that master's log",
+                   "the move of keys from shard %u has been stalled for over a minute", view->name);
 }
 
 /* --- the index, and other masters --- */
@@ -167,11 +164,11 @@ static void check_restored(struct master *master, struct health *health)
         health_add(health, HEALTH_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
     else
         health_add(health, shards_active(master->shards) ? HEALTH_ALL : HEALTH_WRITES,
-                   "Where a newer index is left, restart the master that has the old one on that; "
-                   "else run 'larder verify --repair', which brings the two together",
+                   "If you still have a newer index, restart the master with it. Otherwise, run "
+                   "'larder verify --repair' to reconcile the index with the volumes",
                    "the index was restored from a backup or is an older copy, %s",
                    shards_active(master->shards)
-                       ? "and may not be what the volumes have"
+                       ? "so it may not match the volumes"
                        : "so only objects that have not changed since then can be read, and lists "
                          "are incomplete or refused");
 }
@@ -195,21 +192,19 @@ static void check_cluster(struct master *master, struct health *health)
     bool no_etcd = st && !cluster_hears_etcd(cluster);
     enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
     if (why_void)
-        health_add(health, HEALTH_ALL, "Ask another master", "%s", why_void);
+        health_add(health, HEALTH_ALL, "Use another master", "%s", why_void);
     else if (etcd_is_emptied())
         health_add(health, unusable, ETCD_EMPTIED_ADVICE, ETCD_EMPTIED);
     else if (no_etcd)
         health_add(health, unusable,
-                   "Look whether a majority of etcd's nodes is up. GETs with ?stale are answered "
-                   "meanwhile",
-                   "%s", etcd_trouble(trouble) ? trouble : "etcd has not answered lately");
+                   "Check that a majority of etcd's nodes are up. GETs with ?stale still work",
+                   "%s", etcd_trouble(trouble) ? trouble : "etcd is not responding");
     else if (st == ST_LAGGING)
-        health_add(health, HEALTH_WRITES, "Wait for it, or ask another master",
+        health_add(health, HEALTH_WRITES, "Wait, or use another master",
                    "this master has not caught up with the log in etcd yet");
     else if (st)
-        health_add(health, HEALTH_WRITES,
-                   "Wait for it: another master takes over within --session-ttl", "%s",
-                   etcd_trouble(trouble) ? trouble : "no master writes just now");
+        health_add(health, HEALTH_WRITES, "Another master will take over within --session-ttl",
+                   "%s", etcd_trouble(trouble) ? trouble : "there is currently no leader");
 }
 
 /* For want of room a write fails only as long as there is none: on the index' disk, which is looked
@@ -224,19 +219,19 @@ static void check_index(struct master *master, struct health *health)
     char trouble[ETCD_TROUBLE_MAX];
     if (statvfs(path, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < reserve)
         health_add(health, master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING,
-                   "Make room on that disk; writes go on by themselves then",
-                   "the disk of the index, %s, has less than %" PRIu64 " MiB left (--reserve)",
-                   path, reserve >> 20);
+                   "Free up space on that disk; writes then resume automatically",
+                   "the index disk (%s) has less than %" PRIu64 " MiB free (--reserve)", path,
+                   reserve >> 20);
     else if (st == ST_NO_SPACE && master->cluster)
         health_add(health, HEALTH_WRITES,
-                   "Make room in it: etcdctl compact, etcdctl defrag, etcdctl alarm disarm", "%s",
-                   etcd_trouble(trouble) ? trouble : "etcd is out of space");
+                   "Free up space in etcd: etcdctl compact, etcdctl defrag, etcdctl alarm disarm",
+                   "%s", etcd_trouble(trouble) ? trouble : "etcd is out of space");
     else if (st && st != ST_NO_SPACE)
-        health_add(health, HEALTH_WRITES, "The master's log has the error",
+        health_add(health, HEALTH_WRITES, "See the master's log for the error",
                    "the index in %s cannot be written: %s", path, status_text(st));
     if (damaged)
-        health_add(health, HEALTH_SOME_READS, "The master's log names them; see larder-recovery(7)",
-                   "the index has damaged records (%" PRIu64 ")", damaged);
+        health_add(health, HEALTH_SOME_READS, "The master's log lists them; see larder-recovery(7)",
+                   "the index has corrupt records (%" PRIu64 ")", damaged);
 }
 
 /* --- volumes: what they mean for a PUT ---
@@ -289,8 +284,8 @@ static const struct {
     const char *disk_advice; /* replaces `advice` if only single disks are affected; may be NULL */
 } reasons[] = {
     {VOLUME_DOWN, "down",
-     "Start it again; where it is gone for good, 'larder remove-volume --lost HOST:PORT' has its "
-     "copies made anew",
+     "Start the volume server. If it is permanently lost, run 'larder remove-volume --lost "
+     "HOST:PORT' to re-replicate its objects",
      "Mount the disk again, or follow 'Replace a failed disk' in larder-volume(8). To give up only "
      "that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
      "HOST:PORT/svXX'"},
@@ -298,11 +293,11 @@ static const struct {
      "Check the disk and the kernel log on that machine. The disk is used again automatically when "
      "syncs complete",
      NULL},
-    {VOLUME_FOREIGN, "not of this store",
-     "Look at what answers there; see 'Replaced' in larder-volume(8)", NULL},
+    {VOLUME_FOREIGN, "foreign to this store",
+     "Check which server is running there; see 'Replaced' in larder-volume(8)", NULL},
     {VOLUME_READ_ONLY, "read-only",
-     "The volume's log says why; mount or replace the disk, and start the volume again", NULL},
-    {VOLUME_FULL, "full", ADD_VOLUME_ADVICE ", or make room", NULL},
+     "Check the volume server's log. Remount or replace the disk, then restart the server", NULL},
+    {VOLUME_FULL, "full", ADD_VOLUME_ADVICE ", or free up space", NULL},
     {VOLUME_DRAINING, "being drained", NULL, NULL},
     {GIVEN_UP, "given up", NULL, NULL},
 };
@@ -428,8 +423,8 @@ static void append_group(phrase text, const struct group *group, const char *wha
                          const char *state)
 {
     if (group->count)
-        append(text, "%s%zu%s %s %s (%s)", *text ? ", " : "", group->count, what,
-               group->count == 1 ? "is" : "are", state, group->names);
+        append(text, "%s%zu %s%s %s (%s)", *text ? ", " : "", group->count, what,
+               group->count == 1 ? " is" : "s are", state, group->names);
 }
 
 /* What is wrong; and what to do about the first of it, or NULL. Those that are drained are a reason
@@ -442,8 +437,8 @@ static const char *append_reasons(const struct volume_summary *summary, bool too
         const struct group *disks = &summary->disks[reasons[i].state];
         if (!reasons[i].advice && !too_few)
             continue;
-        append_group(text, volumes, "", reasons[i].text);
-        append_group(text, disks, disks->count == 1 ? " disk" : " disks", reasons[i].text);
+        append_group(text, volumes, "volume", reasons[i].text);
+        append_group(text, disks, "disk", reasons[i].text);
         if (!advice && !volumes->count && disks->count)
             advice = reasons[i].disk_advice;
         if (!advice && (volumes->count || disks->count))
@@ -457,34 +452,32 @@ static void report_availability(const struct volume_summary *summary, unsigned r
                                 unsigned min_replicas, struct health *health)
 {
     static const char first[] =
-        ADD_VOLUME_ADVICE ". If the store had volumes before, this is "
-                          "not its index: is --db right? See larder-recovery(7)";
+        ADD_VOLUME_ADVICE ". If the store had volumes before, this is the wrong index: check --db, "
+                          "and see larder-recovery(7)";
     phrase text = "";
     bool too_few = summary->writable < min_replicas;
     const char *advice = append_reasons(summary, too_few, text);
-    const char *plural = summary->members == 1 ? "" : "s";
     if (summary->settling)
         health_add(health, HEALTH_WRITES, "Wait a moment",
-                   "not every volume was asked yet how it is, or has had its disks claimed");
+                   "the master is still checking the volumes and claiming their disks");
     else if (summary->members < min_replicas)
         health_add(health, HEALTH_WRITES, summary->members ? ADD_VOLUME_ADVICE : first,
-                   "a write needs %u volumes, and the store has %zu", min_replicas,
+                   "a write needs %u volumes, but the store has %zu", min_replicas,
                    summary->members);
     else if (too_few)
-        health_add(health,
-                   !summary->readable ? HEALTH_ALL
-                   : summary->writable + summary->partly_writable < min_replicas
-                       ? HEALTH_WRITES
-                       : HEALTH_SOME_WRITES,
-                   advice ? advice : ADD_VOLUME_ADVICE, "of %zu volume%s, %s, and a write needs %u",
-                   summary->members, plural, text, min_replicas);
+        health_add(
+            health,
+            !summary->readable                                            ? HEALTH_ALL
+            : summary->writable + summary->partly_writable < min_replicas ? HEALTH_WRITES
+                                                                          : HEALTH_SOME_WRITES,
+            advice ? advice : ADD_VOLUME_ADVICE, "%s, and a write needs %u available volume%s",
+            text, min_replicas, min_replicas == 1 ? "" : "s");
     else if (*text)
-        health_add(health, HEALTH_WARNING, advice, "of %zu volume%s, %s", summary->members, plural,
-                   text);
+        health_add(health, HEALTH_WARNING, advice, "%s", text);
     if (summary->members >= min_replicas && summary->members < replicas)
         health_add(health, HEALTH_WARNING, ADD_VOLUME_ADVICE,
-                   "%u copies are wanted, and the store has %zu volume%s", replicas,
-                   summary->members, plural);
+                   "--replicas is %u, but the store has only %zu volume%s", replicas,
+                   summary->members, summary->members == 1 ? "" : "s");
 }
 
 #define REPAIR_ADVICE                                                                              \
@@ -498,16 +491,16 @@ static void report_warnings(const struct volume_summary *summary, struct health 
                    summary->replaced.names, summary->replaced.count == 1 ? "was" : "were");
     if (summary->no_xattrs.count)
         health_add(health, HEALTH_WARNING,
-                   "Use a file system with user attributes for them, such as ext4 or XFS",
-                   "damage is not noticed on disks that keep no user attributes (%s)",
+                   "Use a file system that supports them, such as ext4 or XFS",
+                   "corruption is not detected on disks without extended attributes (%s)",
                    summary->no_xattrs.names);
     if (summary->quarantined)
         health_add(health, HEALTH_WARNING,
                    "The master replaces each one if an intact replica exists. Check the disk: it "
                    "may be failing. To clear this warning, delete the files in .larder/quarantine "
                    "on that disk once the objects are repaired",
-                   "%" PRIu64 " damaged %s set aside (%s)", summary->quarantined,
-                   summary->quarantined == 1 ? "value was" : "values were",
+                   "%" PRIu64 " corrupt %s quarantined (%s)", summary->quarantined,
+                   summary->quarantined == 1 ? "replica was" : "replicas were",
                    summary->quarantines.names);
 }
 
@@ -538,9 +531,8 @@ void health_of_draining(struct volumes *volumes, unsigned replicas, struct healt
     (void)pthread_rwlock_unlock(&volumes->lock);
     if (draining && others < replicas)
         health_add(health, HEALTH_WARNING,
-                   ADD_VOLUME_ADVICE "; 'larder drain --stop' takes "
-                                     "the draining back",
-                   "what is drained cannot be emptied: %u copies need %u other volumes, and the "
+                   ADD_VOLUME_ADVICE ", or cancel the drain with 'larder drain --stop VOLUME'",
+                   "the drain cannot finish: --replicas %u requires %u other volumes, and the "
                    "store has %zu",
                    replicas, replicas, others);
 }
@@ -596,12 +588,11 @@ static void report_replicas(const struct census_count *count, const char *what, 
             count->doubtful && down ? "Bring back the volumes or disks that are down. The replicas "
                                       "on the others may be missing, outdated or corrupt"
             : count->doubtful
-                ? "Their replicas are missing or corrupt. If this remains after 'larder verify' "
-                  "and 'larder repair "
-                  "--wait', the objects were lost with a disk or corrupted: put the old disk back, "
-                  "or delete them; 'larder verify' lists them"
-                : "Bring back the volumes or disks that are down: no other has these values",
-            "%" PRIu64 " of %" PRIu64 " %s have no copy within reach", none, count->keys, what);
+                ? "Their replicas are missing or corrupt. Run 'larder verify', then 'larder repair "
+                  "--wait'. If that does not help, the objects were lost with a disk or corrupted: "
+                  "put the old disk back, or delete the objects that 'larder verify' lists"
+                : "Bring back the volumes or disks that are down: they hold the only replicas",
+            "%" PRIu64 " of %" PRIu64 " %s have no available replica", none, count->keys, what);
     if (below > none)
         health_add(health, HEALTH_WARNING,
                    count->reported > none
@@ -613,7 +604,7 @@ static void report_replicas(const struct census_count *count, const char *what, 
                        : "Replicas on a volume or disk that is down are copied to other volumes "
                          "after --down-after, or when it is given up. Each replica of an object "
                          "needs a different volume",
-                   "%" PRIu64 " of %" PRIu64 " %s have fewer than %u copies within reach",
+                   "%" PRIu64 " of %" PRIu64 " %s have fewer than %u available replicas",
                    below - none, count->keys, what, wanted);
 }
 
@@ -623,7 +614,7 @@ void health_of_copies(struct volumes *volumes, const struct census_report *censu
 {
     bool down = any_is_down(volumes);
     report_replicas(&census->count, "keys", wanted, down, health);
-    report_replicas(&census->own, "buckets and parts of uploads", wanted, down, health);
+    report_replicas(&census->own, "buckets and upload parts", wanted, down, health);
 }
 
 void health_of_master(struct master *master, struct health *health)

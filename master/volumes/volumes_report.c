@@ -97,13 +97,13 @@ void volumes_json(struct volumes *volumes, struct buf *out)
 void volumes_metrics(struct volumes *volumes, struct buf *out)
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    buf_adds(out, "# HELP larder_volume_up 1 where the volume answers its health check.\n"
+    buf_adds(out, "# HELP larder_volume_up 1 if the volume passes its health check.\n"
                   "# TYPE larder_volume_up gauge\n");
     for (size_t i = 0; i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed)
             buf_addf(out, "larder_volume_up{volume=\"%s\"} %d\n", volumes->list[i]->name,
                      volumes->list[i]->state == VOLUME_UP);
-    buf_adds(out, "# HELP larder_volume_errors_total Requests and checks that it did not answer.\n"
+    buf_adds(out, "# HELP larder_volume_errors_total Requests and checks with no response.\n"
                   "# TYPE larder_volume_errors_total counter\n");
     for (size_t i = 0; i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed)

@@ -8,7 +8,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Master {{ $labels.instance }} cannot be scraped"
-          description: "Prometheus' page of targets says why. If it has ended, read its log and start it."
+          description: "Check the Targets page in Prometheus. If the master has exited, read its log and restart it."
 
       - alert: LarderWritesRefused
         expr: larder_ready == 0
@@ -16,22 +16,22 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Master {{ $labels.instance }} refuses writes"
-          description: "'larder status' says why, and what to do."
+          description: "Run 'larder status' to see the cause and what to do."
 
       - alert: LarderKeysUnreadable
         expr: sum by (store) (max by (store, shard) (larder_keys_unreadable)) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} keys have no copy within reach"
-          description: "Bring back the volumes that are away; 'larder status' names them."
+          summary: "{{ $value }} keys have no available replica"
+          description: "Run 'larder status' to see which volumes or disks are offline, and bring them back."
 
       - alert: LarderIndexDamaged
         expr: larder_index_damaged_records > 0
         labels: {severity: critical}
         annotations:
-          summary: "The index of {{ $labels.instance }} has damaged records"
-          description: "The master's log names them; see larder-recovery(7)."
+          summary: "The index of {{ $labels.instance }} has corrupt records"
+          description: "The master's log lists them; see larder-recovery(7)."
 
       - alert: LarderVolumeDown
         expr: min by (store, volume) (larder_volume_up) == 0
@@ -39,7 +39,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Volume {{ $labels.volume }} is not up"
-          description: "'larder status' says why, and what to do."
+          description: "Run 'larder status' to see the cause and what to do."
 
       - alert: LarderVolumeUnwatched
         expr: up{job="larder-volume"} == 0
@@ -47,15 +47,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Volume {{ $labels.instance }} cannot be scraped"
-          description: "No alert tells of its disks. Prometheus' page of targets says why."
+          description: "Alerts for its disks cannot fire. Check the Targets page in Prometheus."
 
       - alert: LarderCopiesMissing
         expr: sum by (store) (max by (store, shard) (larder_keys_below)) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} keys have too few copies"
-          description: "'larder status' shows how far repair is, or what it lacks."
+          summary: "{{ $value }} keys are under-replicated"
+          description: "Run 'larder status' to see the progress of the repair, or what is blocking it."
 
       - alert: LarderRepairStuck
         expr: max by (store) (larder_repair_oldest_seconds) > 3600
@@ -63,22 +63,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A key has waited {{ $value | humanizeDuration }} for repair"
-          description: "Are there enough volumes with room? See 'larder status'."
+          description: "Run 'larder status' and check that enough volumes have free space."
 
       - alert: LarderMoveStuck
         expr: max by (store, shard) (larder_shard_stalled_seconds) > 900
         labels: {severity: warning}
         annotations:
-          summary: "Shard {{ $labels.shard }} has handed over no keys for {{ $value | humanizeDuration }}"
-          description: "'larder status' says what the move waits for."
+          summary: "Shard {{ $labels.shard }} has moved no keys for {{ $value | humanizeDuration }}"
+          description: "Run 'larder status' to see what the move is waiting for."
 
       - alert: LarderRoomLow
         expr: min by (store) (larder_free_bytes / larder_room_bytes) < 0.1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Only {{ $value | humanizePercentage }} of the room is free"
-          description: "Add a volume with 'larder add-volume HOST:PORT', or make room."
+          summary: "Only {{ $value | humanizePercentage }} of the store's capacity is free"
+          description: "Add a volume with 'larder add-volume HOST:PORT', or free up space."
 
       - alert: LarderDiskClosed
         expr: larder_volume_subvolume_state{state!="up"} == 1
@@ -86,14 +86,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Disk {{ $labels.instance }}/{{ $labels.subvolume }} is {{ $labels.state }}"
-          description: "The volume's log says why; see larder-volume(8)."
+          description: "Check the volume server's log, and see larder-volume(8)."
 
       - alert: LarderValuesDamaged
         expr: increase(larder_volume_damaged_values_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Volume {{ $labels.instance }} has found damaged values"
-          description: "They are made anew where another copy is good. Its disk may be failing."
+          summary: "Volume {{ $labels.instance }} has found corrupt replicas"
+          description: "Each one is replaced if an intact replica exists. Check the volume's disks, which may be failing."
 
       - alert: LarderRequestsFailing
         expr: |
@@ -110,5 +110,5 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Readers wait {{ $value | humanizeDuration }} for volume {{ $labels.instance }}"
-          description: "One of its disks is overloaded or failing."
+          summary: "The slowest 1% of reads from volume {{ $labels.instance }} take over {{ $value | humanizeDuration }}"
+          description: "One of its disks may be overloaded or failing."

@@ -1,4 +1,4 @@
-# Prometheus for a store with credentials and TLS; see larder-metrics(7).
+# Prometheus configuration for a store with credentials and TLS; see larder-metrics(7).
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -10,7 +10,7 @@ scrape_configs:
     metrics_path: /admin/metrics
     scheme: https
     tls_config: {ca_file: larder-ca.pem}
-    # In the credentials of the masters: prometheus SECRET admin
+    # Add this line to the masters' credentials file: prometheus SECRET admin
     basic_auth: {username: prometheus, password_file: larder-password}
     static_configs:
       - targets: ["localhost:3000"]
@@ -21,5 +21,5 @@ scrape_configs:
     scheme: https
     tls_config: {ca_file: larder-ca.pem}
     static_configs:
-      - targets: ["localhost:3001"] # all that `larder volumes` lists
+      - targets: ["localhost:3001"] # Add every volume that `larder volumes` lists.
         labels: {store: main}

@@ -1,4 +1,4 @@
-# Prometheus for a store without credentials; see larder-metrics(7).
+# Prometheus configuration for a store without credentials; see larder-metrics(7).
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -15,5 +15,5 @@ scrape_configs:
   - job_name: larder-volume
     metrics_path: /admin/metrics
     static_configs:
-      - targets: ["localhost:3001"] # all that `larder volumes` lists
+      - targets: ["localhost:3001"] # Add every volume that `larder volumes` lists.
         labels: {store: main}

@@ -55,12 +55,12 @@ static int serve(struct console *console, struct console_options *options)
     char url[32];
     struct web *web = web_new(&options->port, routes_answer, console);
     if (!web) {
-        output_error(
-            "could not listen at 127.0.0.1:%u: %s; %s", options->port, strerror(errno),
-            errno == EADDRINUSE
-                ? "give another port with --port, because another program listens on this one"
-            : errno == EADDRNOTAVAIL ? "the loopback interface is down; run 'ip link set lo up'"
-                                     : http_listen_advice(errno));
+        output_error("could not listen at 127.0.0.1:%u: %s; %s", options->port, strerror(errno),
+                     errno == EADDRINUSE
+                         ? "another program is using this port; choose a different one with --port"
+                     : errno == EADDRNOTAVAIL
+                         ? "the loopback interface is down; run 'ip link set lo up'"
+                         : http_listen_advice(errno));
         return EXIT_FAILED;
     }
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/", options->port);
@@ -100,18 +100,18 @@ int console_run(int argc, char **argv)
 {
     struct console_options settings = {.port = 3080, .open = true};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "the master"},
+        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "address of the master"},
         {"port", 'p', OPTION_UNSIGNED, &settings.port, 0, 65535, NULL, "PORT",
-         "of the page, on 127.0.0.1 (3080; 0: any that is free)"},
+         "port on 127.0.0.1, or 0 for any free port (default: 3080)"},
         {"open", 0, OPTION_FLAG, &settings.open, 0, 0, NULL, NULL,
-         "open a browser, on a terminal with a display (the default; --no-open: do not)"},
+         "open a browser if run in a terminal with a display (default; disable with --no-open)"},
     };
     const struct option_program program = {
         "larder console", "[OPTION]...",
-        "Serves a page about the store to this machine, and prints its URL: whether the data is\n"
-        "safe, volumes and their room, repair, scrub and drain, keys to browse and download.\n"
-        "Every user of this machine can use it, with your credentials, until it is interrupted.\n"
-        "Exit status: 0 it was interrupted, 1 it cannot listen, 2 wrong usage.",
+        "Serves a web console on this machine and prints its URL. It shows the store's health,\n"
+        "starts repairs, scrubs and drains, and lets you browse and download objects.\n"
+        "While it runs, every user of this machine can use it with your credentials.\n"
+        "Exit status: 0 if interrupted, 1 if it cannot listen, 2 for a usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 0, run, &settings);
 }

@@ -64,7 +64,7 @@ static bool print_health(const struct json *master)
             say("  %s.\n", advice);
     }
     if (json_int(json_member(master, "replicas"), 0) == 1)
-        say("note: one copy of each value is kept: what a lost disk held is gone.\n"
+        say("note: each object has only one replica, so a failed disk loses data.\n"
             "  For more, add volumes, raise the master's --replicas (as a service: in\n"
             "  /etc/larder/master.conf), and run 'larder repair'; see larder-install(7).\n");
     say("\n");
@@ -100,7 +100,7 @@ static void print_scalar(void *arg, const char *name, const struct json *value)
 static void add_repair(struct buf *out, const struct json *repair)
 {
     uint64_t oldest = watch_number(repair, "oldest_seconds");
-    progress_counts(out, "# keys wait", (uint64_t[]){watch_number(repair, "queue")});
+    progress_counts(out, "# key~ waiting", (uint64_t[]){watch_number(repair, "queue")});
     if (oldest) {
         buf_adds(out, ", the oldest for ");
         progress_duration(out, oldest * 1000);
@@ -126,7 +126,7 @@ static void add_census(struct buf *out, const struct json *census)
         int64_t keys = json_int(json_item(copies, i), 0);
         if (keys <= 0)
             continue;
-        buf_addf(out, "\n  %zu %-16s ", i, i == 1 ? "copy" : "copies");
+        buf_addf(out, "\n  %zu %-16s ", i, i == 1 ? "replica" : "replicas");
         progress_counts(out, "# key~", (uint64_t[]){(uint64_t)keys});
         buf_adds(out, i < watch_number(census, "wanted") ? "   <- TOO FEW" : "");
     }
@@ -139,10 +139,10 @@ static void add_space(struct buf *out, const struct json *room)
     uint64_t object_bytes = watch_number(room, "values_estimate");
     if (total) {
         add_bytes_of(out, watch_number(room, "free"), total);
-        buf_adds(out, object_bytes ? " are free; " : " are free");
+        buf_adds(out, object_bytes ? " free; " : " free");
     }
     if (object_bytes) {
-        buf_addf(out, "one copy of all values takes %s ",
+        buf_addf(out, "one replica of every object takes %s ",
                  flag(room, "at_most") ? "at most" : "about");
         progress_bytes(out, object_bytes);
     }
@@ -172,7 +172,7 @@ static bool add_run_state(struct buf *out, const struct json *object)
 static void add_sweep(struct buf *out, const struct json *sweep)
 {
     if (add_run_state(out, sweep))
-        progress_counts(out, "# key~ looked at, # to be repaired",
+        progress_counts(out, "# key~ checked, # to be repaired",
                         (uint64_t[]){watch_number(sweep, "keys"), watch_number(sweep, "flagged")});
 }
 
@@ -180,7 +180,7 @@ static void add_sweep(struct buf *out, const struct json *sweep)
 static void add_audit(struct buf *out, const struct json *audit)
 {
     if (add_run_state(out, audit))
-        progress_counts(out, "# key~ compared, # to be repaired, # file~, # in no record",
+        progress_counts(out, "# key~ compared, # to be repaired, # file~, # orphaned",
                         (uint64_t[]){watch_number(audit, "keys"), watch_number(audit, "suspects"),
                                      watch_number(audit, "files"), watch_number(audit, "orphans")});
 }
@@ -288,7 +288,7 @@ static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
     if (scrub && add_run_state(&text, scrub)) {
         add_bytes_of(&text, watch_number(scrub, "bytes"),
                      watch_number(scrub, "total_bytes_estimate"));
-        progress_counts(&text, " read, # damaged", (uint64_t[]){watch_number(scrub, "damaged")});
+        progress_counts(&text, " read, # corrupt", (uint64_t[]){watch_number(scrub, "damaged")});
     }
     if (text.len)
         say("  scrub: %s\n", buf_text(&text));
@@ -359,7 +359,7 @@ static bool fetch(struct client *client, const char *path, struct buf *body)
 {
     enum status st = client_request(client, "GET", path);
     if (st || client_status(client) != 200) {
-        client_explain(client, st, "ask for the state", NULL);
+        client_explain(client, st, "get the status", NULL);
         return false;
     }
     size_t len;
@@ -398,7 +398,7 @@ static int print_status(const struct buf *master, const struct buf *volumes, boo
     char indent[] = "";
     const char *brace = strchr(buf_text(volumes), '{');
     if (!master_json || !list || !brace) {
-        output_error("the master's answer is not understood; is it another version?");
+        output_error("cannot parse the master's response; check that the versions match");
     } else if (as_json) {
         /* Both are whole documents; the second one's members follow the first. */
         say("{\"status\":%s,%s", buf_text(master), brace + 1);
@@ -441,28 +441,23 @@ int status_run(int argc, char **argv)
 {
     struct status_options settings = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "the master"},
+        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "address of the master"},
         {"json", 'j', OPTION_FLAG, &settings.json, 0, 0, NULL, NULL,
-         "one JSON document: {\"status\":{...},\"volumes\":[...]}"},
+         "print one JSON document: {\"status\":{...},\"volumes\":[...]}"},
     };
     const struct option_program program = {
         "larder status", "[OPTION]...",
-        "Says first whether the store takes writes and answers reads; if not, why, and what to "
-        "do.\n"
-        "Then what the master says of itself, a 'NAME VALUE' a line, and a table of its volumes:\n"
-        "name, state, kind (larder, or plain for any other WebDAV server), free space, errors.\n"
-        "Disks have a line where they differ. States: up; unknown (not asked yet); draining; "
-        "full;\n"
-        "slow (it missed a health check, or a disk's syncs are stalled); stalled, given-up (of a "
-        "disk);\n"
-        "read-only; down; lost (down for longer than --down-after: what it held is copied "
-        "elsewhere);\nforeign (not the volume that it was, or one that has another name already).\n"
-        "'repair' is the queue of keys with too few copies, 'sweep' a look through the index for "
-        "such\nkeys, 'audit' the comparison of index and volumes, 'scrub' a volume's reading of "
-        "all its values.\n"
-        "With shards, keys and repairs are those of all, and a table shows each of them.\n"
-        "Exit status: 0 nothing is refused, all volumes and disks are up, and no key is\n"
-        "under-replicated (with --json: the master answers), 1 not, 2 wrong usage.",
+        "Shows whether the store accepts writes and serves reads, any problems, and what to do.\n"
+        "Then prints the master's figures, one 'NAME VALUE' per line, and tables of the shards\n"
+        "and volumes. KIND is larder, or plain for a WebDAV server. A disk is listed if it is\n"
+        "neither up nor in the same state as its volume.\n"
+        "States: up, draining, full, read-only, down, unknown (not checked yet), slow (missed a\n"
+        "health check or has a stalled disk), lost (down for longer than --down-after), foreign\n"
+        "(wrong identity, or a duplicate of another volume). Disks can be stalled or given-up.\n"
+        "'repair' is the queue of under-replicated keys, and 'sweep' scans the index for them.\n"
+        "'audit' compares the index with the volumes. 'scrub' reads and checks a volume's files.\n"
+        "Exit status: 0 if nothing is refused, all volumes and disks are up, and no key is\n"
+        "under-replicated (with --json: if the master responds); 1 otherwise; 2 for a usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 0, show_status, &settings);
 }

@@ -1,11 +1,13 @@
-// Keeps a page live: fetches it anew when a key changes, and every few seconds, since volumes have
-// no events. Only what differs is changed, so focus, scroll, typed text and open details stay.
+// Keeps a console page up to date. The page is fetched again when a key changes, and also every few
+// seconds, because volumes send no events. Only the nodes that differ are replaced, which preserves
+// the focus, the scroll position, typed text and expanded details.
 const main = document.querySelector("main");
 const live = document.getElementById("live");
 const PAUSE_MS = 500, LATE_MS = 6000, GIVE_UP_MS = 60000, NOTICE_MS = 6000;
 
 const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id;
 
+// Changes `node` and its descendants in place to match `fresh`.
 function update(node, fresh) {
   if (node.isEqualNode(fresh)) return;
   if (node.nodeType !== Node.ELEMENT_NODE) {
@@ -46,12 +48,13 @@ async function refresh() {
     if (response.ok) showState("good", "live");
     else showState("care", "trying again");
   } catch {
-    showState("bad", "larder console does not answer", true);
+    showState("bad", "larder console does not respond", true);
   }
   clearTimeout(late);
 }
 
-// A hidden tab asks nothing, and closes its stream: a browser has six connections for all tabs.
+// Refreshes the page every `every` milliseconds and after each event. A hidden tab sends no requests
+// and closes its event stream, because a browser shares six connections among all tabs.
 async function stayLive(every) {
   let events, due = performance.now() + every;
   const changed = () => { due = 0; };

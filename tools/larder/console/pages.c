@@ -75,22 +75,22 @@ static void add_health(struct page *page, const struct json *status)
                        strcmp(refuses, "all") == 0 ? "reads and writes" : refuses);
         begin_health(page, "bad", title);
     } else if (replicas == 1) {
-        begin_health(page, "care", "The store works, with one copy of each value");
-        html(out, "<p>A disk that fails takes its values with it. For more copies add volumes, and "
-                  "start the master with <code>--replicas 3</code>.</p>");
+        begin_health(page, "care", "The store works, with one replica of each object");
+        html(out, "<p>A failed disk loses data. To keep more replicas, add volumes and start the "
+                  "master with <code>--replicas 3</code>.</p>");
     } else if (!flag(census, "whole") || watch_number(json_member(status, "repair"), "queue")) {
         begin_health(page, "busy", "The store works");
-        html(out, "<p>Copies are being $t.</p>",
-             flag(census, "whole") ? "made or moved" : "counted");
+        html(out, "<p>Replicas are being $t.</p>",
+             flag(census, "whole") ? "created or moved" : "counted");
     } else if (!watch_number(census, "keys")) {
         begin_health(page, "good", "The store is ready");
         html(out,
-             "<p>Store a first value with <code>larder put KEY FILE</code>. "
-             "It will be kept in $n copies.</p>",
+             "<p>Store your first object with <code>larder put KEY FILE</code>. "
+             "It will have $n replicas.</p>",
              replicas);
     } else {
         begin_health(page, "good", "Your data is safe");
-        html(out, "<p>Every value has $n copies within reach. Reads and writes are served.</p>",
+        html(out, "<p>Every object has $n available replicas. Reads and writes work.</p>",
              replicas);
     }
     for (size_t i = 0; i < json_count(problems); i++) {
@@ -108,11 +108,11 @@ static void add_space(struct buf *out, const struct json *object)
     uint64_t used = total > left ? total - left : 0;
     if (total)
         html(out,
-             "<span><progress class=$t aria-label='Room used' value=$i max=$i></progress>"
+             "<span><progress class=$t aria-label='Space used' value=$i max=$i></progress>"
              "<small>$b free of $b</small></span>",
              left < total / 10 ? "care" : "plain", used, total, left, total);
     else
-        html(out, "<small>room not known</small>");
+        html(out, "<small>free space unknown</small>");
 }
 
 static void add_figures(struct buf *out, const struct json *status)
@@ -124,19 +124,19 @@ static void add_figures(struct buf *out, const struct json *status)
     html(out, "<section id=figures><div><h2>Keys</h2><strong>$n</strong>",
          watch_number(census, "keys"));
     if (flag(status, "partial"))
-        html(out, "<small>not of all shards</small>");
+        html(out, "<small>some shards are missing</small>");
     else if (!flag(census, "whole"))
         html(out, "<small>being counted</small>");
     else if (bytes && watch_number(census, "keys"))
-        html(out, "<small>$t $b of values</small>", flag(room, "at_most") ? "at most" : "about",
+        html(out, "<small>$t $b of objects</small>", flag(room, "at_most") ? "at most" : "about",
              bytes);
-    html(out, "</div><div><h2>Room</h2>");
+    html(out, "</div><div><h2>Space</h2>");
     if (total)
         html(out, "<strong>$n% used</strong>", 100 - watch_number(room, "free") * 100 / total);
     add_space(out, room);
     html(out,
          "</div><div><h2>Requests</h2><strong>$n</strong>"
-         "<small>since the master began</small></div></section>\n",
+         "<small>since the master started</small></div></section>\n",
          watch_number(requests, "total"));
 }
 
@@ -158,14 +158,14 @@ static void add_repair(struct page *page, const struct json *status)
     uint64_t counted = watch_number(census, "counted"), below = watch_number(census, "below");
     html(out, "<div id=repair class=work><h3>Repair</h3><p>");
     if (flag(sweep, "running")) {
-        html(out, "Looking for missing copies: $n key$p so far.", watch_number(sweep, "keys"));
+        html(out, "Checking for missing replicas: $n key$p so far.", watch_number(sweep, "keys"));
         add_progress(out, watch_number(sweep, "keys"), watch_number(census, "keys"));
     } else if (queue) {
-        html(out, "$n key$p waiting for copies.", queue);
+        html(out, "$n key$p waiting for repair.", queue);
         add_progress(out, counted - below, below ? counted : 0); /* keys with all copies */
     } else {
         html(out,
-             watch_number(sweep, "finished") ? "No key is waiting. Last looked $d."
+             watch_number(sweep, "finished") ? "No key is waiting. Last checked $d."
                                              : "No key is waiting.",
              watch_number(sweep, "finished"));
     }
@@ -192,19 +192,19 @@ static void add_scrub(struct page *page, const struct survey *survey)
     }
     html(out, "<div id=scrub class=work><h3>Scrub</h3><p>");
     if (reading) {
-        html(out, "Reading on $n volume$p: $b so far, $n damaged.", reading, bytes, damaged);
+        html(out, "Checking $n volume$p: $b so far, $n corrupt.", reading, bytes, damaged);
         add_progress(out, bytes, total);
     } else if (flag(audit, "running") && flag(audit, "forced")) {
         html(out, "Comparing index and volumes: $n key$p and $n file$p so far.",
              watch_number(audit, "keys"), watch_number(audit, "files"));
         add_progress(out, 0, 0);
     } else if (oldest && oldest != UINT64_MAX) {
-        html(out, "Values last checked $d; $n damaged.", oldest, damaged);
+        html(out, "Objects last checked $d; $n corrupt.", oldest, damaged);
     } else {
-        html(out, "Reads all values to find damage. No whole round is known yet.");
+        html(out, "Reads all objects to find corruption. No complete pass is on record.");
     }
     if (unreported)
-        html(out, "<small>No word from $n volume$p.</small>", unreported);
+        html(out, "<small>No scrub status from $n volume$p.</small>", unreported);
     html(out, "</p>");
     add_button(page, "scrub", "", "Scrub now");
     html(out, "</div>\n");
@@ -219,7 +219,7 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
     else if (count.left)
         html(out, "$n key$p left on $t.", (uint64_t)count.left, name);
     else
-        html(out, "No key is left. <code>larder remove-volume $t</code> takes it out.", name);
+        html(out, "No keys are left. Run <code>larder remove-volume $t</code>.", name);
     add_progress(out, count.left ? (uint64_t)(count.most - count.left) : 1,
                  count.left > 0 ? (uint64_t)count.most : count.left == 0);
     html(out, "</p>");
@@ -245,7 +245,7 @@ static void add_state(struct buf *out, const char *name, const struct json *obje
 static void add_disk(void *arg, const char *name, const struct json *disk)
 {
     html(arg, "<li>");
-    add_state(arg, *name ? name : "its directory", disk);
+    add_state(arg, *name ? name : "root directory", disk);
 }
 
 static void add_volume(struct page *page, const struct json *volume)
@@ -259,7 +259,7 @@ static void add_volume(struct page *page, const struct json *volume)
         json_each(json_member(volume, "subvolumes"), add_disk, out);
     html(out,
          "</ul><div class=work><p>A $t volume at $t; $n error$p. $s"
-         "<small>A drain moves all its copies to the other volumes.</small></p>",
+         "<small>A drain moves all its replicas to other volumes.</small></p>",
          survey_text(volume, "kind"), survey_text(volume, "address"),
          watch_number(volume, "errors"), why);
     if (!survey_is(volume, "draining"))
@@ -298,7 +298,7 @@ void page_overview(struct page *page, const struct survey *survey)
     struct buf *out = &page->out;
     add_health(page, survey->status);
     add_figures(out, survey->status);
-    html(out, "<section id=upkeep><h2>Upkeep</h2><div class=card>");
+    html(out, "<section id=upkeep><h2>Maintenance</h2><div class=card>");
     for (const struct surveyed *entry = survey->volumes; entry < survey->volumes + survey->count;
          entry++)
         if (survey_is(entry->volume, "draining"))
@@ -312,7 +312,7 @@ void page_overview(struct page *page, const struct survey *survey)
     for (size_t i = 0; i < survey->count; i++)
         add_volume(page, survey->volumes[i].volume);
     if (!survey->count)
-        html(out, "<p class=empty>The store has no volume yet.</p>");
+        html(out, "<p class=empty>The store has no volumes yet.</p>");
     html(out, "</div></section><footer>larder $t at $t</footer></main>\n",
          survey_text(survey->status, "version"), page->master);
 }

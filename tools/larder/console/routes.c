@@ -32,10 +32,11 @@ static const struct change {
     const char *master_path; /* NULL: store_scrub() */
     const char *doing, *location, *notice;
 } changes[] = {
-    {"/repair", "/admin/repair", "begin the repair", "/?repair", "The repair has begun."},
-    {"/scrub", NULL, "begin the scrub", "/?scrub", "The scrub has begun."},
-    {"/drain", "/admin/drain", "drain the volume", "/?drain", "The drain has begun."},
-    {"/stop-drain", "/admin/drain?stop", "stop the drain", "/?stop-drain", "The volume stays."},
+    {"/repair", "/admin/repair", "start the repair", "/?repair", "The repair has started."},
+    {"/scrub", NULL, "start the scrub", "/?scrub", "The scrub has started."},
+    {"/drain", "/admin/drain", "drain the volume", "/?drain", "The drain has started."},
+    {"/stop-drain", "/admin/drain?stop", "stop the drain", "/?stop-drain",
+     "The drain is canceled."},
 };
 enum { CHANGES = sizeof changes / sizeof *changes };
 
@@ -60,12 +61,12 @@ static void fail(struct visit *visit, const char *doing)
 {
     struct buf text = BUF_INIT;
     int status = visit->session.status;
-    const char *title = status ? "That did not work" : "The master does not answer";
+    const char *title = status ? "The request failed" : "The master does not respond";
     buf_addf(&text, "Could not %s%s.", doing, buf_text(&visit->session.why));
     if (status == 401 || status == 403) {
-        title = "The master refuses this console";
+        title = "The master denied access";
         buf_adds(&text,
-                 " Run 'larder console --credentials FILE' with a key that has the right to it.");
+                 " Run 'larder console --credentials FILE' with an access key that permits this.");
     }
     refuse(visit, status == 404 ? 404 : 502, title, buf_text(&text));
     buf_free(&text);
@@ -95,8 +96,8 @@ static bool parse_key(struct visit *visit, const char *name, const char *query)
     buf_adds(&visit->path, query);
     if (good && !key_is_admin(key, strlen(key)) && buf_ok(&visit->path))
         return true;
-    refuse(visit, 400, "That is no key",
-           "A key has up to 1,024 bytes, none of them a NUL, and does not begin with /admin/.");
+    refuse(visit, 400, "Invalid key",
+           "A key must not exceed 1,024 bytes, contain a NUL, or begin with /admin/.");
     return false;
 }
 
@@ -113,7 +114,7 @@ static void show_overview(struct visit *visit)
         visit->page.master = *client_masters(visit->session.client);
         page_overview(&visit->page, &survey);
     } else {
-        fail(visit, "ask for the state");
+        fail(visit, "get the status");
     }
     survey_free(&survey);
 }
@@ -134,8 +135,7 @@ static void show_keys(struct visit *visit)
     else if (json_member(list, "values"))
         page_keys(&visit->page, visit->key, list);
     else
-        refuse(visit, 502, "The master is too old",
-               "It lists no folders; 'larder ls' shows its keys.");
+        refuse(visit, 502, "The master is too old", "It cannot list folders. Use 'larder ls'.");
     json_free(list);
 }
 
@@ -166,7 +166,7 @@ static void stream(struct visit *visit, atomic_uint *count, const char *header, 
             fail(visit, doing);
         }
     } else {
-        refuse(visit, 503, "Too many at a time", "Try again when another one has ended.");
+        refuse(visit, 503, "Too many downloads or open pages", "Try again when one has ended.");
     }
     atomic_fetch_sub(count, 1);
 }
@@ -182,7 +182,7 @@ static void download(struct visit *visit)
         return;
     if (!store_ask(&visit->session, "HEAD", visit->path.data, NULL) ||
         !client_header(client, "Content-Length")) {
-        fail(visit, "read the value");
+        fail(visit, "read the object");
         return;
     }
     const char *name = strrchr(visit->key, '/') + 1;
@@ -192,7 +192,7 @@ static void download(struct visit *visit)
     key_encode(&request->disposition, name, strlen(name));
     if (client_header(client, "ETag"))
         buf_addf(&condition, "If-Match: %s", client_header(client, "ETag"));
-    stream(visit, &visit->console->downloads, condition.data, "read the value");
+    stream(visit, &visit->console->downloads, condition.data, "read the object");
     buf_free(&condition);
 }
 
@@ -212,7 +212,7 @@ static void apply_change(struct visit *visit, const struct change *change)
         !crypto_equal(token, visit->console->token, SHA256_HEX) ||
         !parameter(visit, "volume", volume, sizeof volume)) {
         refuse(visit, 403, "Nothing was changed",
-               "The form is not from this run of the console. Open the overview, and try again.");
+               "The form is not from this run of the console. Open the overview and try again.");
     } else if (change->master_path ? store_ask(&visit->session, "POST", change->master_path,
                                                *volume ? volume : NULL)
                                    : store_scrub(&visit->session)) {
@@ -243,7 +243,7 @@ static void route(struct visit *visit)
             apply_change(visit, &changes[i]);
             return;
         }
-    refuse(visit, 404, "There is no such page", "The overview leads to all that there are.");
+    refuse(visit, 404, "Page not found", "Use the links at the top of this page.");
 }
 
 static void reply(struct web_request *request, const char *type, const char *text)
@@ -266,7 +266,7 @@ void routes_answer(void *arg, struct web_request *request)
     if (store_enter(console->store, &visit.session))
         route(&visit);
     else
-        fail(&visit, "ask the master");
+        fail(&visit, "contact the master");
     store_leave(&visit.session);
     if (!buf_ok(&visit.page.out)) {
         request->status = 500;

@@ -83,7 +83,7 @@ bool store_enter(struct store *store, struct session *session)
         session->client = store->idle[--store->idle_count];
     (void)pthread_mutex_unlock(&store->lock);
     if (!session->client && !(session->client = client_new(store->masters)))
-        buf_adds(&session->why, ": the terminal of 'larder console' says why");
+        buf_adds(&session->why, ": see the terminal of 'larder console'");
     return session->client != NULL;
 }
 
@@ -120,7 +120,8 @@ struct json *store_json(struct session *session, const char *path)
         return NULL;
     struct json *json = client_json(session->client);
     if (!json)
-        buf_adds(&session->why, ": the master's answer is not understood; is it another version?");
+        buf_adds(&session->why,
+                 ": cannot parse the master's response; check that the versions match");
     return json;
 }
 

@@ -222,8 +222,8 @@ static void arrived(struct evhttp_request *req, void *arg)
                "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'");
     if (is_foreign(req)) {
         refuse(req, 403,
-               "This request came by another site or name. Open the address that "
-               "'larder console' has printed.\n");
+               "This request came from another site or used another host name. Open the address "
+               "that 'larder console' printed.\n");
         return;
     }
     struct exchange *exchange = web->exchanges < WEB_REQUESTS ? malloc(sizeof *exchange) : NULL;
