@@ -1,26 +1,33 @@
 /*
- * POST /admin/add-volume: a volume joins the store, or comes back under another address.
+ * This file handles POST /admin/add-volume, which adds a volume server to the store or records a
+ * new address for an existing one. A volume's name is the address under which it was first added,
+ * and its identity is a unique ID that it reports in health checks.
  *
- * Who answers at the address is asked first. A volume that the store knows by its identity, and
- * that does not answer any more where it was, is reached at the new address from now on; its name,
- * and with it all records, stay. While it does answer there (a directory was copied, or there are
- * two ways to one volume) that is refused: 409.
+ * The master first probes the address, which means that it sends a health check there.
  *
- * Without anybody there, or with a server that has no identity, the address becomes the name of a
- * new volume. A volume that registers itself tells its identity (`Larder-Identity`), and is taken
- * only where the master finds that one there: 503 or 409 else.
+ * - If the identity belongs to a volume that has left its old address, the master uses the new
+ *   address from now on. The volume keeps its name, so no record changes.
+ * - If that volume also responds at its old address, there are two cases. One process with two
+ *   addresses is moved as above. A second process, started on a copy of the directory, is refused
+ *   with 409.
+ * - If no server responds, or the identity is new or absent, the address becomes the name of a new
+ *   volume.
  *
- * `replace`: whoever answers at the address is the volume of that name (or that is reached there)
- * from now on, whatever was there before.
+ * A volume that registers itself sends its identity in the Larder-Identity header. The request
+ * fails with 503 or 409 unless the probe finds that identity.
  *
- * The path:
- *   join_start      the one at the address is asked who it is
- *   join_met        … it is new, or there already, or a volume that was elsewhere until now
- *   join_compared   in that case the old address was asked: is it still there, too?
- *   join_heard      … it is: the process that the store uses, under a second address, or a copy?
- *   join_recorded   index and table have it
- *   join_settle     its disks are this store's, or it takes too long
- *   join_finish
+ * With ?replace, the server at the address takes the place of the volume that has this name or
+ * address, even if their identities differ.
+ *
+ * The steps are:
+ *
+ * 1. join_start() probes the address.
+ * 2. join_probed() determines whether the volume is new, already present, or has moved.
+ * 3. join_probed_old() checks whether a moved volume still responds at its old address.
+ * 4. If it does, join_probed_again() checks whether both addresses lead to one process.
+ * 5. join_recorded() runs when the change is in the index and in the volume table.
+ * 6. join_settle() waits briefly until the master has claimed the volume's disks.
+ * 7. join_finish() sends the response.
  */
 #include <stdarg.h>
 #include <stdio.h>
@@ -43,32 +50,33 @@ enum {
     SETTLE_MS = 3000,
     SETTLE_POLL_MS = 50,
     CONTACT_DELAY_MS =
-        1500, /* longer than a volume says that it has heard its owner, right or wrong */
+        1500, /* Longer than a volume keeps reporting contact after a health check. */
     CONTACT_RETRY_MS = 300,
-    CONTACT_PROBES = 5 /* health checks may be late */
+    CONTACT_PROBES = 5 /* Several probes are needed because a health check may be late. */
 };
 
 struct join;
-/* Somebody was asked, or did not answer: `st` says which. */
+/* Receives the result of a probe. `st` is an error if no response arrived. */
 typedef void probe_handler(struct join *join, const struct volume_report *report, enum status st);
 
-/* Lives on one loop, from join_start() to join_finish(), which answers the request. */
+/* The state of one request. It stays on one event loop, and join_finish() frees it. */
 struct join {
     struct worker *worker;
     struct http_request *req;
     char address[VOLUME_NAME_MAX + 1];
-    probe_handler *on_probe;        /* who gets the answer that is waited for */
-    char id[IDENTITY_SIZE + 1];     /* of who answers at the address; "": nobody, or has none */
-    bool responds;                  /* somebody does, */
-    bool registers;                 /* the volume sent the request itself */
-    bool is_master;                 /* … who is no volume */
-    bool unowned;                   /* it tells whose it is, and is nobody's */
-    char name[VOLUME_NAME_MAX + 1]; /* of the volume that is changed */
-    char old_address[VOLUME_NAME_MAX + 1]; /* where that was reached before; "": it has not moved */
+    probe_handler *on_probe;        /* The handler for the probe in progress. */
+    char id[IDENTITY_SIZE + 1];     /* The identity found at `address`, or "". */
+    bool responds;                  /* A server responds at `address`. */
+    bool registers;                 /* The volume sent the request itself. */
+    bool is_master;                 /* The probed server is a master. */
+    bool unowned;                   /* The server reports that no store owns it. */
+    char name[VOLUME_NAME_MAX + 1]; /* The name of the volume being changed. */
+    /* The volume's previous address, or "" if it has not moved. */
+    char old_address[VOLUME_NAME_MAX + 1];
     struct registry_change change;
-    const char *event; /* for the log, when it is done */
+    const char *event; /* The event to log when the change is recorded. */
     struct loop_timer *timer;
-    unsigned probes; /* for join_heard() */
+    unsigned probes; /* The number of failed checks in join_probed_again(). */
     uint64_t until_ms;
 };
 
@@ -79,7 +87,7 @@ static void join_settle(struct join *join);
 static void join_finish(struct join *join, enum status st, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
-/* --- asking who answers at an address --- */
+/* --- Probing an address --- */
 
 static void probe_done(void *arg, struct http_call *call, enum status st)
 {
@@ -87,7 +95,7 @@ static void probe_done(void *arg, struct http_call *call, enum status st)
     struct volume_report report = {0};
     probe_read(&report, call, st);
     join->is_master = !st && probe_is_master(call);
-    join->on_probe(join, &report, st); /* which may be the end of the join */
+    join->on_probe(join, &report, st); /* The handler may free `join`. */
     free(report.subvolumes);
     free(report.owners);
 }
@@ -117,8 +125,13 @@ void join_start(struct worker *worker, struct http_request *req, const char *add
     probe(join, address, join_probed);
 }
 
-/* --- what is done to the facts: the registry calls decide() when it is this change's turn, so
- * another request may have been faster --- */
+/*
+ * --- Changing the volume's registry entry ---
+ *
+ * The registry runs changes one at a time and calls a decide function for each. That function must
+ * check its preconditions again, because another request may have changed the entry since the
+ * probe.
+ */
 
 static void submit(struct join *join, const char *name, const char *event,
                    enum status (*decide)(void *arg, bool known, struct volume_facts *facts))
@@ -136,7 +149,7 @@ static bool is_barred(const struct join *join)
            volumes_removed_id(join->worker->master->volumes, join->id);
 }
 
-/* A new one, or one that was taken out and comes back. */
+/* Adds a new volume, or one that was removed earlier. */
 static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
 {
     const struct join *join = arg;
@@ -154,13 +167,13 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
     return ST_OK;
 }
 
-/* An operator's word: nothing is asked, and nothing can be in conflict with it. */
+/* Accepts a replacement volume. The operator asked for it, so it never conflicts. */
 static enum status decide_replaced(void *arg, bool known UNUSED, struct volume_facts *facts)
 {
     const struct join *join = arg;
     facts->removed = false;
     memcpy(facts->address, join->address, sizeof facts->address);
-    facts->id[0] = 0; /* the next health check takes the new one */
+    facts->id[0] = 0; /* The next health check records the new identity. */
     facts->fresh = false;
     facts->replaced_ms = loop_wall_ms(); /* None of its replicas can be assumed to exist. */
     facts->forgets_id = true;
@@ -172,12 +185,12 @@ static enum status decide_moved(void *arg, bool known, struct volume_facts *fact
     const struct join *join = arg;
     if (!known || facts->removed || strcmp(facts->id, join->id) != 0 ||
         strcmp(facts->address, join->old_address) != 0)
-        return ST_CONFLICT; /* it is not what it was when it was asked */
+        return ST_CONFLICT; /* The entry has changed since the probe. */
     memcpy(facts->address, join->address, sizeof facts->address);
     return ST_OK;
 }
 
-/* An entry under which nobody was ever known. */
+/* Removes an entry for which no identity was ever recorded. */
 static enum status decide_unlisted(void *arg UNUSED, bool known, struct volume_facts *facts)
 {
     if (!known || facts->removed || facts->id[0])
@@ -186,11 +199,11 @@ static enum status decide_unlisted(void *arg UNUSED, bool known, struct volume_f
     return ST_OK;
 }
 
-/* --- who answers there --- */
+/* --- Handling the server at the new address --- */
 
-/* The operator accepts who answers. But the name of a volume that is up elsewhere is not given to
- * another, and what is another store's stays that: only values without an owner are an operator's
- * to give. */
+/* Handles ?replace. It fails if the name belongs to a volume that is up at another address. It also
+ * fails if the store was refused ownership of the volume, unless the volume now has no owner: an
+ * operator cannot reassign another store's data. */
 static void replace(struct join *join)
 {
     struct volumes *volumes = join->worker->master->volumes;
@@ -210,7 +223,7 @@ static void replace(struct join *join)
         submit(join, join->name, "replaced", decide_replaced);
 }
 
-/* Nobody is known by that identity, or it has none: then the address decides. */
+/* Adds a server whose identity is new or absent. Only its address can match an existing volume. */
 static void add(struct join *join)
 {
     struct volumes *volumes = join->worker->master->volumes;
@@ -240,7 +253,7 @@ static void join_probed(struct join *join, const struct volume_report *report,
     join->responds = report->answered;
     join->unowned = report->owners && !report->owners->owner.store[0];
     memcpy(join->id, report->id, sizeof join->id);
-    /* A volume that registers itself must be found where it says that it is. */
+    /* A volume that registers itself must be found at the address that it gives. */
     const char *claim = http_request_header(join->req, "Larder-Identity");
     join->registers = claim != NULL;
     bool misplaced = claim && strlen(claim) == IDENTITY_SIZE && strcmp(claim, join->id) != 0;
@@ -273,10 +286,11 @@ static void join_probed(struct join *join, const struct volume_report *report,
     }
 }
 
-/* --- who answers where it was --- */
+/* --- Checking the old address --- */
 
-/* --volumes may have made an entry of its own for the new address, before anybody knew whose it is.
- * It never held a value, and leaves first: join_recorded() comes back here. */
+/* Records the new address of a volume. --volumes may already have created a separate entry for that
+ * address. Such an entry has never held an object, so it is removed first, and join_recorded() then
+ * calls this function again. */
 static void move(struct join *join)
 {
     struct volumes *volumes = join->worker->master->volumes;
@@ -290,9 +304,10 @@ static void move(struct join *join)
         submit(join, join->name, "moved", decide_moved);
 }
 
-/* Three ends: it has left; it is there, too; or nobody knows yet, and the volume asks again. Where
- * nobody listens there is nobody; one that is slow, or answers with an error, may be there all the
- * same: it must have been silent for longer. */
+/* Handles the probe of the old address. The volume has left if another identity responds there, if
+ * the connection fails, or if health checks have marked it down. If the same identity responds,
+ * join_probed_again() decides. A timeout or an error response proves nothing, so the request then
+ * fails with 503 and the volume retries. */
 static void join_probed_old(struct join *join, const struct volume_report *report, enum status st)
 {
     bool gone = st == ST_UNAVAILABLE ||
@@ -307,8 +322,10 @@ static void join_probed_old(struct join *join, const struct volume_report *repor
                     join->old_address);
 }
 
-/* The health checks of this master go to the old address, and nobody but the process there hears
- * them. One that was just started says so, too, but not for long. */
+/* Checks whether the new address leads to the process at the old address. This master's health
+ * checks go to the old address, so only that process reports recent contact with this master's
+ * epoch. A process that has just started reports contact too, which is why the first check waits
+ * CONTACT_DELAY_MS. */
 static void join_probed_again(struct join *join, const struct volume_report *report,
                               enum status st UNUSED)
 {
@@ -329,10 +346,10 @@ static void join_probed_again(struct join *join, const struct volume_report *rep
                     join->name, join->old_address);
 }
 
-/* --- the end --- */
+/* --- Finishing --- */
 
-/* Index and table have the change; health checks ask at the new address from the next period on,
- * and claim its disks. */
+/* Runs when the registry has applied or rejected the change. After a success, the next round of
+ * health checks uses the new address and claims the volume's disks. */
 static void join_recorded(void *arg, enum status st)
 {
     struct join *join = arg;
@@ -340,7 +357,7 @@ static void join_recorded(void *arg, enum status st)
         join_finish(join, st, "another request changed the volume; try again");
     } else if (st) {
         join_finish(join, st, NULL);
-    } else if (!join->event) { /* what was in its way is not there any more */
+    } else if (!join->event) { /* move() has removed the duplicate entry. */
         move(join);
     } else {
         log_event(LOG_INFO, "volumes", "volume=%s event=%s address=%s%s%s", join->change.name,
@@ -351,7 +368,7 @@ static void join_recorded(void *arg, enum status st)
     }
 }
 
-/* Before the change it is time to ask again who is there, after it to look at its disks. */
+/* Handles the timer, which repeats the probe before the change and polls the disks after it. */
 static void join_due(void *arg)
 {
     struct join *join = arg;
@@ -361,8 +378,9 @@ static void join_due(void *arg)
         probe(join, join->address, join_probed_again);
 }
 
-/* Who is told that the volume is there may use it: so its disks are waited for, but not for long,
- * as they may be another's, or away. */
+/* Waits until the volume's disks are claimed, so that the client can use the volume as soon as it
+ * gets the response. The wait ends after SETTLE_MS, because the disks may be offline or belong to
+ * another store. */
 static void join_settle(struct join *join)
 {
     struct volumes *volumes = join->worker->master->volumes;
@@ -381,7 +399,7 @@ static void join_settle(struct join *join)
                     join->responds ? "" : ", but does not respond yet");
 }
 
-/* `format`: the text of the answer; NULL: that of the status. */
+/* Sends the response and frees `join`. If `format` is NULL, the default text for `st` is sent. */
 static void join_finish(struct join *join, enum status st, const char *format, ...)
 {
     char text[VOLUMES_WHY + 64];

@@ -1,17 +1,22 @@
 /*
- * GET /admin/checkpoint: the whole index at one sequence number, as a stream of blocks; the rest of
- * one with id=, after=, entries=, bytes= and chain=. The path:
- *   checkpoint_start         what is asked for
- *   checkpoint_read          on the pool: the snapshot is taken or found again, a block is read
- *   checkpoint_block_read    … and sent
- *   checkpoint_block_sent    it has left
- *   checkpoint_due           after a pause, the next one; or the block has not left in all that
- * time checkpoint_finish        the snapshot is given up, or held for who comes back
+ * This file handles GET /admin/checkpoint. A checkpoint is a copy of the whole index at one
+ * sequence number, streamed in blocks from a snapshot. A client can resume an interrupted download
+ * with the parameters id, after, entries, bytes and chain, because the snapshot is kept for a while
+ * after a disconnection.
  *
- * One block is in memory at a time: the client that reads it sets the pace, and the pause between
- * two is as long as the last one took, so that clients who write get their share of the processors.
- * A client that goes away leaves the snapshot held for a while. One that takes next to nothing
- * would have it held for ever, since how old it is is asked for each block: it is cut off.
+ * Only one block is in memory at a time, so the client sets the pace. After each block, the master
+ * pauses for as long as that block took, which leaves CPU time for other clients. The snapshot's
+ * age is checked only between blocks, so a client that takes longer than BLOCK_MS for one block is
+ * disconnected. Otherwise it could hold the snapshot forever.
+ *
+ * The steps are:
+ *
+ * 1. checkpoint_start() parses the request.
+ * 2. checkpoint_read() opens the snapshot if necessary and reads a block, on the thread pool.
+ * 3. checkpoint_block_read() sends the block.
+ * 4. checkpoint_block_sent() starts the pause.
+ * 5. checkpoint_due() returns to step 2 after the pause, or handles a send timeout.
+ * 6. checkpoint_finish() releases the snapshot.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -32,25 +37,26 @@
 #include "master/index/index_cursor.h"
 #include "master/shards/map/shards.h"
 
-enum { BLOCK_MS = 60 * 1000 }; /* for a block to leave: about 4 KiB a second */
+/* The timeout for sending a block. It requires about 4 KiB per second. */
+enum { BLOCK_MS = 60 * 1000 };
 
 struct checkpoint {
     struct worker *worker;
     struct http_request *req;
     struct pool_job job;
     struct loop_timer *timer;
-    bool sending;               /* the block is on its way: else the timer is that of the pause */
-    uint64_t block_start_ms;    /* of the block at hand */
-    char id[IDENTITY_SIZE + 1]; /* of the snapshot that is wanted; "": a new one */
+    bool sending; /* A block is being sent, so `timer` is the send timeout and not the pause. */
+    uint64_t block_start_ms;    /* The time at which the current block was started. */
+    char id[IDENTITY_SIZE + 1]; /* The ID of the snapshot to resume, or "" to take a new one. */
     struct snapshot *snapshot;
     struct checkpoint_point point;
-    struct buf after;   /* the last key that was read */
-    struct buf entries; /* of the block at hand */
-    uint64_t count;     /* of them */
+    struct buf after;   /* The last key that was read. */
+    struct buf entries; /* The encoded entries of the current block. */
+    uint64_t count;     /* The number of entries in the current block. */
     struct buf block;
-    bool with_disks; /* include the INDEX_DISKS entries */
-    bool started;    /* the answer has begun */
-    bool last;       /* the block at hand ends it */
+    bool with_disks; /* The INDEX_DISKS entries are included. */
+    bool started;    /* The response headers have been sent. */
+    bool last;       /* The current block is the last one. */
     enum status st;
 };
 
@@ -60,9 +66,9 @@ static void checkpoint_block_sent(void *arg, bool alive);
 static void checkpoint_due(void *arg);
 static void checkpoint_finish(struct checkpoint *checkpoint, bool complete);
 
-/* --- what is asked for --- */
+/* --- Parsing the request --- */
 
-/* What it takes to go on with one that broke off. */
+/* Parses ?disks and, if the request has an id, the position at which to resume. */
 static enum status parse(struct checkpoint *checkpoint)
 {
     const struct http_request *req = checkpoint->req;
@@ -111,12 +117,12 @@ void checkpoint_start(struct worker *worker, struct http_request *req)
     checkpoint->block_start_ms = loop_now_ms();
     enum status st = checkpoint->timer ? parse(checkpoint) : ST_NO_MEMORY;
     if (!st && pool_submit(worker->master->pool, &checkpoint->job))
-        return; /* it is the pool's from here on */
+        return; /* The thread pool now owns `checkpoint`. */
     checkpoint->st = st ? st : ST_BUSY;
     checkpoint_finish(checkpoint, false);
 }
 
-/* --- on the pool --- */
+/* --- Reading blocks, on the thread pool --- */
 
 static enum status open_snapshot(struct checkpoint *checkpoint)
 {
@@ -133,8 +139,8 @@ static bool add_entry(void *arg, const char *key, size_t key_len, const char *va
                       size_t value_len)
 {
     struct checkpoint *checkpoint = arg;
-    /* These entries change without a commit, and two checkpoints with the same sequence number must
-     * be equal. */
+    /* The INDEX_DISKS entries change without a commit, and two checkpoints with the same sequence
+     * number must be equal. */
     if (!checkpoint->with_disks && key_len >= strlen(INDEX_DISKS) &&
         memcmp(key, INDEX_DISKS, strlen(INDEX_DISKS)) == 0)
         return true;
@@ -156,7 +162,8 @@ static enum status read_block(struct checkpoint *checkpoint)
     checkpoint->last = true;
     if (snapshots_expired(checkpoint->snapshot))
         return ST_GONE;
-    struct buf after = BUF_INIT; /* that of the checkpoint moves while the scan goes on */
+    /* A copy, because add_entry() changes checkpoint->after during the scan. */
+    struct buf after = BUF_INIT;
     buf_add(&after, checkpoint->after.data, checkpoint->after.len);
     enum status st = buf_ok(&after) ? ST_OK : ST_NO_MEMORY;
     if (!st)
@@ -181,7 +188,7 @@ static void checkpoint_read(void *arg)
         checkpoint->st = read_block(checkpoint);
 }
 
-/* --- on the loop --- */
+/* --- Sending blocks, on the event loop --- */
 
 static void checkpoint_block_read(void *arg)
 {
@@ -228,7 +235,8 @@ static void checkpoint_due(void *arg)
     pool_continue(checkpoint->worker->master->pool, &checkpoint->job);
 }
 
-/* `whole`: all of it has left. */
+/* Ends the response and frees `checkpoint`. `complete` is true if every block was sent. If not, an
+ * unexpired snapshot is kept so that the client can resume. */
 static void checkpoint_finish(struct checkpoint *checkpoint, bool complete)
 {
     enum status st = checkpoint->st;

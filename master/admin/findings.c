@@ -1,7 +1,9 @@
 /*
- * POST /admin/findings?key=K&generation=N&fingerprint=HEX&missing=BITS&corrupt=BITS: `larder
- * verify` reports which replicas of a key are bad. The report replaces what the record said before.
- * It starts no repair; the janitor acts on it when an operator asks for one.
+ * This file handles POST /admin/findings, with which `larder verify` reports the bad replicas of a
+ * key. The query is key=K&generation=N&fingerprint=HEX&missing=BITS&corrupt=BITS.
+ *
+ * The report replaces any earlier one in the key's record. It does not start a repair; the janitor
+ * acts on it when an operator asks for one.
  */
 #include "common/base/buf.h"
 #include "common/http/http_server.h"

@@ -1,17 +1,21 @@
 /*
- * POST /admin/add-volume, /admin/drain, /admin/remove-volume; GET /admin/volume-keys. The path:
- *   member_named      the body is read; a volume that is to be added goes on in join.c
- *   member_start
- * For a removal:
- *   member_flushed    a write that had chosen the volume before it began to be drained is in the
- *                     index
- *   member_counted    on the pool; neither writes nor keys need the volume
- * For all:
- *   member_recorded   index and table have it
- *   member_finish
+ * This file handles the requests that change which volumes belong to the store: POST
+ * /admin/add-volume, /admin/drain and /admin/remove-volume. It also handles GET /admin/volume-keys,
+ * which counts the keys on a volume.
  *
- * With shards the first one makes all changes. Each flushes and counts for itself, when it is asked
- * for volume-keys?own[&work]: count_everywhere → member_summed → member_counted.
+ * The steps are:
+ *
+ * 1. member_named() parses the volume's name from the body. Additions continue in add_volume.c.
+ * 2. member_start() looks up the volume. Changes other than a normal removal skip to step 5.
+ * 3. member_flushed() runs when every write that chose the volume before the drain has committed
+ *    its intent. It starts a scan of the index on the thread pool.
+ * 4. member_counted() refuses the removal if any key or pending work still uses the volume.
+ * 5. member_recorded() runs when the change is in the index and in the volume table.
+ * 6. member_finish() sends the response.
+ *
+ * In a store with shards, the first shard makes all changes. Its count_on_shards() sends
+ * /admin/volume-keys?own to every shard, each shard counts its own keys, and member_summed() adds
+ * up the results before step 4.
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -45,7 +49,7 @@
 
 #define NO_SUCH_VOLUME "the store has no such volume"
 
-enum { COUNT_MS = 280 * 1000 }; /* for a shard to look through its index */
+enum { COUNT_MS = 280 * 1000 }; /* The timeout for a shard to scan its index. */
 
 enum action {
     ACTION_ADD,
@@ -57,20 +61,20 @@ enum action {
     ACTION_COUNT
 };
 
-/* One request, on its loop but for the count on the pool. */
+/* The state of one request. It stays on its event loop, except while the thread pool counts. */
 struct member {
     struct worker *worker;
     struct http_request *req;
     enum action action;
     char name[VOLUME_NAME_MAX + 1];
-    size_t disk;            /* the number of the disk to give up */
-    bool with_work;         /* that is counted too, after a flush */
-    bool draining;          /* when the removal was asked for */
-    unsigned drain_changes; /* of its facts, then */
+    size_t disk;            /* The number of the disk to give up, or 0. */
+    bool with_work;         /* Flush the event loops first, and count pending work as well. */
+    bool draining;          /* The volume was draining when the request arrived. */
+    unsigned drain_changes; /* How often a drain had been started or stopped by then. */
     struct flush_loops flush;
     struct pool_job job;
-    uint64_t keys; /* visible keys with a copy there */
-    uint64_t work; /* keys of which a write or a removal concerns it */
+    uint64_t keys; /* Visible keys with a replica on the volume. */
+    uint64_t work; /* Keys with a pending write or removal on the volume. */
     enum status st;
     struct registry_change change;
 };
@@ -82,10 +86,11 @@ static void member_recorded(void *arg, enum status st);
 static void member_finish(struct member *member, enum status st, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
-/* --- what is changed --- */
+/* --- Changing the volume's registry entry --- */
 
-/* What is asked of the facts as they are when its turn has come: what was counted for a removal is
- * of a moment ago. */
+/* Applies the action to the volume's current entry, on behalf of the registry. A removal fails if
+ * the drain was interrupted since the request arrived, because new keys may have been written after
+ * the count. */
 static enum status decide(void *arg, bool known, struct volume_facts *facts)
 {
     struct member *member = arg;
@@ -100,7 +105,7 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
         return ST_CONFLICT;
     facts->draining = member->action == ACTION_DRAIN;
     facts->removed = member->action == ACTION_REMOVE || member->action == ACTION_REMOVE_LOST;
-    if (facts->removed) /* what comes to that address later is no business of it */
+    if (facts->removed) /* Release the address for use by another volume. */
         memcpy(facts->address, member->name, sizeof facts->address);
     return ST_OK;
 }
@@ -113,10 +118,9 @@ static void submit(struct member *member)
     registry_submit(member->worker->master->registry, &member->change);
 }
 
-/* --- counting the keys of a volume, on the pool: of a large index it takes seconds to minutes ---
- */
+/* --- Counting a volume's keys, which can take minutes in a large index --- */
 
-/* The volume's own places: its name, or its name and a subvolume. */
+/* Returns true if the replica location `place` is `volume` itself or one of its disks. */
 static bool is_on(const char *place, const char *volume)
 {
     size_t len = strlen(volume);
@@ -139,7 +143,8 @@ static bool count_key(void *arg, const char *key UNUSED, size_t len UNUSED,
     return true;
 }
 
-/* Copies that are being written, or are still to be removed, and tombstones. */
+/* Counts a key if the volume has one of its tombstones, or a replica that is being written or
+ * removed. */
 static bool count_work(void *arg, const char *key UNUSED, size_t len UNUSED,
                        const struct record *rec)
 {
@@ -152,7 +157,8 @@ static bool count_work(void *arg, const char *key UNUSED, size_t len UNUSED,
     return true;
 }
 
-/* The work first: a write that ends meanwhile goes from there to the keys, none the other way. */
+/* Runs on the thread pool. Pending work is counted first: a write that completes during the scans
+ * then still appears among the keys, whereas the opposite order could miss it. */
 static void count_keys(void *arg)
 {
     struct member *member = arg;
@@ -170,7 +176,8 @@ static bool is_for_all_shards(const struct member *member)
            (member->action == ACTION_REMOVE || !http_request_has(member->req, "own"));
 }
 
-/* A shard that has joined meanwhile may have taken keys before they were counted. */
+/* Continues after the local count. If a shard joined in the meantime, it may have taken keys that
+ * were not counted yet, so the count is repeated on all shards. */
 static void counted_locally(void *arg)
 {
     struct member *member = arg;
@@ -232,7 +239,7 @@ static void member_counted(struct member *member)
         submit(member);
 }
 
-/* --- the same of all shards --- */
+/* --- Counting on all shards --- */
 
 static void member_summed(void *arg, const struct shard_answers *all)
 {
@@ -275,7 +282,8 @@ static void count_on_shards(struct member *member)
     buf_free(&path);
 }
 
-/* A removal is never judged by one shard, nor by an index that is out of date. */
+/* Starts the count. A removal always counts on all shards, and a shard with an outdated index
+ * refuses to count. */
 static void member_count(struct member *member)
 {
     struct worker *worker = member->worker;
@@ -295,9 +303,10 @@ static void member_count(struct member *member)
         member_flushed(member, ST_OK);
 }
 
-/* --- the way of a request --- */
+/* --- Handling the request --- */
 
-/* Only a disk that is down can be given up, because a disk that works is taken back at once. */
+/* Handles a request that names a single disk. Only a disk that is down can be given up, because the
+ * master would start using a working disk again at once. */
 static void give_up_disk(struct member *member)
 {
     char disk[DISK_NAME], place[VOLUME_NAME_MAX + DISK_NAME + 1];
@@ -319,8 +328,13 @@ static void give_up_disk(struct member *member)
     }
 }
 
-/* Only a count is also of a volume that is not in the store (any more): it may have keys, too. A
- * write chooses its volumes and hands its intent to the index in one turn of its loop. */
+/*
+ * Starts an action on the volume or disk `name`. Only a count accepts a volume that is not in the
+ * store, since records may still refer to a removed volume.
+ *
+ * Flushing the event loops before a count is enough to find all writes, because a write chooses its
+ * volumes and submits its intent in a single loop iteration.
+ */
 static void member_start(struct worker *worker, struct http_request *req, enum action action,
                          const char *name)
 {
@@ -351,7 +365,7 @@ static void member_start(struct worker *worker, struct http_request *req, enum a
         submit(member);
 }
 
-/* White space around the name, as `curl -d "$(cat file)"` may leave it, is no part of it. */
+/* Parses the volume's name from the request body, ignoring white space around it. */
 static void member_named(struct worker *worker, struct http_request *req, enum status st,
                          const struct buf *body, int action)
 {
@@ -411,8 +425,8 @@ void membership_count(struct worker *worker, struct http_request *req)
         member_start(worker, req, ACTION_COUNT, name);
 }
 
-/* Copies that have nowhere to go are an operator's to know, but no reason to refuse the draining:
- * the volume that they need may be on its way. */
+/* Logs the change and responds. A drain with too few other volumes succeeds with a warning, because
+ * the operator may be about to add one. */
 static void member_recorded(void *arg, enum status st)
 {
     static const struct {
@@ -453,7 +467,7 @@ static void member_recorded(void *arg, enum status st)
         member_finish(member, ST_OK, "%s", done[member->action].text);
 }
 
-/* `format`: the text of the answer; NULL: that of the status. */
+/* Sends the response and frees `member`. If `format` is NULL, the default text for `st` is sent. */
 static void member_finish(struct member *member, enum status st, const char *format, ...)
 {
     char text[HEALTH_TEXT + 128];

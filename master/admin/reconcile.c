@@ -1,14 +1,16 @@
 /*
- * POST /admin/reconcile: what `larder verify --repair` has found out about keys of an index that
- * was restored. The path:
- *   reconcile_start
- *   reconcile_begin      ?begin: no other master uses the volumes; the index counts as restored
- *   reconcile_read       a body: every record in it is good, or nothing is done
- *   reconcile_end        ?end: a shard has no entries of other shards' keys any more
- *   reconcile_committed  the index has it; after ?begin a shard seeks its place
- *   reconcile_finish
+ * This file handles POST /admin/reconcile, through which `larder verify --repair` brings a restored
+ * index up to date with the volumes. While an index is marked as restored, no key locks are
+ * granted, so these requests are its only source of changes to records.
  *
- * While an index counts as restored nobody else writes it: key locks are not given out.
+ * A repair sends these requests:
+ *
+ * - ?begin checks that no other master is using the volumes, and marks the index as restored. A
+ *   shard then starts to find out which keys belong to it.
+ * - A request with a JSON body stores corrected records. If one is invalid, none is stored.
+ * - ?end clears the mark. A shard first drops the entries of other shards' keys, in batches, and
+ *   responds with 202 if the request must be repeated.
+ * - ?renew and ?leave extend and release the lease that is described below.
  */
 #include <pthread.h>
 #include <stdio.h>
@@ -33,22 +35,22 @@
 
 enum {
     BODY_MAX = 4 * 1024 * 1024,
-    WAIT_MS = 4000, /* another master that was killed counts as heard for a second */
+    WAIT_MS = 4000, /* How long ?begin waits. A killed master still appears active for a second. */
     POLL_MS = 200,
-    LEASE_MS = 60000, /* a repair that says nothing for so long is forgotten */
+    LEASE_MS = 60000, /* The lease expires after this long without a request. */
     NAME_MAX_LEN = 64
 };
 
-/* A change of the index; owns itself until reconcile_finish(). */
+/* The state of one request that changes the index. reconcile_finish() frees it. */
 struct reconcile {
     struct worker *worker;
     struct http_request *req;
-    char busy[VOLUME_NAME_MAX + 1]; /* a volume that another master is using; "": none */
-    struct epoch *epochs;           /* whose the disks were, each with its highest number */
+    char busy[VOLUME_NAME_MAX + 1]; /* A volume that another master is using, or "". */
+    struct epoch *epochs; /* The epochs that last owned the disks, each with its highest number. */
     size_t epoch_count;
-    struct loop_timer *timer; /* while such a one is waited for, */
-    uint64_t until_ms;        /* but not for long */
-    bool again;               /* ?end has done a part */
+    struct loop_timer *timer; /* Repeats the checks of ?begin. */
+    uint64_t until_ms;        /* The deadline for those checks. */
+    bool again;               /* ?end is not finished, and the client must repeat it. */
     struct index_change change;
 };
 
@@ -56,17 +58,19 @@ static void reconcile_begin(void *arg);
 static void reconcile_committed(void *arg, enum status st);
 static void reconcile_finish(struct reconcile *reconcile, enum status st, const char *detail);
 
-/* --- one at a time ---
+/*
+ * --- The lease ---
  *
- * Whoever names himself (Larder-Repair) with ?begin is the one who does this, until ?end or ?leave,
- * or until he has not been heard of for a minute: of two at once each would take the other's
- * records, or the writes that come after the first one's end, for faults. In memory only: after a
- * restart the next to come has it. */
+ * Only one repair may run at a time. Otherwise, one repair would treat the other's records as
+ * errors, and likewise the writes that follow the other's ?end. A repair identifies itself in the
+ * Larder-Repair header, and holds the lease until ?end, ?leave or a timeout. The lease is kept in
+ * memory only, so after a restart it goes to the first repair that sends a request.
+ */
 
 static struct {
     pthread_mutex_t lock;
-    char name[NAME_MAX_LEN + 1]; /* "": nobody */
-    uint64_t until_ms;           /* of loop_now_ms() */
+    char name[NAME_MAX_LEN + 1]; /* The holder's ID, or "" if the lease is free. */
+    uint64_t until_ms;           /* The expiry time, by loop_now_ms(). */
 } lease = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static const char *repair_id(const struct http_request *req)
@@ -75,8 +79,8 @@ static const char *repair_id(const struct http_request *req)
     return name ? name : "";
 }
 
-/* One without a name is let through while nobody is at it, and does not keep others out. One whose
- * time is over goes on where nobody else has come. */
+/* Acquires or renews the lease. Returns false if another repair holds it. A request without an ID
+ * succeeds if the lease is free, but does not exclude others. */
 static bool acquire_lease(const struct http_request *req)
 {
     const char *name = repair_id(req);
@@ -100,9 +104,9 @@ static void release_lease(const struct http_request *req)
     (void)pthread_mutex_unlock(&lease.lock);
 }
 
-/* --- ?begin and ?end: the state of the index --- */
+/* --- ?begin and ?end --- */
 
-/* NULL: no memory, which was answered. */
+/* Allocates the state of a request. If memory runs out, responds with an error and returns NULL. */
 static struct reconcile *reconcile_new(struct worker *worker, struct http_request *req)
 {
     struct reconcile *reconcile = calloc(1, sizeof *reconcile);
@@ -117,7 +121,7 @@ static struct reconcile *reconcile_new(struct worker *worker, struct http_reques
     reconcile->req = req;
     reconcile->until_ms = loop_now_ms() + WAIT_MS;
     index_change_begin(&reconcile->change, worker->loop, reconcile_committed, reconcile);
-    /* Watchers cannot be told what became of each key since the backup. */
+    /* The individual changes since the backup are unknown, so watchers get a reset event. */
     index_change_event(&reconcile->change, CHANGES_RESET, NULL, 0, "");
     return reconcile;
 }
@@ -139,8 +143,8 @@ static void note_busy(void *arg, const char *volume, const struct epoch *owner U
         (void)snprintf(reconcile->busy, sizeof reconcile->busy, "%s", volume);
 }
 
-/* Whose the disks were last, before their files are read: so all that was written up to now is
- * known when those have been gone through. */
+/* Collects the epochs that last owned the disks. This happens before the repair reads the files, so
+ * the repaired index includes everything that those epochs wrote. */
 static void note_owner(void *arg, const char *volume UNUSED, const struct epoch *owner,
                        bool active UNUSED)
 {
@@ -151,7 +155,7 @@ static void note_owner(void *arg, const char *volume UNUSED, const struct epoch 
     if (i == reconcile->epoch_count) {
         struct epoch *more = realloc(reconcile->epochs, (i + 1) * sizeof *more);
         if (!more)
-            return; /* its disks are not ours then, and the repair has to be made once more */
+            return; /* The epoch's disks will not be claimed, and the repair must be run again. */
         reconcile->epochs = more;
         more[reconcile->epoch_count++] = *owner;
     } else if (owner->number > reconcile->epochs[i].number) {
@@ -159,7 +163,8 @@ static void note_owner(void *arg, const char *volume UNUSED, const struct epoch 
     }
 }
 
-/* A shard may have learnt of volumes just now. */
+/* Returns true if a shard has volumes that it has not checked yet, so that their owners are
+ * unknown. This happens when the shard has only just received the volume list. */
 static bool lacks_owners(struct master *master)
 {
     size_t writable, checked, full;
@@ -206,9 +211,10 @@ static void reconcile_end(void *arg, enum status st)
         change_state(reconcile, false);
 }
 
-/* --- records --- */
+/* --- Storing records --- */
 
-/* One record, as the index keeps it: two texts, either may be null. */
+/* Adds one record to the index change. "value" and "work" are the record's two encoded index
+ * entries, and either may be null. */
 static enum status add_record(struct reconcile *reconcile, const struct json *json)
 {
     const char *name = json_text(json_member(json, "key"));
@@ -254,7 +260,7 @@ static void reconcile_read(struct worker *worker, struct http_request *req, enum
         index_commit(worker->master->index, &reconcile->change);
 }
 
-/* --- the way of a request --- */
+/* --- Handling the request --- */
 
 void reconcile_start(struct worker *worker, struct http_request *req)
 {
@@ -297,9 +303,10 @@ static void reconcile_committed(void *arg, enum status st)
 {
     struct reconcile *reconcile = arg;
     const struct master *master = reconcile->worker->master;
-    /* What was restored may stand on volumes that are drained or lost by now. */
+    /* The repair has ended. Restored records may refer to volumes that have since been drained or
+     * lost, so a sweep is needed. */
     if (!st && !index_restored(master->index)) {
-        volumes_will_be_claimed(master->volumes); /* writes wait for that */
+        volumes_will_be_claimed(master->volumes); /* Writes wait until the disks are claimed. */
         janitor_demand_sweep(master->janitor);
         release_lease(reconcile->req);
     }

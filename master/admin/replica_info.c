@@ -1,7 +1,8 @@
 /*
- * A volume server asks about a file that has no MD5 attribute (larder-protocol(7), 'Missing
- * attributes'). It quarantines a file that does not match the response, so the master responds only
- * from an index that it trusts, and only if the record names that very file.
+ * This file handles PUT /admin/replica-info, with which a volume server asks for the MD5 and
+ * metadata of a file that has lost its attributes (see 'Missing attributes' in larder-protocol(7)).
+ * The volume server quarantines a file that does not match the response. The master therefore
+ * returns the MD5 only if its index is up to date and the record refers to exactly that file.
  *
  * The request changes nothing. It is a PUT so that it reaches the leader: a follower may still have
  * the record of an earlier object with the same file name.

@@ -1,4 +1,7 @@
-/* PUT /admin/replica-info: tells a volume server what one of its files should contain. */
+/*
+ * This header declares the handler of PUT /admin/replica-info, which returns the expected MD5 and
+ * metadata of a file on a volume server.
+ */
 #ifndef LARDER_MASTER_REPLICA_INFO_H
 #define LARDER_MASTER_REPLICA_INFO_H
 

@@ -1,5 +1,8 @@
-/* GET /admin/status and /admin/metrics. Both come from parts that any thread may ask, one after the
- * other: a page is not of one instant. */
+/*
+ * This file handles GET /admin/status, which returns JSON, and GET /admin/metrics, which returns
+ * the Prometheus text format. Both query the master's thread-safe modules one after another, so
+ * their numbers are not a consistent snapshot.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,9 +28,9 @@
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
-enum { SHARD_MS = 1500 }; /* for a shard to tell its part of the status */
+enum { SHARD_MS = 1500 }; /* The timeout for a shard's status response. */
 
-/* Of all loops together. */
+/* Returns the HTTP statistics summed over all event loops. */
 static struct http_server_stats sum_http_stats(const struct master *master)
 {
     struct http_server_stats sum = {0};
@@ -39,20 +42,21 @@ static struct http_server_stats sum_http_stats(const struct master *master)
     return sum;
 }
 
-/* --- how full the store is, and how much its values take --- */
+/* --- Capacity and the total size of objects --- */
 
-/* SAMPLE: values whose mean is good enough for any store; of a smaller one it takes one of
- * SAMPLE_PART copies. DEVICES: file systems that are told apart. */
+/* The mean object size is reliable if it comes from at least SAMPLE objects, or from one in every
+ * SAMPLE_PART replicas. At most DEVICES file systems are checked for duplicates. */
 enum { SAMPLE = 10000, SAMPLE_PART = 10, DEVICES = 4096 };
 
 struct capacity {
-    uint64_t total, free;  /* bytes, of the volumes that are within reach and tell them */
-    uint64_t object_bytes; /* bytes of all values, one copy of each; estimated where not known */
-    bool at_most;          /* … which may have counted what others keep on these disks */
-    uint64_t devices[DEVICES]; /* that were counted */
+    uint64_t total, free;  /* The size and free space of the available volumes, in bytes. */
+    uint64_t object_bytes; /* The size of one replica of every object. It may be an estimate. */
+    bool at_most;          /* `object_bytes` is an upper bound that may include unrelated files. */
+    uint64_t devices[DEVICES]; /* The file systems that have been counted. */
     size_t device_count;
 };
 
+/* Returns true if a file system has been counted already. Otherwise, marks it as counted. */
 static bool is_counted(struct capacity *capacity, uint64_t device)
 {
     for (size_t i = 0; i < capacity->device_count; i++)
@@ -63,8 +67,8 @@ static bool is_counted(struct capacity *capacity, uint64_t device)
     return false;
 }
 
-/* Each file system once, also where several volumes stand on it. Of a volume that does not tell
- * them apart only the sum is known. */
+/* Adds a volume's size and free space. A file system that several volumes share is counted once,
+ * unless they report no device IDs. */
 static void add_capacity(struct capacity *capacity, const struct volume *volume,
                          unsigned subvolumes)
 {
@@ -84,10 +88,10 @@ static void add_capacity(struct capacity *capacity, const struct volume *volume,
     }
 }
 
-/* Values whose size the index lacks are taken to be of the mean size of those that were put since
- * the start of this master, and those that the volumes' scrubs have read in this round or the last,
- * which come in the order of digests. Until there were enough of them, the room that is taken on
- * the disks is all there is to go by. */
+/* Fills in `capacity`. Objects with no size in the index are assumed to have the mean size of a
+ * sample. The sample consists of the objects written since this master started and those read by
+ * the current or last scrub of each volume. Scrubs read in hash order, so they are unbiased. If the
+ * sample is too small, the used disk space serves as an upper bound. */
 static void measure_capacity(struct master *master, const struct census_report *census,
                              struct capacity *capacity)
 {
@@ -122,7 +126,8 @@ static void measure_capacity(struct master *master, const struct census_report *
 
 /* --- GET /admin/status --- */
 
-/* `all`: NULL where it is of this master alone. */
+/* Sends the status. `all` holds the responses of all shards, or is NULL to describe only this
+ * master. */
 static void reply_status(struct master *master, struct http_request *req,
                          const struct shard_answers *all)
 {
@@ -144,7 +149,7 @@ static void reply_status(struct master *master, struct http_request *req,
     if (all) {
         waiting = status_fold(all, NULL, "work", STATUS_SUM);
         settled = status_fold(all, NULL, "settled", STATUS_SUM);
-        /* What goes by the room that is taken is of all shards already. */
+        /* An upper bound from disk usage already covers all shards, so it is not summed. */
         capacity.at_most = status_fold(all, "room", "at_most", STATUS_MOST);
         capacity.object_bytes = status_fold(all, "room", "values_estimate",
                                             capacity.at_most ? STATUS_MOST : STATUS_SUM);
@@ -199,7 +204,8 @@ struct status_request {
     struct http_request *req;
 };
 
-/* A master that has not joined yet knows of no shards. */
+/* Responds when the shards' statuses have arrived. A master that has not joined the store yet
+ * reports only its own. */
 static void status_gathered(void *arg, const struct shard_answers *all)
 {
     struct status_request *request = arg;

@@ -1,3 +1,7 @@
+/*
+ * This file combines the statuses of all shards into one /admin/status response. It also writes the
+ * extra fields that each shard reports for that purpose.
+ */
 #include "master/admin/status_shards.h"
 
 #include <inttypes.h>
@@ -14,7 +18,7 @@ void status_write_part(struct master *master, const struct census_report *census
 {
     struct shard_view view;
     (void)shards_view(master->shards, &view);
-    /* Keys to be looked at in this move; as exact as the last count. */
+    /* The number of keys that the current move must examine, according to the last count. */
     uint64_t total = census->keys + census->count.unlinked + census->own.keys + census->given;
     if (!view.gives || total < view.passed)
         total = view.passed;
@@ -25,7 +29,7 @@ void status_write_part(struct master *master, const struct census_report *census
              census->own.copies[0]);
 }
 
-/* --- numbers --- */
+/* --- Combining numbers --- */
 
 static uint64_t number_of(const struct json *page, const char *group, const char *name)
 {
@@ -49,13 +53,15 @@ uint64_t status_fold(const struct shard_answers *all, const char *group, const c
     return result;
 }
 
+/* Returns true if any shard did not respond, or is not accepting writes or serving reads. */
 static bool is_partial(const struct shard_answers *all)
 {
     return all->why[0] || !status_fold(all, "part", "writes", STATUS_LEAST) ||
            !status_fold(all, "part", "serves", STATUS_LEAST);
 }
 
-/* Of the store's own keys only so much is known: how many have no copy, and how many too few. */
+/* For internal keys, shards report only how many are unreadable and how many are under-replicated.
+ * The under-replicated keys that are readable are counted as having one replica. */
 void status_sum_census(const struct shard_answers *all, struct census_report *census)
 {
     bool steady = all->agree && !is_partial(all) && !shard_map_moves(all->map);
@@ -81,7 +87,7 @@ void status_sum_census(const struct shard_answers *all, struct census_report *ce
     }
 }
 
-/* As janitor_json() has them. */
+/* Appends the combined "repair", "sweep" and "audit" members, in the format of janitor_json(). */
 static void write_maintenance(const struct shard_answers *all, struct buf *out)
 {
     static const struct {
@@ -120,7 +126,7 @@ static void write_maintenance(const struct shard_answers *all, struct buf *out)
     buf_adds(out, "},\n");
 }
 
-/* --- each shard --- */
+/* --- Describing each shard --- */
 
 void status_add_problems(const struct shard_answers *all, struct health *health)
 {

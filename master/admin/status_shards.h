@@ -1,4 +1,7 @@
-/* /admin/status of a store with shards, made of what each of them answers to STATUS_PART. */
+/*
+ * These functions build /admin/status for a store with shards. The master that receives the request
+ * sends STATUS_PART to every shard and combines the responses, which are passed as `all`.
+ */
 #ifndef LARDER_MASTER_STATUS_SHARDS_H
 #define LARDER_MASTER_STATUS_SHARDS_H
 
@@ -8,21 +11,24 @@ struct census_report;
 struct master;
 struct health;
 
-/* As ?own, with "part", and with the problems of health_of_master() alone. */
+/* Requests one shard's status, with an additional "part" member. Its problems are limited to those
+ * that health_of_master() finds. */
 #define STATUS_PART "/admin/status?own&part"
 
-/* How the shards' numbers become one. `true` counts as 1. */
+/* The ways to combine a number from each shard. The JSON value true counts as 1. */
 enum status_fold { STATUS_SUM, STATUS_MOST, STATUS_LEAST };
-/* Of the member `name` of the object `group`; with NULL, of the page itself. */
+/* Returns the sum, maximum or minimum of `group`.`name` over the shards that responded. If `group`
+ * is NULL, `name` is a top-level member. */
 uint64_t status_fold(const struct shard_answers *all, const char *group, const char *name,
                      enum status_fold fold);
 
+/* Replaces *census with the key counts of all shards together. */
 void status_sum_census(const struct shard_answers *all, struct census_report *census);
-/* Adds what the shards have found and `verdict` has not, and who does not answer. */
+/* Adds the shards' problems that `health` lacks, and one for each shard that did not respond. */
 void status_add_problems(const struct shard_answers *all, struct health *health);
 
-/* Both append members of a JSON object, with a comma behind: "part"; and "repair", "sweep",
- * "audit", "partial", "shards", "move". */
+/* These two functions append JSON members, each followed by a comma. The first appends "part". The
+ * second appends "repair", "sweep", "audit", "partial", "shards" and, during a move, "move". */
 void status_write_part(struct master *master, const struct census_report *census, struct buf *out);
 void status_write_shards(const struct shard_answers *all, struct buf *out);
 

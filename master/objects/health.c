@@ -1,7 +1,7 @@
 /*
- * A verdict: findings in their order, and its words. Each look_at_…() asks one part of the master,
- * and adds what it finds. What refuses a PUT is asked here as the PUT itself meets it, so that the
- * two agree.
+ * This file builds and formats the health summary (see health.h). Each check_*() function examines
+ * one part of the master and adds the problems that it finds. The checks use the same conditions
+ * that make a PUT fail, so that the summary agrees with what clients see.
  */
 #include "master/objects/health.h"
 
@@ -75,6 +75,7 @@ static void add_text(struct buf *out, const char *name, const char *text)
     json_add_string(out, text, strlen(text));
 }
 
+/* The values of the JSON member "refuses", indexed by enum health_effect. */
 static const char *const effects[] = {
     "", "nothing", "some reads", "some writes", "some reads and writes", "writes", "all"};
 
@@ -114,15 +115,17 @@ void health_adopt(struct health *health, const struct json *problems, unsigned s
         if (effect >= HEALTH_WRITES)
             effect = effect == HEALTH_ALL ? HEALTH_SOME_KEYS : HEALTH_SOME_WRITES;
         const char *advice = json_text(json_member(problem, "advice"));
-        if (advice && strstr(advice, "--lost")) /* this master has not found them so */
+        /* The advice is to give up a volume, but only that shard sees it as down. */
+        if (advice && strstr(advice, "--lost"))
             advice = "Check that the shard can reach these volumes (their --listen and --base)";
         health_add(health, effect, advice, "shard %u (%s): %s", shard, address, what);
     }
 }
 
-/* --- shards --- */
+/* --- Shards --- */
 
-/* A move stands still after so long without a batch: where it waits for a shard; where not. */
+/* A move is reported after this long without a batch of keys: AWAITED_MS if it is waiting for
+ * another shard, and STILL_MS otherwise. */
 enum { AWAITED_MS = 3000, STILL_MS = 60 * 1000 };
 
 static void check_shard(struct master *master, const struct shard_view *view, struct health *health)
@@ -154,7 +157,7 @@ static void check_shard(struct master *master, const struct shard_view *view, st
                    "the move of keys from shard %u has been stalled for over a minute", view->name);
 }
 
-/* --- the index, and other masters --- */
+/* --- The index and the master cluster --- */
 
 static void check_restored(struct master *master, struct health *health)
 {
@@ -173,7 +176,8 @@ static void check_restored(struct master *master, struct health *health)
                          "are incomplete or refused");
 }
 
-/* `partial` is the effect of the doubts that leave the index readable. */
+/* Reports why the index may be outdated, if there is a reason. `partial` is the effect to report if
+ * the keys in the index can still be read. */
 static void check_doubt(enum index_doubt doubt, enum health_effect partial, struct health *health)
 {
     const char *advice;
@@ -182,7 +186,8 @@ static void check_doubt(enum index_doubt doubt, enum health_effect partial, stru
         health_add(health, doubt < DOUBT_ASKING ? partial : HEALTH_ALL, advice, "%s", cause);
 }
 
-/* Another master may write where this one does not: then it is sent all changes. */
+/* Reports problems with etcd or the leader. Being a follower is not a problem, because changes are
+ * sent to the leader. */
 static void check_cluster(struct master *master, struct health *health)
 {
     struct cluster *cluster = master->cluster;
@@ -207,8 +212,10 @@ static void check_cluster(struct master *master, struct health *health)
                    "%s", etcd_trouble(trouble) ? trouble : "there is currently no leader");
 }
 
-/* For want of room a write fails only as long as there is none: on the index' disk, which is looked
- * at, or, of several masters, in etcd. */
+/* Checks the index. A write that failed for lack of space on the index disk is not reported,
+ * because that space may have been freed since. The current free space is checked instead, as
+ * index_commit.c does. With several masters, ST_NO_SPACE despite a free disk means that etcd is
+ * full. */
 static void check_index(struct master *master, struct health *health)
 {
     enum status st = index_health(master->index);
@@ -234,15 +241,17 @@ static void check_index(struct master *master, struct health *health)
                    "the index has corrupt records (%" PRIu64 ")", damaged);
 }
 
-/* --- volumes: what they mean for a PUT ---
+/*
+ * --- Volumes ---
  *
- * Its key decides on which disk of each volume it would stand, so a volume of which some disks take
- * nothing counts for some keys, and not for others. */
+ * The key determines which disk of each volume stores an object. A volume with some unwritable
+ * disks can therefore accept some keys but not others.
+ */
 
 /* Volumes and disks are grouped by their state, or by one of two more specific reasons. */
 enum { NAMES_MAX = 4, STALLED = VOLUME_FOREIGN + 1, GIVEN_UP, STATES };
 
-/* What is said is cut where it gets longer, as a finding is. */
+/* A buffer for part of a message. append() truncates text that does not fit. */
 typedef char phrase[HEALTH_TEXT / 2];
 
 static void append(phrase text, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -255,33 +264,34 @@ static void append(phrase text, const char *format, ...)
     va_end(args);
 }
 
-/* Those in one state, by name. */
+/* The volumes or disks that share a state. Only the first NAMES_MAX are named. */
 struct group {
     size_t count;
     phrase names;
 };
 
+/* What the checks need from the volume table, collected under its lock. */
 struct volume_summary {
     size_t members, readable;
-    bool settling;          /* see volumes_settling() */
-    size_t writable;        /* volumes that take a value whichever its key is, */
-    size_t partly_writable; /* and those where that depends on the disk */
+    bool settling;          /* The result of volumes_settling(). */
+    size_t writable;        /* Volumes that accept every key. */
+    size_t partly_writable; /* Volumes that accept only some keys. */
     struct group volumes[STATES];
     struct group disks[STATES];
-    struct group replaced;    /* disks and volumes that are unswept (disks.h) */
-    struct group no_xattrs;   /* volumes with disks that keep no attributes */
-    struct group quarantines; /* … and with values that were set aside */
-    uint64_t quarantined;     /* such values */
-    phrase notes[NAMES_MAX];  /* the explanations of the first volumes that have one */
+    struct group replaced;    /* Replaced disks and volumes that await a sweep (see disks.h). */
+    struct group no_xattrs;   /* Volumes with a disk that lacks extended attributes. */
+    struct group quarantines; /* Volumes with quarantined replicas. */
+    uint64_t quarantined;     /* The number of quarantined replicas. */
+    phrase notes[NAMES_MAX];  /* The first few explanations of volume states. */
     size_t note_count;
-    phrase foreign; /* why one is not of this store, where that is known */
+    phrase foreign; /* The first explanation of why a volume is foreign, or "". */
 };
 
 static const struct {
     int state;
     const char *text;
-    const char *advice;      /* NULL: nothing is wrong */
-    const char *disk_advice; /* replaces `advice` if only single disks are affected; may be NULL */
+    const char *advice;      /* What to do, or NULL if the state is intentional. */
+    const char *disk_advice; /* If not NULL, replaces `advice` when only disks are affected. */
 } reasons[] = {
     {VOLUME_DOWN, "down",
      "Start the volume server. If it is permanently lost, run 'larder remove-volume --lost "
@@ -318,8 +328,9 @@ static int group_of(const struct volume *volume, const struct subvolume_report *
     return disk->stalled_ms && volume_readable(disk->state) ? STALLED : (int)disk->state;
 }
 
-/* Disks that it does not report are directories that the first value makes, where the volume's own
- * is. */
+/* Adds the disks of a writable volume to the summary. A disk that the volume does not report is a
+ * directory that does not exist yet. It will be created in the volume's root directory, so it has
+ * the root's state. */
 static void summarize_disks(struct volume_summary *summary, const struct volumes *volumes,
                             const struct volume *volume)
 {
@@ -327,7 +338,8 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
     enum volume_state worst = VOLUME_UP;
     size_t reported = 0;
     size_t unwritable = 0;
-    size_t holding = 0, stalling = 0; /* disks that hold objects, and those that are stalled */
+    /* Disks that hold objects, and how many of them are stalled. */
+    size_t holding = 0, stalling = 0;
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if (!*disk->name)
@@ -363,7 +375,7 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
     }
 }
 
-/* What does no harm to writes. */
+/* Adds the conditions of a volume that do not affect writes to the summary. */
 static void summarize_warnings(struct volume_summary *summary, const struct volume *volume)
 {
     uint64_t quarantined = 0;
@@ -377,7 +389,7 @@ static void summarize_warnings(struct volume_summary *summary, const struct volu
         if (!disks_is_unswept(volume, i))
             continue;
         add_name(&summary->replaced, volume->name, disks_name(i, disk));
-        if (i == 0) /* That stands for all of its disks. */
+        if (i == 0) /* Disk 0 represents the whole volume. */
             break;
     }
     summary->quarantined += quarantined;
@@ -387,7 +399,8 @@ static void summarize_warnings(struct volume_summary *summary, const struct volu
         add_name(&summary->no_xattrs, volume->name, "");
 }
 
-/* What is said of a volume, with its name once. */
+/* Appends the explanation of a volume's state, prefixed with its name unless it contains the
+ * name. */
 static void append_why(phrase text, const struct volume *volume)
 {
     if (!strstr(volume->why, volume->name))
@@ -418,7 +431,7 @@ static void summarize_volumes(struct volume_summary *summary, struct volumes *vo
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-/* ", 2 are down (a:1, b:1)" */
+/* Appends a clause such as "2 volumes are down (a:1, b:1)", if the group is not empty. */
 static void append_group(phrase text, const struct group *group, const char *what,
                          const char *state)
 {
@@ -427,8 +440,8 @@ static void append_group(phrase text, const struct group *group, const char *wha
                group->count == 1 ? " is" : "s are", state, group->names);
 }
 
-/* What is wrong; and what to do about the first of it, or NULL. Those that are drained are a reason
- * only where there are too few others. */
+/* Appends a clause for each bad state, and returns the advice for the first one, or NULL.
+ * Intentional states, such as draining, are listed only if `too_few` volumes are writable. */
 static const char *append_reasons(const struct volume_summary *summary, bool too_few, phrase text)
 {
     const char *advice = NULL;
@@ -448,12 +461,13 @@ static const char *append_reasons(const struct volume_summary *summary, bool too
     return advice;
 }
 
+/* Reports whether enough volumes are writable, and which volumes or disks are not. */
 static void report_availability(const struct volume_summary *summary, unsigned replicas,
                                 unsigned min_replicas, struct health *health)
 {
     static const char first[] =
-        ADD_VOLUME_ADVICE ". If the store had volumes before, this is the wrong index: check --db, "
-                          "and see larder-recovery(7)";
+        ADD_VOLUME_ADVICE ". If the store had volumes before, this is the wrong index: is --db "
+                          "right? See larder-recovery(7)";
     phrase text = "";
     bool too_few = summary->writable < min_replicas;
     const char *advice = append_reasons(summary, too_few, text);
@@ -544,7 +558,8 @@ static void check_volumes(struct master *master, struct health *health)
     struct volume_summary summary = {.settling = volumes_settling(volumes, replicas)};
     enum index_doubt doubt = shards_doubt(master->shards);
     summarize_volumes(&summary, volumes);
-    /* Without a quorum the master holds back writes to healthy volumes, so that cause is first. */
+    /* Without a quorum, the master refuses writes even to healthy volumes. That cause is added
+     * first, so that it leads the summary. */
     bool held = doubt == DOUBT_NO_QUORUM && summary.writable + summary.partly_writable == 0;
     if (held)
         check_doubt(doubt, HEALTH_WRITES, health);
@@ -558,7 +573,7 @@ static void check_volumes(struct master *master, struct health *health)
         check_doubt(doubt, HEALTH_SOME_READS, health);
 }
 
-/* --- all of it --- */
+/* --- Replica counts and the complete summary --- */
 
 /* Returns true if a volume or disk is down, and has not been given up. */
 static bool any_is_down(struct volumes *volumes)
@@ -608,7 +623,8 @@ static void report_replicas(const struct census_count *count, const char *what, 
                    below - none, count->keys, what, wanted);
 }
 
-/* A part of the keys tells as well how many copies are away as long as not all were counted. */
+/* The counts are used even if they cover only some of the keys, since a sample also reveals missing
+ * replicas. */
 void health_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
                       struct health *health)
 {

@@ -1,7 +1,9 @@
 /*
- * Whether the store can do what it is for: take a PUT, answer a GET. If not, why, and what to do
- * about it. There is one answer for all who ask: refusals of changes, /admin/ready, /admin/status
- * with `larder status`, and /admin/metrics.
+ * The health summary says whether the store accepts PUTs and serves GETs. It is a list of findings,
+ * each of which describes a problem, its effect on clients, and what to do about it.
+ *
+ * Error responses, /admin/ready, /admin/status, /admin/metrics and `larder status` all use this
+ * summary, so they agree with each other.
  */
 #ifndef LARDER_MASTER_HEALTH_H
 #define LARDER_MASTER_HEALTH_H
@@ -18,15 +20,15 @@ struct json;
 struct master;
 struct volumes;
 
-/* What follows from a finding, from good to bad. */
+/* The effect of a finding on clients, from best to worst. */
 enum health_effect {
     HEALTH_OK,
-    HEALTH_WARNING,     /* nothing is refused, but somebody should look */
-    HEALTH_SOME_READS,  /* GETs of some keys are refused */
-    HEALTH_SOME_WRITES, /* PUTs of some keys are */
-    HEALTH_SOME_KEYS,   /* … and their GETs */
-    HEALTH_WRITES,      /* all PUTs are */
-    HEALTH_ALL          /* … and all GETs */
+    HEALTH_WARNING,     /* No request is refused, but an operator should investigate. */
+    HEALTH_SOME_READS,  /* GETs of some keys are refused. */
+    HEALTH_SOME_WRITES, /* PUTs of some keys are refused. */
+    HEALTH_SOME_KEYS,   /* PUTs and GETs of some keys are refused. */
+    HEALTH_WRITES,      /* All PUTs are refused. */
+    HEALTH_ALL          /* All PUTs and GETs are refused. */
 };
 
 enum { HEALTH_TEXT = 1024, HEALTH_FINDINGS = 16 };
@@ -34,47 +36,52 @@ enum { HEALTH_TEXT = 1024, HEALTH_FINDINGS = 16 };
 struct health_finding {
     enum health_effect effect;
     char what[HEALTH_TEXT / 2];
-    char advice[HEALTH_TEXT / 2]; /* sentences without the last full stop */
+    char advice[HEALTH_TEXT / 2]; /* What to do, without a final period. It may be "". */
 };
 
-/* All that was found, the worst first. */
+/* The findings, worst first. Findings with the same effect are in the order of their addition. */
 struct health {
     struct health_finding list[HEALTH_FINDINGS];
     size_t count;
 };
 
-/* Looks at everything. On any loop: it asks nobody who would have to be waited for. */
+/* Runs all checks and fills in `health`. It sends no requests, and may be called on any event
+ * loop. */
 void health_assess(struct master *master, struct health *health);
 
-/* The same without the other shards, and without the count of copies. */
+/* Works like health_assess(), but omits the other shards and the replica counts. */
 void health_of_master(struct master *master, struct health *health);
 
-/* The worst that was found; HEALTH_OK where nothing was. */
+/* Returns the effect of the worst finding, or HEALTH_OK if there is none. */
 enum health_effect health_effect(const struct health *health);
-/* True where the master should get requests: it takes PUTs, if not those of all keys. */
+/* Returns true if the master should receive requests, because it accepts PUTs of at least some
+ * keys. */
 bool health_is_ready(const struct health *health);
 
-/* The verdict in one sentence, without its full stop: "ready", "ready, but …", "writes are refused:
- * …". Only who is ready says that word. */
+/* Writes the worst finding as one sentence without a final period, such as "ready", "ready, but …"
+ * or "writes are refused: …". The sentence starts with "ready" only if health_is_ready() is
+ * true. */
 void health_sentence(const struct health *health, char text[HEALTH_TEXT]);
 
-/* What a client is told whose change was refused with `st`: the verdict with its advice, in `text`,
- * which is returned; NULL where the store as a whole is no reason for it. */
+/* Explains to a client why its change failed with `st`. Writes the summary sentence and its advice
+ * to `text`, and returns `text`. Returns NULL if the store's health is not the cause. */
 const char *health_explain(struct master *master, enum status st,
                            char text[HEALTH_TEXT]) MUST_CHECK;
 
-/* Appends "ready":…,"verdict":…,"problems":[…] as members of a JSON object, with a comma behind. */
+/* Appends the JSON members "ready", "verdict" and "problems", each followed by a comma. */
 void health_json(const struct health *health, struct buf *out);
 
-/* Adds a finding. What is too long is cut. `advice` may be NULL. */
+/* Adds a finding, and truncates texts that are too long. `advice` may be NULL. If the list is full,
+ * the least severe finding is dropped. */
 void health_add(struct health *health, enum health_effect effect, const char *advice,
                 const char *format, ...) PRINTF_LIKE(4, 5);
-/* Adds whether volumes that are drained have no others to which their copies can go. */
+/* Adds a finding if a drain cannot finish because there are too few other volumes. */
 void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *health);
-/* Adds how many keys lack copies. */
+/* Adds findings for keys that are unreadable or under-replicated. */
 void health_of_copies(struct volumes *volumes, const struct census_report *census, unsigned wanted,
                       struct health *health);
-/* Adds those of a shard's "problems" that are new. They concern only some keys. */
+/* Adds the findings from a shard's "problems" array that `health` does not contain yet. A shard
+ * holds only some of the keys, so an effect on all keys is reduced to an effect on some. */
 void health_adopt(struct health *health, const struct json *problems, unsigned shard,
                   const char *address);
 

@@ -1,6 +1,6 @@
 /*
- * What the volumes look like from outside: JSON, metrics, a tally. Read-only, on any loop, under
- * the lock for reading: a page is of one instant.
+ * This file reports the state of the volumes as JSON, as metrics and as counts. Each function holds
+ * the volume table's read lock, so its result is consistent and it may run on any event loop.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
-/* Those that were removed are no reason to wait for a check. */
+/* Removed volumes count as checked, so that callers do not wait for them. */
 void volumes_tally(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full)
 {
     *writable = *checked = *full = 0;
@@ -44,7 +44,8 @@ void volumes_each_owner(struct volumes *volumes,
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-/* Includes draining. A volume with a stalled disk is shown as slow. */
+/* Returns the state shown to operators, which includes "draining" and "lost". A volume with a
+ * stalled disk is shown as slow. */
 static const char *state_name(const struct volume *volume)
 {
     enum volume_state state = volumes_state_of(volume, NULL);
@@ -54,7 +55,8 @@ static const char *state_name(const struct volume *volume)
     return volume->lost ? "lost" : volume_state_text(state);
 }
 
-/* Their names come from the volume, and so are escaped. */
+/* Appends a JSON member for each disk. Disk names come from the volume server, so they are
+ * escaped. */
 static void subvolumes_json(const struct volume *volume, struct buf *out)
 {
     for (size_t j = 0; j < volume->subvolume_count; j++) {

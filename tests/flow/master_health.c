@@ -1,5 +1,7 @@
-/* What the states of volumes and disks mean for a PUT, in words. Three copies, two of which
- * suffice; three subvolumes each. */
+/*
+ * These tests check the health summary for various states of volumes and disks. The store keeps
+ * three replicas, a write needs two of them, and each volume has three disks.
+ */
 #include "master/objects/health.h"
 
 #include "master/cluster/cluster.h"
@@ -9,7 +11,7 @@
 #include "tests/flow/fake_master.h"
 #include "tests/unit/volumes_fixture.h"
 
-/* Nothing but the volumes has anything to say. */
+/* These stubs report that everything other than the volumes is healthy. */
 bool shards_view(struct shards *shards UNUSED, struct shard_view *view UNUSED)
 {
     return false;
@@ -98,8 +100,8 @@ static void all_are_up(void)
 START_TEST(not_asked_yet)
 {
     (void)checked(0, "");
-    ck_sentence("writes are refused: not every volume was asked yet how it is, or has had its "
-                "disks claimed");
+    ck_sentence(
+        "writes are refused: the master is still checking the volumes and claiming their disks");
     ck_assert(!health_is_ready(&verdict));
     all_are_up();
     ck_sentence("ready");
@@ -111,43 +113,43 @@ START_TEST(down)
 {
     all_are_up();
     volumes_failed(volumes, "a:1/sv00");
-    ck_sentence("ready, but of 3 volumes, 1 is down (a:1)");
+    ck_sentence("ready, but 1 volume is down (a:1)");
     ck_assert_int_eq(health_effect(&verdict), HEALTH_WARNING);
     volumes_failed(volumes, "b:1/sv00");
-    ck_sentence("writes are refused: of 3 volumes, 2 are down (a:1, b:1), and a write needs 2");
-    ck_assert(strstr(verdict.list[0].advice, "Start it again") != NULL);
+    ck_sentence(
+        "writes are refused: 2 volumes are down (a:1, b:1), and a write needs 2 available volumes");
+    ck_assert(strstr(verdict.list[0].advice, "Start the volume server") != NULL);
     volumes_failed(volumes, "b:1/sub/sv00");
-    ck_sentence("writes and reads are refused: of 3 volumes, 3 are down (a:1, b:1, b:1/sub), and a "
-                "write needs 2");
+    ck_sentence("writes and reads are refused: 3 volumes are down (a:1, b:1, b:1/sub), and a write "
+                "needs 2 available volumes");
 }
 END_TEST
 
-/* Where a key goes to a disk that takes nothing depends on the key. */
+/* A full disk affects only the keys that are placed on it. */
 START_TEST(full_disks)
 {
     all_are_up();
     checked_subvolume(0, "sv00", VOLUME_FULL);
-    ck_sentence("ready, but of 3 volumes, 1 disk is full (a:1/sv00)");
+    ck_sentence("ready, but 1 disk is full (a:1/sv00)");
     checked_subvolume(1, "sv01", VOLUME_FULL);
-    ck_sentence("ready, but some writes are refused: of 3 volumes, 2 disks are full (a:1/sv00, "
-                "b:1/sv01), and a write needs 2");
+    ck_sentence("ready, but some writes are refused: 2 disks are full (a:1/sv00, "
+                "b:1/sv01), and a write needs 2 available volumes");
     ck_assert(health_is_ready(&verdict));
-    /* A subvolume that is not used here, with three of them. */
+    /* sv03 is not used, because the volumes have only three disks. */
     checked_subvolume(0, "sv03", VOLUME_FULL);
     checked_subvolume(1, "sv03", VOLUME_FULL);
     ck_sentence("ready");
 }
 END_TEST
 
-/* Subvolumes that are not there yet will be on the volume's own disk. */
+/* Disks that do not exist yet will be created in the volume's root directory. */
 START_TEST(full_volumes)
 {
     all_are_up();
     checked_subvolume(0, "", VOLUME_FULL);
     checked_subvolume(2, "", VOLUME_READ_ONLY);
-    ck_sentence(
-        "writes are refused: of 3 volumes, 1 is read-only (b:1/sub), 1 is full (a:1), and a "
-        "write needs 2");
+    ck_sentence("writes are refused: 1 volume is read-only (b:1/sub), 1 volume is full (a:1), and "
+                "a write needs 2 available volumes");
 }
 END_TEST
 
@@ -160,16 +162,16 @@ START_TEST(drained)
         facts.draining = true;
         ck_assert_int_eq(volumes_set(volumes, volumes_name(volumes, i), &facts), ST_OK);
         if (!i)
-            ck_sentence("ready, but what is drained cannot be emptied: 3 copies need 3 other "
+            ck_sentence("ready, but the drain cannot finish: --replicas 3 requires 3 other "
                         "volumes, and the store has 2");
     }
-    ck_sentence("writes are refused: of 3 volumes, 2 are being drained (a:1, b:1), and a write "
-                "needs 2");
+    ck_sentence("writes are refused: 2 volumes are being drained (a:1, b:1), and a write needs 2 "
+                "available volumes");
     ck_assert(strstr(verdict.list[0].advice, "larder add-volume") != NULL);
 }
 END_TEST
 
-/* What a volume tells beside its state is no reason to refuse anything. */
+/* Quarantined replicas and missing extended attributes cause warnings, but no refusals. */
 START_TEST(disks_that_need_a_look)
 {
     struct volume_report report = {
@@ -180,9 +182,9 @@ START_TEST(disks_that_need_a_look)
     *report.subvolumes = (struct subvolume_report){
         .name = "sv00", .state = VOLUME_UP, .quarantined = 3, .plain_files = true};
     (void)volumes_checked(volumes, 0, &report);
-    ck_sentence("ready, but damage is not noticed on disks that keep no user attributes (a:1)");
+    ck_sentence("ready, but corruption is not detected on disks without extended attributes (a:1)");
     ck_assert_uint_eq(verdict.count, 2);
-    ck_assert_str_eq(verdict.list[1].what, "3 damaged values were set aside (a:1)");
+    ck_assert_str_eq(verdict.list[1].what, "3 corrupt replicas were quarantined (a:1)");
     ck_assert_int_eq(health_effect(&verdict), HEALTH_WARNING);
 }
 END_TEST

@@ -1,4 +1,7 @@
-/* larder console: options, start and end. What it serves begins in console/routes.c. */
+/*
+ * This file implements `larder console`, which serves a web interface to the store. It parses the
+ * options and runs the server. Requests are handled in console/routes.c.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -28,15 +31,15 @@ static bool is_set(const char *variable)
     return value && *value;
 }
 
-/* In a session of its own, so that Ctrl-C leaves it, and without our secret. Where that fails the
- * URL is on the terminal. */
+/* Opens `url` in a browser. The browser runs in its own session, so that Ctrl-C does not stop it,
+ * and does not inherit the secret key. Errors are ignored, since the URL has been printed. */
 static void open_browser(char *url)
 {
     char *argv[] = {"env", "-u", "LARDER_SECRET_KEY", "xdg-open", url, NULL};
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     pid_t child;
-    (void)signal(SIGCHLD, SIG_IGN); /* nobody waits for it */
+    (void)signal(SIGCHLD, SIG_IGN); /* Reap the child automatically. */
     sigset_t all;
     (void)sigfillset(&all);
     (void)posix_spawnattr_init(&attributes);
@@ -55,12 +58,12 @@ static int serve(struct console *console, struct console_options *options)
     char url[32];
     struct web *web = web_new(&options->port, routes_answer, console);
     if (!web) {
-        output_error("could not listen at 127.0.0.1:%u: %s; %s", options->port, strerror(errno),
-                     errno == EADDRINUSE
-                         ? "another program is using this port; choose a different one with --port"
-                     : errno == EADDRNOTAVAIL
-                         ? "the loopback interface is down; run 'ip link set lo up'"
-                         : http_listen_advice(errno));
+        output_error(
+            "could not listen at 127.0.0.1:%u: %s; %s", options->port, strerror(errno),
+            errno == EADDRINUSE
+                ? "choose another port with --port, because another program listens on this one"
+            : errno == EADDRNOTAVAIL ? "the loopback interface is down; run 'ip link set lo up'"
+                                     : http_listen_advice(errno));
         return EXIT_FAILED;
     }
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/", options->port);
@@ -87,7 +90,8 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
         return EXIT_FAILED;
     }
     crypto_hex(token, console.token);
-    (void)signal(SIGPIPE, SIG_IGN); /* evhttp writes to browsers that have gone */
+    /* evhttp may write to a connection that the browser has closed. */
+    (void)signal(SIGPIPE, SIG_IGN);
     interrupt_watch();
     if (!(console.store = store_new(options->master)))
         return EXIT_TROUBLE;

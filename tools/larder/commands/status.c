@@ -1,10 +1,9 @@
 /*
- * larder status: what the master says of itself and of its volumes. Two pages of the master's,
- * /admin/status and /admin/volumes, and of each volume that answers its scrub.
+ * This file implements `larder status`. It prints the master's /admin/status and /admin/volumes,
+ * and asks each volume server for the progress of its scrub.
  *
- * Numbers are shown by the names that the master gives them, so a newer master's figures appear
- * without a change here; only what would be hard to read that way has a sentence of its own
- * (`sentences`).
+ * Most figures are printed under their JSON names, so those of a newer master appear without a
+ * change here. The members that need special formatting are listed in `formatters`.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -39,11 +38,11 @@ static void add_bytes_of(struct buf *out, uint64_t bytes, uint64_t total)
     }
 }
 
-/* --- the verdict --- */
+/* --- The health summary --- */
 
-/* The master's sentence first, as /admin/ready has it, then what is wrong and what to do. True
- * where no request is refused and no key is under-replicated, as far as the master says: an older
- * one says nothing. */
+/* Prints the master's summary sentence, followed by each problem and its advice. Returns true if no
+ * request is refused and no key is under-replicated, or if the master is too old to send a
+ * summary. */
 static bool print_health(const struct json *master)
 {
     const char *summary = json_text(json_member(master, "verdict"));
@@ -58,28 +57,28 @@ static bool print_health(const struct json *master)
         const char *advice = json_text(json_member(problem, "advice"));
         const char *refuses = json_text(json_member(problem, "refuses"));
         good = good && refuses && strcmp(refuses, "nothing") == 0;
-        if (i && what) /* the first is in the sentence */
+        if (i && what) /* The summary sentence already contains the first problem. */
             say("also: %s\n", what);
         if (advice && *advice)
             say("  %s.\n", advice);
     }
     if (json_int(json_member(master, "replicas"), 0) == 1)
         say("note: each object has only one replica, so a failed disk loses data.\n"
-            "  For more, add volumes, raise the master's --replicas (as a service: in\n"
+            "  To keep more, add volumes, raise the master's --replicas (as a service: in\n"
             "  /etc/larder/master.conf), and run 'larder repair'; see larder-install(7).\n");
     say("\n");
     return good && !watch_below(master);
 }
 
-/* --- the master --- */
+/* --- The master's figures --- */
 
 static bool is_bool(const struct json *value)
 {
     return json_bool(value, true) == json_bool(value, false);
 }
 
-/* A member that is a number, a text, or yes or no; all else is passed over. `arg` is its
- * indentation. Negative numbers do not occur. */
+/* Prints a member that is a non-negative number, a string or a boolean, and skips any other. `arg`
+ * is the indentation string. */
 static void print_scalar(void *arg, const char *name, const struct json *value)
 {
     struct buf number = BUF_INIT;
@@ -96,7 +95,8 @@ static void print_scalar(void *arg, const char *name, const struct json *value)
     buf_free(&number);
 }
 
-/* The queue is that of the janitor's last whole round (larder-protocol(7), 'Status'). */
+/* Appends the length of the repair queue as of the janitor's last complete round (see 'Status' in
+ * larder-protocol(7)). */
 static void add_repair(struct buf *out, const struct json *repair)
 {
     uint64_t oldest = watch_number(repair, "oldest_seconds");
@@ -107,8 +107,9 @@ static void add_repair(struct buf *out, const struct json *repair)
     }
 }
 
-/* "1,234 keys", and how many of their copies can be reached: each number of copies has a line,
- * those below what is wanted with a mark. The last one counts keys with more copies, too. */
+/* Appends the number of keys, followed by one line for each number of available replicas. Lines for
+ * under-replicated keys are marked. The master's highest category includes keys with more
+ * replicas. */
 static void add_census(struct buf *out, const struct json *census)
 {
     const struct json *copies = json_member(census, "copies");
@@ -132,7 +133,7 @@ static void add_census(struct buf *out, const struct json *census)
     }
 }
 
-/* "1.2T of 3.0T are free; the values take about 560G, once" */
+/* Appends text such as "1.2T of 3.0T free; one replica of every object takes about 560G". */
 static void add_space(struct buf *out, const struct json *room)
 {
     uint64_t total = watch_number(room, "total");
@@ -150,7 +151,9 @@ static void add_space(struct buf *out, const struct json *room)
         buf_addc(out, '-');
 }
 
-/* "running: …", "ended 0:07 ago: …", "none yet". `finished` is of the master's clock. */
+/* Appends the state of a sweep, audit or scrub, such as "running: " or "ended 0:07 ago: ". If it
+ * has never run, appends "none yet" and returns false. The end time comes from the server's clock,
+ * so it may lie in the future. */
 static bool add_run_state(struct buf *out, const struct json *object)
 {
     int64_t finished = json_int(json_member(object, "finished"), 0);
@@ -168,7 +171,7 @@ static bool add_run_state(struct buf *out, const struct json *object)
     return true;
 }
 
-/* What it found to be repaired is in the queue from then on. */
+/* Appends the results of the sweep, which adds the keys that it flags to the repair queue. */
 static void add_sweep(struct buf *out, const struct json *sweep)
 {
     if (add_run_state(out, sweep))
@@ -176,7 +179,7 @@ static void add_sweep(struct buf *out, const struct json *sweep)
                         (uint64_t[]){watch_number(sweep, "keys"), watch_number(sweep, "flagged")});
 }
 
-/* Figures of the round that runs, or of the last one. */
+/* Appends the results of the audit in progress, or of the last one. */
 static void add_audit(struct buf *out, const struct json *audit)
 {
     if (add_run_state(out, audit))
@@ -186,7 +189,7 @@ static void add_audit(struct buf *out, const struct json *audit)
 }
 
 static const struct {
-    const char *name; /* the master's */
+    const char *name; /* The member's name in /admin/status. */
     const char *label;
     void (*add)(struct buf *out, const struct json *value);
 } formatters[] = {
@@ -197,14 +200,14 @@ static const struct {
     {"audit", "audit", add_audit},
     {"ready", NULL, NULL},
     {"verdict", NULL, NULL},
-    {"problems", NULL, NULL}, /* said before */
+    {"problems", NULL, NULL}, /* These three are printed by print_health(). */
     {"partial", NULL, NULL},
     {"shards", NULL, NULL},
-    {"move", NULL, NULL}, /* and after */
+    {"move", NULL, NULL}, /* These three are left to print_shards(). */
 };
 
-/* Whatever the master tells, in its order: some in a sentence of their own, other groups below
- * their name, indented. */
+/* Prints one member of /admin/status. A JSON object that has no formatter is printed as a heading
+ * with its members indented below. */
 static void print_member(void *arg, const char *name, const struct json *value)
 {
     char indent[] = "  ";
@@ -226,9 +229,9 @@ static void print_member(void *arg, const char *name, const struct json *value)
     }
 }
 
-/* --- volumes --- */
+/* --- Volumes --- */
 
-/* A plain server does not tell its room. */
+/* Prints the FREE and ERRORS columns of a volume or disk. WebDAV volumes report no free space. */
 static void print_space(const struct json *object)
 {
     struct buf text = BUF_INIT;
@@ -240,7 +243,7 @@ static void print_space(const struct json *object)
     buf_free(&text);
 }
 
-/* "-" where there is none, so that columns stay in place. */
+/* Returns a string member, or "-" if it is absent, so that no column is empty. */
 static const char *text_of(const struct json *object, const char *name)
 {
     const char *text = json_text(json_member(object, name));
@@ -255,7 +258,7 @@ static void note_if_down(void *arg, const char *name UNUSED, const struct json *
         *good = false;
 }
 
-/* Disks that are just as their volume, or well, are not worth a line. */
+/* Prints a line for a disk, unless it is up or has the same state as its volume. */
 static void print_disk(void *arg, const char *name, const struct json *disk)
 {
     const struct json *volume = arg;
@@ -266,15 +269,17 @@ static void print_disk(void *arg, const char *name, const struct json *disk)
     print_space(disk);
 }
 
-/* Where it is reached; its name where an older master does not say. */
+/* Returns a volume's address. Older masters do not report it, in which case the name is the
+ * address. */
 static const char *address_of(const struct json *volume)
 {
     const char *address = json_text(json_member(volume, "address"));
     return address ? address : text_of(volume, "name");
 }
 
-/* "  scrub: ended 0:07 ago: 1.2G of 1.2G read, 0 damaged". The master does not know of it, so the
- * volume itself is asked; one that does not answer or is older has no such line. */
+/* Prints a line such as "scrub: ended 0:07 ago: 1.2G of 1.2G read, 0 corrupt". The master does not
+ * track scrubs, so the request goes to the volume server. Nothing is printed if that server does
+ * not respond or is too old. */
 static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
 {
     char why[VOLUME_WHY];
@@ -296,8 +301,9 @@ static void print_scrub(struct http_fetcher *fetcher, const struct json *volume)
     json_free(scrub);
 }
 
-/* True where all of them are up. One fetcher for all scrubs: they are asked one after the other,
- * each when its line is due, and without memory for it the table comes without them. */
+/* Prints the table of volumes. Returns true if every volume is up and no disk is down or foreign,
+ * apart from disks that were given up. If the HTTP client cannot be allocated, the scrub lines are
+ * omitted. */
 static bool print_volumes(const struct json *volumes)
 {
     bool good = true;
@@ -323,7 +329,7 @@ static bool print_volumes(const struct json *volumes)
     return good;
 }
 
-/* --- shards --- */
+/* --- Shards --- */
 
 static void print_shards(const struct json *master)
 {
@@ -352,9 +358,10 @@ static void print_shards(const struct json *master)
     buf_free(&text);
 }
 
-/* --- all of it --- */
+/* --- The command --- */
 
-/* False: said. Each body is copied, since the next request replaces it. */
+/* Fetches `path` and copies the response into `body`, because the client's next request overwrites
+ * its buffer. If the request fails, prints an error and returns false. */
 static bool fetch(struct client *client, const char *path, struct buf *body)
 {
     enum status st = client_request(client, "GET", path);
@@ -368,8 +375,9 @@ static bool fetch(struct client *client, const char *path, struct buf *body)
     return buf_ok(body);
 }
 
-/* After a start, or when a disk has come, gone or been replaced, the master counts the replicas
- * again. That takes a moment in a small store, and is worth waiting for. */
+/* Fetches /admin/status, and retries briefly while the master is counting replicas. The master
+ * counts after it starts and whenever a disk appears, fails or is replaced. In a small store, that
+ * takes only a moment. */
 static bool fetch_when_counted(struct client *client, struct buf *body)
 {
     enum { TRIES = 15, PAUSE_MS = 100 };
@@ -386,9 +394,9 @@ static bool fetch_when_counted(struct client *client, struct buf *body)
     return false;
 }
 
-/* Shows what is there: members that a later master adds appear without a change here. The exit
- * status tells whether all is well, so that a script need not read the table; with --json it reads,
- * and the status only says whether there is something to be read. */
+/* Prints the two responses and returns the exit status. Without --json, the exit status shows
+ * whether the store is healthy, so that scripts need not parse the table. With --json, it shows
+ * only whether there is a valid document. */
 static int print_status(const struct buf *master, const struct buf *volumes, bool as_json)
 {
     struct json *master_json = json_parse(buf_text(master), master->len, NULL);
@@ -400,7 +408,7 @@ static int print_status(const struct buf *master, const struct buf *volumes, boo
     if (!master_json || !list || !brace) {
         output_error("cannot parse the master's response; check that the versions match");
     } else if (as_json) {
-        /* Both are whole documents; the second one's members follow the first. */
+        /* Splice the members of /admin/volumes into the output object. */
         say("{\"status\":%s,%s", buf_text(master), brace + 1);
         result = EXIT_OK;
     } else {
@@ -420,8 +428,8 @@ struct status_options {
     bool json;
 };
 
-/* The exit status of the command. Both pages are fetched before anything is printed: half of an
- * answer looks like a store with no volumes. */
+/* Runs the command and returns its exit status. Both responses are fetched before anything is
+ * printed, because partial output would look like a store with no volumes. */
 static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     const struct status_options *options = arg;

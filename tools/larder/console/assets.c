@@ -1,4 +1,8 @@
-/* The assembler reads the files, from the root of the tree. */
+/* This file embeds the console's style sheet, script and icon in the program. */
+/*
+ * Defines `name` as the NUL-terminated contents of `file`. The assembler resolves the path from the
+ * root of the source tree.
+ */
 #include "tools/larder/console/assets.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* The files beside this one that the console serves as they are. */
+/* Assets are the static files that the console serves. They are compiled into the program. */
 #ifndef LARDER_TOOLS_ASSETS_H
 #define LARDER_TOOLS_ASSETS_H
 
@@ -6,7 +6,7 @@ struct asset {
     const char *path, *type, *text;
 };
 
-/* By the path of its URL; NULL: there is none. */
+/* Returns the asset with this URL path, or NULL if there is none. */
 const struct asset *asset_find(const char *path);
 
 #endif

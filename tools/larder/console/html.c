@@ -1,3 +1,6 @@
+/*
+ * This file implements html(), the template function that escapes all text on the console's pages.
+ */
 #include "tools/larder/console/html.h"
 
 #include <ctype.h>
@@ -11,7 +14,8 @@
 #include "common/format/key.h"
 #include "tools/larder/terminal/output.h"
 
-/* U+202A to U+202E and U+2066 to U+2069, by which "gpj.exe" reads "exe.jpg". */
+/* Returns true for the UTF-8 encodings of U+202A to U+202E and U+2066 to U+2069. These characters
+ * change the direction of text, and can make "gpj.exe" look like "exe.jpg". */
 static bool is_bidi_control(const unsigned char c[3])
 {
     return c[0] == 0xe2 && ((c[1] == 0x80 && c[2] >= 0xaa && c[2] <= 0xae) ||
@@ -38,7 +42,7 @@ static void add_sentence(struct buf *out, const char *text)
 {
     const char *begin, *end;
     size_t word = strspn(text, "abcdefghijklmnopqrstuvwxyz");
-    if (word && text[word] == ' ') /* and no name of a host */
+    if (word && text[word] == ' ') /* Capitalize a plain word, but not a name such as host:3001. */
         buf_addc(out, (char)toupper((unsigned char)*text++));
     while ((begin = strstr(text, "'larder")) && (end = strchr(begin + 1, '\''))) {
         add_text(out, text, (size_t)(begin - text));

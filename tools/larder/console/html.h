@@ -1,16 +1,25 @@
-/* Writing HTML so that no text can become markup. */
+/*
+ * This module writes HTML. It escapes all inserted text, so that keys and messages cannot inject
+ * markup.
+ */
 #ifndef LARDER_TOOLS_HTML_H
 #define LARDER_TOOLS_HTML_H
 
 struct buf;
 
-/* Appends the markup, with the next argument for each of these:
- *   $t  a text, escaped; bytes that cannot be shown become %XX
- *   $s  a sentence: the same with a capital, and with 'larder …' set as code
- *   $u  a text, percent-encoded for a URL
- *   $i  a uint64_t: 1234567     $n  1,234,567     $b  bytes: 1.2 MiB
- *   $d  a uint64_t of unix milliseconds, in local time
- * $p takes none: it is "s" unless the last number was 1. */
+/*
+ * Appends `markup`, replacing each of these placeholders with the next argument:
+ *
+ *   $t  a string, escaped; unprintable bytes become %XX
+ *   $s  a sentence: like $t, but capitalized, and with 'larder …' formatted as code
+ *   $u  a string, percent-encoded for a URL
+ *   $i  a uint64_t, as in 1234567
+ *   $n  a uint64_t, as in 1,234,567
+ *   $b  a uint64_t number of bytes, as in 1.2 MiB
+ *   $d  a uint64_t Unix time in milliseconds, shown in local time
+ *
+ * $p takes no argument. It appends a plural "s" unless the previous number was 1.
+ */
 void html(struct buf *out, const char *markup, ...);
 
 #endif

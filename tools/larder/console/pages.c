@@ -1,6 +1,9 @@
 /*
- * console.js fetches a page anew and changes what differs. It knows elements by their id: so all
- * that may come and go beside something that can have the focus has one.
+ * This file renders the console's pages as HTML.
+ *
+ * console.js fetches a page periodically and updates the elements that differ, matching them by tag
+ * and id. An element that can appear or disappear next to a focusable one therefore needs an id.
+ * Otherwise, an update could take the focus away.
  */
 #include "tools/larder/console/pages.h"
 
@@ -44,7 +47,7 @@ void page_trouble(struct page *page, const char *title, const char *text)
     html(&page->out, "<p>$s</p></section></main>\n", text);
 }
 
-/* --- the overview --- */
+/* --- The overview --- */
 
 static bool flag(const struct json *object, const char *name)
 {
@@ -59,7 +62,8 @@ static void add_button(struct page *page, const char *action, const char *volume
          action, volume, action, page->token, volume, label);
 }
 
-/* "Safe" is said only of keys that were all counted, and have more than one copy. */
+/* Starts the page with the health summary. The data is called safe only if all keys have been
+ * counted and have more than one replica. */
 static void add_health(struct page *page, const struct json *status)
 {
     struct buf *out = &page->out;
@@ -101,7 +105,7 @@ static void add_health(struct page *page, const struct json *status)
     html(out, "</section>\n");
 }
 
-/* Of the store, a volume or a disk. */
+/* Appends a bar that shows the used space of the store, a volume or a disk. */
 static void add_space(struct buf *out, const struct json *object)
 {
     uint64_t total = watch_number(object, "total"), left = watch_number(object, "free");
@@ -140,7 +144,7 @@ static void add_figures(struct buf *out, const struct json *status)
          watch_number(requests, "total"));
 }
 
-/* `total` 0: not known. */
+/* Appends a progress bar, which is indeterminate if `total` is 0. */
 static void add_progress(struct buf *out, uint64_t done, uint64_t total)
 {
     html(out,
@@ -162,7 +166,8 @@ static void add_repair(struct page *page, const struct json *status)
         add_progress(out, watch_number(sweep, "keys"), watch_number(census, "keys"));
     } else if (queue) {
         html(out, "$n key$p waiting for repair.", queue);
-        add_progress(out, counted - below, below ? counted : 0); /* keys with all copies */
+        /* Progress is the share of fully replicated keys. */
+        add_progress(out, counted - below, below ? counted : 0);
     } else {
         html(out,
              watch_number(sweep, "finished") ? "No key is waiting. Last checked $d."
@@ -174,7 +179,8 @@ static void add_repair(struct page *page, const struct json *status)
     html(out, "</div>\n");
 }
 
-/* Volumes and the master are at it all the time, slowly; a bar is for what was asked for. */
+/* Appends the state of the volumes' scrubs and the master's audit. Both also run slowly in the
+ * background, but only a run that an operator requested gets a progress bar. */
 static void add_scrub(struct page *page, const struct survey *survey)
 {
     struct buf *out = &page->out;
@@ -227,7 +233,7 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
     html(out, "</div>\n");
 }
 
-/* The cells of a volume or a disk. */
+/* Appends the name, state and free space of a volume or disk. */
 static void add_state(struct buf *out, const char *name, const struct json *object)
 {
     const char *tone = "bad";
@@ -255,7 +261,8 @@ static void add_volume(struct page *page, const struct json *volume)
     html(out, "<details id='volume:$u'><summary>", name);
     add_state(out, name, volume);
     html(out, "</summary><ul aria-label=Disks>");
-    if (!survey_is(volume, "down") && !survey_is(volume, "lost")) /* or they are of the past */
+    /* The disk states of an offline volume are stale. */
+    if (!survey_is(volume, "down") && !survey_is(volume, "lost"))
         json_each(json_member(volume, "subvolumes"), add_disk, out);
     html(out,
          "</ul><div class=work><p>A $t volume at $t; $n error$p. $s"
@@ -317,9 +324,10 @@ void page_overview(struct page *page, const struct survey *survey)
          survey_text(survey->status, "version"), page->master);
 }
 
-/* --- keys --- */
+/* --- The key browser --- */
 
-/* Of a list, where they are percent-encoded. False unless it begins with the prefix. */
+/* Decodes a percent-encoded key from a listing into key->bytes. Returns false unless the key starts
+ * with `prefix`. */
 static bool read_key(const struct json *json, const char *prefix, struct key *key)
 {
     const char *text = json_text(json);
@@ -328,7 +336,8 @@ static bool read_key(const struct json *json, const char *prefix, struct key *ke
     return strncmp(key->bytes, prefix, strlen(prefix)) == 0;
 }
 
-/* A link for each folder of the prefix. Returns how many bytes those are. */
+/* Appends a link for each folder in `prefix`. Returns the length of `prefix` through its last
+ * slash. */
 static size_t add_folders(struct buf *out, const char *prefix)
 {
     char folder[KEY_CAPACITY + 1];

@@ -1,4 +1,7 @@
-/* The console's pages, each a whole document. Nothing is asked here. */
+/*
+ * These functions render the console's pages, each as a complete HTML document in page->out. They
+ * send no requests.
+ */
 #ifndef LARDER_TOOLS_PAGES_H
 #define LARDER_TOOLS_PAGES_H
 
@@ -9,14 +12,15 @@ struct survey;
 
 struct page {
     struct buf out;
-    enum { PAGE_ONCE, PAGE_OVERVIEW, PAGE_KEYS } kind; /* the script keeps all but the first live */
-    const char *master;                                /* who was asked */
-    const char *token;                                 /* for forms */
-    const char *notice;                                /* what was just done; may be NULL */
+    /* console.js refreshes all kinds except PAGE_ONCE. */
+    enum { PAGE_ONCE, PAGE_OVERVIEW, PAGE_KEYS } kind;
+    const char *master; /* The address of the master, for the footer. */
+    const char *token;  /* The CSRF token to include in forms. */
+    const char *notice; /* A confirmation of the last action, or NULL. */
 };
 
 void page_overview(struct page *page, const struct survey *survey);
-/* `list` is an answer to ?list&sizes&delimiter=/. */
+/* Renders one page of a folder. `list` is the response to ?list&sizes&delimiter=/. */
 void page_keys(struct page *page, const char *prefix, const struct json *list);
 void page_trouble(struct page *page, const char *title, const char *text);
 

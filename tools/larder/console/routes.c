@@ -1,11 +1,13 @@
 /*
- * GET  /                      the overview
- * GET  /keys?prefix=&start=   a page of one folder
- * GET  /download?key=         a value, as an attachment
- * GET  /events?prefix=        the master's ?watch
- * POST one of `changes`       and back to the overview
+ * This file handles the console's HTTP requests:
  *
- * Keys travel in the query: in a path browsers would resolve their dots.
+ *   GET  /                      shows the overview
+ *   GET  /keys?prefix=&start=   shows one page of a folder
+ *   GET  /download?key=         sends an object as an attachment
+ *   GET  /events?prefix=        forwards the master's ?watch stream
+ *   POST a path in `changes`    performs the action and redirects to the overview
+ *
+ * Keys are passed in the query, because browsers would resolve "." and ".." in a path.
  */
 #include "tools/larder/console/routes.h"
 
@@ -23,13 +25,15 @@
 
 enum {
     PAGE_ENTRIES = 200,
-    STREAMS_MAX = WEB_REQUESTS * 3 / 8, /* of each kind, so that threads are left for pages */
-    STALL_MS = 40 * 1000                /* a watch has a heartbeat every 15 s */
+    /* Downloads and watches each have this limit, which leaves threads for pages. */
+    STREAMS_MAX = WEB_REQUESTS * 3 / 8,
+    STALL_MS = 40 * 1000 /* The idle timeout of streams. A watch sends a heartbeat every 15 s. */
 };
 
+/* The actions behind the buttons on the overview. */
 static const struct change {
     const char *path;
-    const char *master_path; /* NULL: store_scrub() */
+    const char *master_path; /* The path to POST to, or NULL to call store_scrub(). */
     const char *doing, *location, *notice;
 } changes[] = {
     {"/repair", "/admin/repair", "start the repair", "/?repair", "The repair has started."},
@@ -40,14 +44,15 @@ static const struct change {
 };
 enum { CHANGES = sizeof changes / sizeof *changes };
 
+/* The state of one request from a browser. */
 struct visit {
     struct console *console;
     struct web_request *request;
     struct session session;
-    struct page page;           /* is the answer, where anything is written into it */
-    char key[KEY_CAPACITY + 1]; /* or prefix */
-    struct buf path;            /* at the master */
-    bool streaming;             /* the answer has begun */
+    struct page page;           /* The page to send, unless its output is empty. */
+    char key[KEY_CAPACITY + 1]; /* The requested key or prefix. */
+    struct buf path;            /* The path and query to request from the master. */
+    bool streaming;             /* The response headers have been sent. */
 };
 
 static void refuse(struct visit *visit, int status, const char *title, const char *text)
@@ -56,7 +61,7 @@ static void refuse(struct visit *visit, int status, const char *title, const cha
     page_trouble(&visit->page, title, text);
 }
 
-/* Tells why the session's last request failed. */
+/* Renders an error page that explains why the session's last request failed. */
 static void fail(struct visit *visit, const char *doing)
 {
     struct buf text = BUF_INIT;
@@ -72,7 +77,8 @@ static void fail(struct visit *visit, const char *doing)
     buf_free(&text);
 }
 
-/* "" where it is absent; false where it is malformed. */
+/* Decodes a query or form parameter into `to`, which becomes "" if the parameter is absent. Returns
+ * false if it is malformed, too long or contains a NUL. */
 static bool parameter(const struct visit *visit, const char *name, char *to, size_t max)
 {
     const struct buf *form = &visit->request->form;
@@ -82,8 +88,9 @@ static bool parameter(const struct visit *visit, const char *name, char *to, siz
     return len == -1 || (size_t)len == strlen(to);
 }
 
-/* Sets `key`, and `path` with the query. What is below /admin/ would be a request of another kind.
- */
+/* Sets visit->key from the parameter `name`, and visit->path to the encoded key followed by
+ * `query`. If the key is invalid, renders an error page and returns false. Keys under /admin/ are
+ * invalid, because they would reach the master's admin routes. */
 static bool parse_key(struct visit *visit, const char *name, const char *query)
 {
     char *key = visit->key;
@@ -101,7 +108,7 @@ static bool parse_key(struct visit *visit, const char *name, const char *query)
     return false;
 }
 
-/* --- pages --- */
+/* --- Pages --- */
 
 static void show_overview(struct visit *visit)
 {
@@ -139,7 +146,7 @@ static void show_keys(struct visit *visit)
     json_free(list);
 }
 
-/* --- streams --- */
+/* --- Streams --- */
 
 static bool forward_chunk(void *arg, const char *data, size_t len)
 {
@@ -148,7 +155,8 @@ static bool forward_chunk(void *arg, const char *data, size_t len)
     return !visit->streaming || web_send(visit->request, data, len);
 }
 
-/* Passes on the body of `path`, as fast as the browser takes it. `field` may be NULL. */
+/* Streams the master's response for visit->path to the browser, at the browser's pace. `count`
+ * tracks the streams of this kind. `header` is an extra request header, or NULL. */
 static void stream(struct visit *visit, atomic_uint *count, const char *header, const char *doing)
 {
     struct session *session = &visit->session;
@@ -171,8 +179,8 @@ static void stream(struct visit *visit, atomic_uint *count, const char *header, 
     atomic_fetch_sub(count, 1);
 }
 
-/* A HEAD tells the length, and If-Match sees to it that the GET is of the same value. None of the
- * value's own fields is passed on. */
+/* Sends an object as an attachment. A HEAD request gets its length, and If-Match ensures that the
+ * GET returns the same version. The object's stored headers are not forwarded. */
 static void download(struct visit *visit)
 {
     struct web_request *request = visit->request;
@@ -203,7 +211,7 @@ static void watch(struct visit *visit)
         stream(visit, &visit->console->watches, NULL, "watch the keys");
 }
 
-/* --- changes --- */
+/* --- Actions --- */
 
 static void apply_change(struct visit *visit, const struct change *change)
 {
@@ -223,7 +231,7 @@ static void apply_change(struct visit *visit, const struct change *change)
     }
 }
 
-/* --- which --- */
+/* --- Routing --- */
 
 static void route(struct visit *visit)
 {

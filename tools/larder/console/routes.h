@@ -1,4 +1,4 @@
-/* What the console answers to which request. */
+/* This header declares the console's request handler and the state that its requests share. */
 #ifndef LARDER_TOOLS_ROUTES_H
 #define LARDER_TOOLS_ROUTES_H
 
@@ -9,11 +9,11 @@
 
 struct console {
     struct store *store;
-    char token[SHA256_HEX + 1];     /* random; a change must bring it */
-    atomic_uint downloads, watches; /* under way */
+    char token[SHA256_HEX + 1];     /* A random CSRF token that every POST must contain. */
+    atomic_uint downloads, watches; /* The numbers of streams in progress. */
 };
 
-/* A web_handler; `arg` is the console. */
+/* Handles one request. This is a web_handler whose `arg` is the struct console. */
 void routes_answer(void *arg, struct web_request *request);
 
 #endif

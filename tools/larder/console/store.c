@@ -1,7 +1,10 @@
 /*
- * Clients are kept between requests, since they know which master answers. The keys of a volume
- * that is drained are counted by a scan of the whole index: so that is done in the background, only
- * while somebody looks, and for a tenth of the time at most.
+ * This file sends the console's requests to masters and volume servers. Clients are reused between
+ * requests, because each one remembers which master responded.
+ *
+ * Counting the keys on a draining volume requires a scan of the whole index. The count therefore
+ * runs in the background, only while the overview is being viewed, and for at most one part in
+ * COUNT_SHARE of the time.
  */
 #include "tools/larder/console/store.h"
 
@@ -22,8 +25,9 @@
 enum {
     IDLE_MAX = 4,
     MASTER_MS = 10 * 1000,
-    SCRUB_QUERY_MS = 1500,     /* for a volume to tell its scrub; after it no other is asked */
-    SCRUB_START_MS = 5 * 1000, /* for each to begin one */
+    /* The timeout for a scrub query. No further query starts after this long. */
+    SCRUB_QUERY_MS = 1500,
+    SCRUB_START_MS = 5 * 1000, /* The timeout for starting a scrub on one volume. */
     COUNT_SHARE = 10
 };
 
@@ -31,7 +35,7 @@ struct drain {
     struct store *store;
     char volume[VOLUME_NAME_MAX + 1];
     struct drain_count count;
-    uint64_t due_ms; /* of the next count; UINT64_MAX while one is under way */
+    uint64_t due_ms; /* The time of the next count, or UINT64_MAX while one is in progress. */
     struct pool_job job;
     struct drain *next;
 };
@@ -39,10 +43,10 @@ struct drain {
 struct store {
     const char *masters;
     struct pool *counter;
-    pthread_mutex_t lock; /* over all below */
+    pthread_mutex_t lock; /* Protects the members below, and the drains. */
     struct client *idle[IDLE_MAX];
     size_t idle_count;
-    struct drain *drains; /* one for each volume that was seen draining */
+    struct drain *drains; /* One entry for each volume that has been seen draining. */
 };
 
 struct store *store_new(const char *masters)
@@ -73,7 +77,7 @@ void store_free(struct store *store)
     free(store);
 }
 
-/* --- the master --- */
+/* --- Requests to the master --- */
 
 bool store_enter(struct store *store, struct session *session)
 {
@@ -136,7 +140,7 @@ bool survey_is(const struct json *volume, const char *state)
     return strcmp(survey_text(volume, "state"), state) == 0;
 }
 
-/* --- scrubs, of which only the volumes know --- */
+/* --- Scrubs, which only the volume servers track --- */
 
 static bool can_scrub(const struct json *volume)
 {
@@ -144,7 +148,8 @@ static bool can_scrub(const struct json *volume)
            !survey_is(volume, "lost") && !survey_is(volume, "foreign");
 }
 
-/* Asks once, with a shorter timeout than volume_scrub() has. */
+/* Sends one /admin/scrub request to a volume server and returns the parsed response, or NULL.
+ * Unlike volume_scrub(), it uses the short timeout `ms`. */
 static struct json *request_scrub(struct http_fetcher *fetcher, const struct json *volume,
                                   const char *method, unsigned ms)
 {
@@ -183,7 +188,7 @@ bool store_scrub(struct session *session)
     return begun && !session->why.len;
 }
 
-/* --- drains --- */
+/* --- Drains --- */
 
 static void count_keys(void *arg)
 {
@@ -208,7 +213,7 @@ static void count_keys(void *arg)
     buf_free(&path);
 }
 
-/* The last count; the next one is begun where it is due. */
+/* Returns the latest key count of a draining volume, and starts the next count if it is due. */
 static struct drain_count poll_drain(struct store *store, const struct json *volume)
 {
     struct drain_count count = {.left = -1};
@@ -239,10 +244,11 @@ static struct drain_count poll_drain(struct store *store, const struct json *vol
     return count;
 }
 
-/* --- all of it --- */
+/* --- The survey --- */
 
-/* Only the master that writes knows of repairs. The others redirect any POST to it, and the client
- * stays there; this one does nothing. */
+/* Returns the leader's /admin/status, because only the leader reports repairs. A follower redirects
+ * any POST to the leader, and the client then stays with the leader. A POST that has no effect is
+ * used to cause that redirect. */
 static struct json *leader_status(struct session *session)
 {
     struct json *status = store_json(session, "/admin/status");

@@ -1,4 +1,7 @@
-/* What the console asks of masters and volumes. Any thread; calls block, each with a deadline. */
+/*
+ * This module is the console's client for masters and volume servers. Its functions may be called
+ * on any thread. They block, but every request has a timeout.
+ */
 #ifndef LARDER_TOOLS_STORE_H
 #define LARDER_TOOLS_STORE_H
 
@@ -9,52 +12,54 @@
 
 struct store;
 
-/* `masters` as for client_new(); it must outlive the store. NULL: they are none (said). */
+/* Creates the client. `masters` is passed to client_new() and must outlive the store. Returns NULL
+ * if memory runs out, or after printing an error if `masters` is invalid. */
 struct store *store_new(const char *masters) MUST_CHECK;
 void store_free(struct store *store);
 
-/* One thread's requests, and why the last one failed. */
+/* A series of requests from one thread, and the result of the latest one. */
 struct session {
     struct store *store;
     struct client *client;
-    int status;     /* of the answer; 0: there was none */
-    struct buf why; /* to stand behind "Could not …" */
+    int status;     /* The HTTP status, or 0 if there was no response. */
+    struct buf why; /* The reason for a failure, worded to follow "Could not …". */
 };
 
-/* store_leave() is due also where it fails. */
+/* Starts a session. The caller must call store_leave() even if this returns false. */
 bool store_enter(struct store *store, struct session *session) MUST_CHECK;
 void store_leave(struct session *session);
 
-/* True for 2xx. `body` may be NULL. */
+/* Sends a request to the master, and returns true if the status is 2xx. `body` may be NULL. */
 bool store_ask(struct session *session, const char *method, const char *path, const char *body);
-/* A GET; NULL where it fails. json_free() it. */
+/* Sends a GET and returns the parsed response, or NULL on failure. Free it with json_free(). */
 struct json *store_json(struct session *session, const char *path) MUST_CHECK;
-/* Has the volumes and the master begin a scrub. False where any of them has not. */
+/* Starts the master's audit and a scrub on each available volume server. Returns false if any of
+ * them failed to start. */
 bool store_scrub(struct session *session) MUST_CHECK;
 
 struct drain_count {
-    int64_t left; /* keys on the volume; -1: not counted yet */
-    int64_t most; /* that were counted during this drain */
+    int64_t left; /* The number of keys on the volume, or -1 if unknown. */
+    int64_t most; /* The highest count seen during this drain. */
 };
 
 struct surveyed {
     const struct json *volume;
-    struct json *scrub; /* NULL: it does not tell */
+    struct json *scrub; /* The volume's scrub status, or NULL if it is unavailable. */
     struct drain_count drain;
 };
 
-/* The store at one moment. */
+/* All the data that the overview page shows. */
 struct survey {
-    struct json *status, *page; /* /admin/status, of the writer; /admin/volumes */
+    struct json *status, *page; /* The leader's /admin/status and /admin/volumes. */
     size_t count;
     struct surveyed *volumes;
 };
 
-/* survey_free() is due also where it fails. */
+/* Fills in `survey`. The caller must call survey_free() even if this returns false. */
 bool store_survey(struct session *session, struct survey *survey) MUST_CHECK;
 void survey_free(struct survey *survey);
 
-/* A member that is a text; "" without it. */
+/* Returns a string member of `object`, or "" if there is none. */
 const char *survey_text(const struct json *object, const char *name);
 bool survey_is(const struct json *volume, const char *state);
 

@@ -1,8 +1,14 @@
 /*
- * evhttp is touched on the loop only. A handler's thread posts a piece to the loop, and sleeps
- * until that is written or the connection is gone: so one piece a request is in memory, and the two
- * never use an exchange at the same time. A connection has one request, so an answer that stays
- * below its length is seen to be broken off.
+ * This file implements the console's HTTP server with libevent's evhttp. An exchange is one request
+ * and its response.
+ *
+ * evhttp is used only on the event loop, while handlers run on a thread pool. A handler posts each
+ * piece of its response to the loop, and sleeps until the piece is written or the connection
+ * closes. Thus only one piece per request is in memory, and the two threads never use a piece at
+ * the same time.
+ *
+ * Each connection carries one request and is then closed, which lets the browser detect a response
+ * that is shorter than its Content-Length.
  */
 #include "tools/larder/console/web.h"
 
@@ -22,7 +28,7 @@
 #include "tools/larder/terminal/interrupt.h"
 
 enum {
-    HEADERS_MAX = 64 * 1024, /* browsers send the cookies of all ports of localhost */
+    HEADERS_MAX = 64 * 1024, /* Browsers send the cookies of every port on localhost. */
     BODY_MAX = 4096,
     REQUEST_TIMEOUT_S = 10,
     WRITE_TIMEOUT_S = 120,
@@ -33,7 +39,7 @@ struct web {
     struct loop *loop;
     struct loop_timer *timer;
     struct pool *pool;
-    struct evhttp *http; /* NULL after a signal */
+    struct evhttp *http; /* The server, or NULL after a signal has stopped it. */
     struct evbuffer *piece;
     web_handler *handler;
     void *arg;
@@ -41,20 +47,21 @@ struct web {
 };
 
 struct exchange {
-    struct web_request request; /* first: web_send() gets from there to here */
+    /* This must be first, because web_send() casts it to the exchange. */
+    struct web_request request;
     struct web *web;
-    struct evhttp_request *req; /* NULL: the connection is gone */
+    struct evhttp_request *req; /* The evhttp request, or NULL if the connection has closed. */
     struct pool_job job;
-    bool begun;   /* the head is out */
-    bool writing; /* evhttp has the piece; the loop's alone */
-    /* The piece that the handler waits for: */
+    bool begun;   /* The response headers have been sent. */
+    bool writing; /* evhttp is writing a piece. Only the event loop uses this flag. */
+    /* The piece being sent. The loop sets `sent` and posts `done_sem` to wake the handler. */
     const char *data;
     size_t len;
     bool sent;
     sem_t done_sem;
 };
 
-/* --- answers --- */
+/* --- Responses --- */
 
 static void add_header(struct evhttp_request *req, const char *name, const char *value)
 {
@@ -119,7 +126,8 @@ bool web_send(struct web_request *request, const char *data, size_t len)
     return exchange->sent;
 }
 
-/* A request that evhttp has taken off its connection is ours to free. */
+/* Handles a closed connection. If evhttp has detached the request from the connection, this
+ * function must free the request. */
 static void closed(struct evhttp_connection *connection UNUSED, void *arg)
 {
     struct exchange *exchange = arg;
@@ -130,7 +138,7 @@ static void closed(struct evhttp_connection *connection UNUSED, void *arg)
         end_piece(exchange, false);
 }
 
-/* --- requests --- */
+/* --- Requests --- */
 
 static void handle(void *arg)
 {
@@ -160,7 +168,8 @@ static const char *header(struct evhttp_request *req, const char *name)
     return value ? value : "";
 }
 
-/* Any other name may be one that another site has pointed here. The port may be a tunnel's. */
+/* Returns true if a Host header names the loopback address. Any other name could be a DNS rebinding
+ * attack. The port is ignored, because a tunnel may use a different one. */
 static bool is_loopback(const char *host)
 {
     static const char *const names[] = {"127.0.0.1", "localhost", "[::1]"};
@@ -175,7 +184,8 @@ static bool is_loopback(const char *host)
     return false;
 }
 
-/* Other sites may link to the first page, and no more. */
+/* Returns true if a request must be refused because it may come from another site. Other sites may
+ * only link to "/". */
 static bool is_foreign(struct evhttp_request *req)
 {
     const char *host = header(req, "Host");
@@ -246,9 +256,10 @@ static void arrived(struct evhttp_request *req, void *arg)
     pool_continue(web->pool, &exchange->job);
 }
 
-/* --- the server --- */
+/* --- The server --- */
 
-/* The loop outlives the connections, since handlers wait for it. */
+/* Polls for a signal. After one, it closes all connections, but keeps the loop running until the
+ * last handler returns, because handlers wait for the loop. */
 static void check_signal(void *arg)
 {
     struct web *web = arg;

@@ -1,6 +1,7 @@
 /*
- * The console's HTTP server, on the loopback address. Each request is answered on a thread of its
- * own, which may block. Requests that a page of another site has caused do not get so far.
+ * This module is the console's HTTP server, which listens on the loopback address. Each request is
+ * handled on its own thread, so handlers may block. Requests from other sites are refused before
+ * they reach a handler.
  */
 #ifndef LARDER_TOOLS_WEB_H
 #define LARDER_TOOLS_WEB_H
@@ -11,32 +12,34 @@
 
 #include "common/base/buf.h"
 
-enum { WEB_REQUESTS = 64 }; /* at a time; more get 503 */
+enum { WEB_REQUESTS = 64 }; /* The limit on concurrent requests. Any more get 503. */
 
 struct web;
 
 struct web_request {
     bool post;
     struct buf path;
-    struct buf form; /* the query; of a POST the body */
-    /* The head of the answer; set before the first web_send(). */
-    int status;             /* 200 at first */
-    int64_t length;         /* -1 at first: not known */
-    const char *type;       /* static */
-    const char *location;   /* static, or NULL */
-    struct buf disposition; /* empty: none */
+    struct buf form; /* The body of a POST, or the query of any other request. */
+    /* The handler sets the members below before its first call to web_send(). */
+    int status;             /* The HTTP status, initially 200. */
+    int64_t length;         /* The Content-Length, initially -1 for unknown. */
+    const char *type;       /* The Content-Type, as a static string. */
+    const char *location;   /* The Location header, as a static string, or NULL. */
+    struct buf disposition; /* The Content-Disposition, which is omitted if empty. */
 };
 
-/* The answer ends when it returns. */
+/* Handles a request. The response ends when the handler returns. */
 typedef void web_handler(void *arg, struct web_request *request);
 
-/* Listens at *port; 0 becomes a free one. NULL: errno says why. */
+/* Creates a server that listens on *port. If *port is 0, it is set to a free port. Returns NULL and
+ * sets errno on failure. */
 struct web *web_new(unsigned *port, web_handler *handler, void *arg) MUST_CHECK;
-/* Until a signal has come (interrupt.h) and all handlers have returned. */
+/* Serves requests until a signal arrives (see interrupt.h) and all handlers have returned. */
 void web_run(struct web *web);
 void web_free(struct web *web);
 
-/* Sends a piece of the body, and waits until the system has taken it. False: nobody wants more. */
+/* Sends a piece of the response body, and waits until it is written to the socket. Returns false if
+ * no more should be sent, as after a disconnection or for a HEAD request. */
 bool web_send(struct web_request *request, const char *data, size_t len);
 
 #endif
