@@ -101,18 +101,18 @@ class BrowserTest(ClusterTest):
         self.put("/first")
         b.shows("Your data is safe")
         b.press(ENTER)
-        b.shows("No key is left")
+        b.shows("No keys are left")
         b.choose("Stop draining")
         self.console.shows(volumes[0].address + " up")
         volumes[1].kill()
-        b.shows("1 is down")
+        b.shows("1 volume is down")
         self.assertEqual(b.do("se/log", type="browser"), [])
         self.store.master.stop()
-        b.shows("The master does not answer")
+        b.shows("The master does not respond")
         self.store.start_master()
         b.shows("needs attention")
         self.console.stop()
-        b.shows("larder console does not answer")
+        b.shows("larder console does not respond")
 
     def test_updates_keep_focus_scroll_and_typed_text(self):
         b = self.browser
@@ -157,7 +157,7 @@ class BrowserTest(ClusterTest):
         b.emulate("setScriptExecutionDisabled", value=True)
         b.emulate("setDeviceMetricsOverride", width=340, height=700, deviceScaleFactor=1, mobile=True)
         b.do("url", url=self.console.url)
-        for label, words in (("Repair now", "The repair has begun"), ("Keys", "longlong")):
+        for label, words in (("Repair now", "The repair has started"), ("Keys", "longlong")):
             b.choose(label)
             b.shows(words)
             self.assertEqual(b.value("document.documentElement.scrollWidth"), 340)

@@ -80,7 +80,7 @@ class Prometheus(ShardsTest):
             self.wait_for(selector)
         c.volumes[0].kill()
         poll("the alert counts both", 30 * SLOW,
-             lambda: "2 keys have no copy" in str(c.admin("/api/v1/alerts", self.prometheus)))
+             lambda: "2 keys have no available replica" in str(c.admin("/api/v1/alerts", self.prometheus)))
 
     def test_credentials_and_tls(self):
         ca = Authority()

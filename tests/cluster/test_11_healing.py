@@ -79,7 +79,7 @@ class RepairTest(HealingTest):
         self.wait_healed(c, values, 3)
         self.run_tool(c, 0, "repair", "--wait")
         self.assertEqual(c.admin("/admin/status")["repair"]["queue"], 0)
-        self.assertIn("0 keys wait", self.run_tool(c, 0, "status").stdout.decode())
+        self.assertIn("0 keys waiting", self.run_tool(c, 0, "status").stdout.decode())
 
     def test_queue_survives_a_restart(self):
         c = self.new_cluster(volumes=3)

@@ -333,7 +333,7 @@ class OperatorTest(ToolTest):
         moved.stop()
         again = c.new_volume(directory=moved.dir)
         said = self.run_tool(c, 0, "add-volume", again.address).stdout.decode()
-        self.assertIn("%s is reached at %s" % (name, again.address), said)
+        self.assertIn("%s is now at %s" % (name, again.address), said)
         c.volumes.remove(moved)
         for key, value in values.items():
             self.assertEqual(self.expect(c.get(key), 200).body, value)

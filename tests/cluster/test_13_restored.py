@@ -94,7 +94,7 @@ class WholeTest(BackupTest):
         first = {"Larder-Repair": "first"}
         self.expect(fetch("POST", c.url + "/admin/reconcile?begin", headers=first), 204)
         done = self.run_tool(c, 2, "verify", "--repair")
-        self.assertIn(b"another 'larder verify --repair' is at work", done.stderr)
+        self.assertIn(b"another 'larder verify --repair' is running", done.stderr)
         self.assertTrue(c.admin("/admin/status")["restored"])
         self.expect(fetch("POST", c.url + "/admin/reconcile?leave", headers=first), 204)
         self.repair(c)

@@ -72,7 +72,7 @@ class SecondAddressTest(ClusterTest):
             v["why"] for v in c.admin("/admin/volumes")["volumes"] if "second name" in v["why"]])
         self.assertIn("larder add-volume localhost:", why[0])
         self.tool(c, 0, "add-volume", elsewhere(c.volumes[0]))
-        self.assertIn("is reached at " + elsewhere(c.volumes[1]),
+        self.assertIn("is now at " + elsewhere(c.volumes[1]),
                       self.tool(c, 0, "add-volume", "--replace", elsewhere(c.volumes[1])))
         self.check(c, values, names)
         c.master.stop()
@@ -89,7 +89,7 @@ class SecondAddressTest(ClusterTest):
         shutil.copytree(c.volumes[0].dir, copy)
         second = c.new_volume(directory=copy)
         for options in [], [], ["--replace"]:
-            self.assertIn("a copy of its directory is no other volume",
+            self.assertIn("a copy of a volume's directory cannot be added",
                           self.tool(c, 1, "add-volume", *options, second.address))
         self.assertEqual(self.addresses(c), {n: n for n in names})
 

@@ -94,7 +94,7 @@ class PagesTest(ClusterTest):
         self.assertIn(self.console.url + "/\n", self.console.log_text())
         done = self.cluster.larder("console", "--port", str(self.console.port))
         self.assertEqual(done.returncode, 1)
-        self.assertIn(b"in use; give another port with --port", done.stderr)
+        self.assertIn(b"in use; choose another port with --port", done.stderr)
 
     def test_a_browser_is_opened_on_a_terminal_with_a_display(self):
         opener, opened = (pathlib.Path(self.cluster.path(name)) for name in ("xdg-open", "opened"))
@@ -119,13 +119,13 @@ class StoreTest(ClusterTest):
     def test_upkeep_and_failures(self):
         c = self.new_cluster(volumes=2, subvolumes=1)
         console = self.enterContext(Console(c))
-        console.shows("Store a first value")
+        console.shows("Store your first object")
         for i in range(5):
             self.expect(c.put(f"/k{i}", "x"), 201)
         console.shows("Your data is safe")
         self.expect(console.post("/scrub"), 303)
         poll("a volume has read all", 30 * SLOW, lambda: c.admin("/admin/scrub", c.volumes[1])["values"] == 5)
-        console.shows("Values last checked")
+        console.shows("Objects last checked")
         name = c.volumes[0].address
         self.expect(console.post("/drain", volume="127.0.0.1:%d" % free_port()), 404)
         self.expect(console.post("/drain", volume=name), 303)
@@ -136,9 +136,9 @@ class StoreTest(ClusterTest):
         console.shows(name + " up")
         c.volumes[0].kill()
         console.shows(name + " down")
-        console.shows("Start it again")
+        console.shows("Start the volume server")
         c.master.stop()
-        console.shows("The master does not answer")
+        console.shows("The master does not respond")
         c.start_master()
         console.shows("needs attention")
 
@@ -185,7 +185,7 @@ class StoreTest(ClusterTest):
         with Console(c) as console:
             console.shows("certificate")
         with Console(c, "--tls-ca", ca.cert) as console:
-            console.shows("The master refuses this console")
+            console.shows("The master denied access")
         with Console(c, "--tls-ca", ca.cert, *keys) as console:
             link, = console.links("/keys?prefix=a+b/", "/download")
             self.assertEqual(console.get(link).body, b"value")

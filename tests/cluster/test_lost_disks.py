@@ -180,7 +180,7 @@ class CorruptTest(ClusterTest):
         poll("it counts as unreadable", 30,
              lambda: replicas.metric(c.master, "larder_keys_unreadable") == 1, every=0.1)
         status = c.larder("status").stdout.decode()
-        self.assertIn("1 of 1 keys have no copy", status.splitlines()[0])
+        self.assertIn("1 of 1 keys have no available replica", status.splitlines()[0])
         self.assertNotIn("is copying", status)
         repair = c.larder("repair", "--wait", "--patience", "1s")
         self.assertEqual(repair.returncode, 1)
@@ -197,7 +197,7 @@ class DownTest(ClusterTest):
             os.rename(volume.dir + "/" + old, volume.dir + "/" + new)
         volume.start()
         poll("status names the disks", 20, lambda: b"2 disks are down" in c.larder("status").stdout)
-        self.assertNotIn(b"Start it again", c.larder("status").stdout)
+        self.assertNotIn(b"Start the volume server", c.larder("status").stdout)
 
     def test_a_missing_quorum_is_reported_first(self):
         c = self.new_cluster(volumes=3, replicas=1, subvolumes=2)

@@ -30,7 +30,7 @@ class WrongAddressTest(ToolTest):
         c = self.new_cluster(volumes=2, replicas=1)
         own = "127.0.0.1:%d" % c.port
         for options in [], ["--replace"]:
-            self.assertIn("a master answers at " + own, self.tool(c, 1, "add-volume", *options, own))
+            self.assertIn("the server at %s is a master" % own, self.tool(c, 1, "add-volume", *options, own))
         self.assertIsNone(self.volume(c, own))
         c.master.stop()
         c.master = c.new_master(volumes=c.names() + [own])
@@ -116,9 +116,9 @@ class MovingTest(ToolTest):
         volume.pause()
         answer = fetch("POST", c.url + "/admin/add-volume", moved.address.encode(), timeout=30 * SLOW)
         self.expect(answer, 503)
-        self.assertIn(b"not certain yet", answer.body)
+        self.assertIn(b"may still be running at", answer.body)
         wait_state(c, volume, "down")
-        self.assertIn("is reached at " + moved.address, self.tool(c, 0, "add-volume", moved.address))
+        self.assertIn("is now at " + moved.address, self.tool(c, 0, "add-volume", moved.address))
         volume.kill()
 
     def test_replaced_while_it_is_up_elsewhere(self):
@@ -192,12 +192,12 @@ class NoRoomTest(ToolTest):
         c = self.new_cluster(volumes=3)
         self.expect(c.put("/k", "x"), 201)
         text = self.tool(c, 0, "drain", "--no-wait", c.names()[0])
-        self.assertIn("3 copies need 3 other volumes, and the store has 2", text)
+        self.assertIn("--replicas 3 requires 3 other volumes, and the store has 2", text)
         self.assertIn("larder add-volume", text)
-        self.assertIn("cannot be emptied", c.larder("status").stdout.decode())
+        self.assertIn("drain cannot finish", c.larder("status").stdout.decode())
         c.new_volume()
         self.tool(c, 0, "add-volume", c.names()[3])
-        self.assertNotIn("cannot be emptied", c.larder("status").stdout.decode())
+        self.assertNotIn("drain cannot finish", c.larder("status").stdout.decode())
         self.tool(c, 0, "drain", "--wait", c.names()[0])
 
     @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
@@ -222,9 +222,9 @@ class NoRoomTest(ToolTest):
                 while self.expect(c.put(self.key(), b"x" * size), 201, 507).status == 201:
                     pass
             poll("the master knows of both", 20 * SLOW,
-                 lambda: b"2 are full" in fetch("GET", c.url + "/admin/ready").body)
+                 lambda: b"2 volumes are full" in fetch("GET", c.url + "/admin/ready").body)
             text = self.tool(c, 1, "status")
-            self.assertRegex(text, "^writes are refused: .*2 are full ")
+            self.assertRegex(text, "^writes are refused: .*2 volumes are full ")
             c.close()
 
     def test_disk_of_the_index_is_full(self):
@@ -235,7 +235,7 @@ class NoRoomTest(ToolTest):
         c.start_master(ready=False)
         poll("it looks for room", 20 * SLOW, lambda: c.put("/k", "1").status == 507)
         done = c.larder("put", "/k", "-", data=b"x")
-        self.assertIn(b"Make room on that disk", done.stderr)
+        self.assertIn(b"Free up space on that disk", done.stderr)
         self.assertNotIn(b"add a volume", done.stderr)
 
 

@@ -140,7 +140,7 @@ class Status(Operated):
         status = json.loads(self.tool(store, second, "status", "--json"))["status"]
         self.assertEqual((status["partial"], status["census"]["whole"], status["shards"][0]["state"]),
                          (True, False, "down"))
-        self.assert_ready(second, 200, "shard 1 (%s) does not answer" % first.address)
+        self.assert_ready(second, 200, "shard 1 (%s) does not respond" % first.address)
         self.assertIn("counts are partial", self.tool(store, second, "status", status=1))
         self.assertIn("shard 1", self.tool(store, second, "repair", status=1))
         first.kill()
@@ -211,7 +211,7 @@ class Removal(Operated):
             scrub_says("keys are moving")
             third.kill()
             says("waiting: shard 3")
-            self.status(store, first, lambda s: "waits for shard 3" in str(s["problems"]))
+            self.status(store, first, lambda s: "waiting for shard 3" in str(s["problems"]))
             removal.terminate()
             self.assertEqual(removal.wait(30 * SLOW), 1)
             says("keep its master running")

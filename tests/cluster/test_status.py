@@ -49,14 +49,14 @@ class VerdictTest(ClusterTest):
         c.volumes[0].kill()
         wait_state(c, c.volumes[0], "down")
         first, rest = self.verdict(c, 1)
-        self.assertRegex(first, r"^ready, but .*1 is down \(%s\)" % c.names()[0])
-        self.assertIn("Start it again", rest)
+        self.assertRegex(first, r"^ready, but 1 volume is down \(%s\)" % c.names()[0])
+        self.assertIn("Start the volume server", rest)
         self.expect(c.put("/k", "x"), 201)
         c.volumes[1].kill()
         wait_state(c, c.volumes[1], "down")
         self.wait_refused(c, 503)
         first, rest = self.verdict(c, 1)
-        self.assertRegex(first, "^writes are refused: .*2 are down .*needs 2$")
+        self.assertRegex(first, "^writes are refused: 2 volumes are down .*needs 2 available volumes$")
         self.assertIn(first, c.put("/other", "x").body.decode())
         self.assertIn("remove-volume", rest)
         c.volumes[2].kill()
@@ -75,7 +75,7 @@ class VerdictTest(ClusterTest):
         poll("the replica is back", 20 * SLOW, lambda: c.files(c.volumes[0]))
         self.assertEqual(c.larder("repair", "--wait").returncode, 0)
         first, _ = self.verdict(c, 0)
-        self.assertEqual(first, "ready, but 1 damaged value was set aside (%s)" % c.names()[0])
+        self.assertEqual(first, "ready, but 1 corrupt replica was quarantined (%s)" % c.names()[0])
 
     @unittest.skipUnless(os.path.exists(MKVDB), "needs mkvdb")
     def test_damaged_record(self):
@@ -89,7 +89,7 @@ class VerdictTest(ClusterTest):
         first, rest = self.verdict(c, 1)
         self.assertEqual(first, "ready, but some keys cannot be read: the index has damaged "
                                 "records (1)")
-        self.assertIn("log names them", rest)
+        self.assertIn("log lists them", rest)
         self.assertIn("/bad", c.master.log_text())
 
     def test_restored_index(self):
@@ -111,7 +111,7 @@ class VerdictTest(ClusterTest):
              lambda: "--reserve" in fetch("GET", c.url + "/admin/ready").body.decode())
         first, rest = self.verdict(c, 1)
         self.assertIn(c.path("index"), first)
-        self.assertIn("Make room", rest)
+        self.assertIn("Free up space", rest)
 
     @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
     def test_all_disks_are_full(self):
@@ -135,7 +135,7 @@ class VerdictTest(ClusterTest):
                 with open(volume.dir + "/other", "wb") as other:  # which is not the store's
                     other.write(b"x" * (3 << 20))
             self.wait_refused(c, 507)
-            self.wait_said(c, "writes are refused: ", " 2 are full ")
+            self.wait_said(c, "writes are refused: ", " 2 volumes are full ")
             _, rest = self.verdict(c, 1)
             self.assertIn("larder add-volume", rest)
             for volume in c.volumes:
@@ -179,8 +179,8 @@ class CensusTest(ClusterTest):
             wait_state(c, c.volumes[i], "down")
             self.assertEqual(self.wait_copies(c, *left)["below"], 19)
             text = c.larder("status").stdout.decode()
-            self.assertRegex(text, r"\n  %d cop\w+ +19 keys +<- TOO FEW\n" % (2 - i))
-        self.assertIn("also: 19 of 19 keys have no copy within reach", text)
+            self.assertRegex(text, r"\n  %d replicas? +19 keys +<- TOO FEW\n" % (2 - i))
+        self.assertIn("also: 19 of 19 keys have no available replica", text)
         self.assertIn("\nlarder_keys_unreadable 19\n",
                       fetch("GET", c.url + "/admin/metrics").body.decode())
         for volume in c.volumes:
