@@ -49,8 +49,8 @@
 enum {
     SETTLE_MS = 3000,
     SETTLE_POLL_MS = 50,
-    CONTACT_DELAY_MS =
-        1500, /* Longer than a volume keeps reporting contact after a health check. */
+    /* This exceeds the time for which a volume reports contact after a health check. */
+    CONTACT_DELAY_MS = 1500,
     CONTACT_RETRY_MS = 300,
     CONTACT_PROBES = 5 /* Several probes are needed because a health check may be late. */
 };

@@ -198,12 +198,13 @@ static const struct {
     {"repair", "repair", add_repair},
     {"sweep", "sweep", add_sweep},
     {"audit", "audit", add_audit},
+    /* The rest are skipped here, and left to print_health() and print_shards(). */
     {"ready", NULL, NULL},
     {"verdict", NULL, NULL},
-    {"problems", NULL, NULL}, /* These three are printed by print_health(). */
+    {"problems", NULL, NULL},
     {"partial", NULL, NULL},
     {"shards", NULL, NULL},
-    {"move", NULL, NULL}, /* These three are left to print_shards(). */
+    {"move", NULL, NULL},
 };
 
 /* Prints one member of /admin/status. A JSON object that has no formatter is printed as a heading
