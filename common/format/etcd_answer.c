@@ -36,12 +36,9 @@ static enum status parse_bytes(const struct json *object, const char *name, char
     if (!*to)
         return ST_NO_MEMORY;
     long n = text_len ? base64_decode(*to, text_len / 4 * 3, text, text_len) : 0;
-    if (n < 0)
-        n = 0;
-    else
-        *len = (size_t)n;
-    (*to)[n] = 0;
-    return text_len && !n ? ST_PEER : ST_OK;
+    *len = n > 0 ? (size_t)n : 0;
+    (*to)[*len] = 0;
+    return text_len && !*len ? ST_PEER : ST_OK;
 }
 
 /* What could be read stays in *kv also where it fails, for etcd_answer_free(). */

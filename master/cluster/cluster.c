@@ -27,22 +27,16 @@ struct append_claim {
     uint64_t term;
 };
 
-static bool holds(const struct append_claim *claim, int64_t *lease)
-{
-    *lease = election_lease(claim->cluster);
-    return *lease && index_term(claim->cluster->master->index) == claim->term;
-}
-
 /* Asked before each try, so an append outlives its lease by one try at most, and that one is
  * fenced by etcd. */
 static bool may_try(void *arg, bool again)
 {
     const struct append_claim *claim = arg;
     const struct timespec time = {0, AGAIN_MS * 1000000L};
-    int64_t lease;
     if (again)
         (void)nanosleep(&time, NULL);
-    return holds(claim, &lease);
+    return election_lease(claim->cluster) &&
+           index_term(claim->cluster->master->index) == claim->term;
 }
 
 /* On the committer's thread, which waits here: one append is under way at a time. */
@@ -54,7 +48,8 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     struct oplog_claim claim = {.term = (int64_t)term, .may_try = may_try, .arg = &of};
     struct entry entry = {
         .first = first, .count = count, .ops = buf_text(ops), .ops_len = ops->len};
-    if (!holds(&of, &claim.lease))
+    claim.lease = election_lease(cluster);
+    if (!claim.lease || !may_try(&of, false))
         return ST_NOT_LEADER;
     enum status st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
     if (!st)
@@ -62,11 +57,6 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER)
         thread_wake(&cluster->threads[ELECTION]); /* the index ends the term */
     return st;
-}
-
-static void applied(void *arg, uint64_t sequence)
-{
-    read_index_applied(arg, sequence);
 }
 
 static void volume_told(void *arg, const char *name, const char *value)
@@ -95,7 +85,7 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     (void)pthread_mutex_init(&cluster->lock, NULL);
     cluster->config = config;
     cluster->master = master;
-    cluster->log = (struct index_log){append, applied, volume_told, cluster};
+    cluster->log = (struct index_log){append, read_index_applied, volume_told, cluster};
     cluster->etcd = etcd_new(endpoints->items, endpoints->count);
     enum status st = cluster->etcd ? ST_OK : ST_NO_MEMORY;
     if (!st && !oplog_keys_init(&cluster->keys, config->cluster_prefix)) {
@@ -204,7 +194,7 @@ bool cluster_has_epoch(struct cluster *cluster)
 
 /* What was seen long ago may lead clients to a master that is gone: better they wait and ask again.
  */
-bool election_is_fresh(const struct cluster *cluster)
+bool cluster_hears_etcd(struct cluster *cluster)
 {
     return cluster->looked_ms && loop_now_ms() - cluster->looked_ms < STALE_LOOKS_MS;
 }
@@ -216,7 +206,7 @@ bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 {
     (void)pthread_mutex_lock(&cluster->lock);
     bool known = cluster->writer[0] && strcmp(cluster->writer, cluster->address) != 0 &&
-                 election_is_fresh(cluster);
+                 cluster_hears_etcd(cluster);
     if (known)
         memcpy(address, cluster->writer, CLUSTER_ADDRESS_MAX);
     (void)pthread_mutex_unlock(&cluster->lock);
@@ -246,24 +236,11 @@ enum status cluster_ready(struct cluster *cluster)
     return cluster_may_write(cluster) || cluster_leader(cluster, other) ? ST_OK : ST_NOT_LEADER;
 }
 
-bool cluster_hears_etcd(struct cluster *cluster)
+/* Returns the head of the log. The index may be ahead of the head that was last read from etcd. */
+static uint64_t known_head(struct cluster *cluster, uint64_t applied)
 {
-    return election_is_fresh(cluster);
-}
-
-/* How far the log and the index are. */
-struct progress {
-    uint64_t head, applied, synced;
-};
-
-static struct progress progress_of(struct cluster *cluster)
-{
-    struct progress progress = {.head = cluster->head,
-                                .applied = index_sequence(cluster->master->index),
-                                .synced = cluster->synced};
-    if (progress.head < progress.applied)
-        progress.head = progress.applied; /* ours is newer than the last look */
-    return progress;
+    uint64_t head = cluster->head;
+    return head > applied ? head : applied;
 }
 
 void cluster_json(struct cluster *cluster, struct buf *out)
@@ -272,7 +249,7 @@ void cluster_json(struct cluster *cluster, struct buf *out)
     const char *writer = "";
     if (!cluster)
         return;
-    struct progress at = progress_of(cluster);
+    uint64_t applied = index_sequence(cluster->master->index), head = known_head(cluster, applied);
     if (cluster_may_write(cluster))
         writer = cluster->address;
     else if (cluster_leader(cluster, other))
@@ -284,8 +261,7 @@ void cluster_json(struct cluster *cluster, struct buf *out)
     buf_addf(out,
              ",\"term\":%" PRIu64 ",\"head\":%" PRIu64 ",\"applied\":%" PRIu64
              ",\"synced\":%" PRIu64 ",\"lag\":%" PRIu64 ",\"members\":[",
-             index_term(cluster->master->index), at.head, at.applied, at.synced,
-             at.head - at.applied);
+             index_term(cluster->master->index), head, applied, cluster->synced, head - applied);
     (void)pthread_mutex_lock(&cluster->lock);
     buf_add(out, buf_text(&cluster->members), cluster->members.len);
     (void)pthread_mutex_unlock(&cluster->lock);
@@ -296,16 +272,16 @@ void cluster_metrics(struct cluster *cluster, struct buf *out)
 {
     if (!cluster)
         return;
-    struct progress at = progress_of(cluster);
+    uint64_t applied = index_sequence(cluster->master->index), head = known_head(cluster, applied);
     const struct {
         const char *name, *help;
         uint64_t value;
     } gauges[] = {
         {"writer", "1 where this master writes.", cluster_may_write(cluster)},
-        {"head", "Sequence of the last change in the log.", at.head},
-        {"applied", "Sequence up to which it is in the index here.", at.applied},
-        {"lag", "Changes that are not applied here yet.", at.head - at.applied},
-        {"synced", "Sequence up to which the index is on the disk.", at.synced},
+        {"head", "Sequence of the last change in the log.", head},
+        {"applied", "Sequence up to which it is in the index here.", applied},
+        {"lag", "Changes that are not applied here yet.", head - applied},
+        {"synced", "Sequence up to which the index is on the disk.", cluster->synced},
     };
     for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++)
         buf_addf(out,

@@ -32,15 +32,13 @@ struct etcd {
 struct etcd *etcd_new(char *const *endpoints, size_t count)
 {
     struct etcd *etcd = calloc(1, sizeof *etcd);
-    if (!etcd)
+    if (!etcd || !(etcd->fetcher = http_fetcher_new())) {
+        free(etcd);
         return NULL;
+    }
     etcd->endpoints = endpoints;
     etcd->count = count;
-    etcd->fetcher = http_fetcher_new();
-    if (etcd->fetcher)
-        return etcd;
-    free(etcd);
-    return NULL;
+    return etcd;
 }
 
 void etcd_free(struct etcd *etcd)

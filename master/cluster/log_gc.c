@@ -52,9 +52,7 @@ static void sync_index(struct cluster *cluster)
     uint64_t synced;
     enum status st = index_flush(cluster->master->index, &synced);
     cluster->synced = synced;
-    (void)pthread_mutex_lock(&cluster->lock);
     cluster->unsynced_bytes = 0;
-    (void)pthread_mutex_unlock(&cluster->lock);
     if (st) /* a failed write was logged */
         log_event(LOG_WARN, "trim", "event=not-synced error=\"%s\"", status_text(st));
 }
@@ -115,7 +113,7 @@ static void look_at_members(struct log_gc *gc)
 static bool may_collect(struct cluster *cluster)
 {
     (void)pthread_mutex_lock(&cluster->lock);
-    bool nobody = !cluster->writer[0] && election_is_fresh(cluster);
+    bool nobody = !cluster->writer[0] && cluster_hears_etcd(cluster);
     (void)pthread_mutex_unlock(&cluster->lock);
     return cluster_may_write(cluster) || (nobody && cluster->state == REPLICA_GOING);
 }
@@ -203,10 +201,7 @@ void *log_gc_run(void *arg)
     sync_index(cluster); /* or the first position that is told would be 0 */
     for (unsigned tick = 1; !thread_pause(&cluster->threads[LOG_GC], told ? TICK_MS : FIRST_MS);
          tick++) {
-        (void)pthread_mutex_lock(&cluster->lock);
-        bool much = cluster->unsynced_bytes > SYNC_BYTES;
-        (void)pthread_mutex_unlock(&cluster->lock);
-        if (tick % SYNC_TICKS == 0 || much)
+        if (tick % SYNC_TICKS == 0 || cluster->unsynced_bytes > SYNC_BYTES)
             sync_index(cluster);
         told = tell(&gc) || told;
         look_at_members(&gc);

@@ -53,6 +53,8 @@ struct cluster {
     _Atomic enum replica_state state;
     _Atomic bool caught_up;  /* it was at the end of the log, since it is REPLICA_GOING */
     _Atomic uint64_t synced; /* up to here the index is on the disk */
+    /* The size of the entries that were applied since the last sync. */
+    _Atomic uint64_t unsynced_bytes;
 
     pthread_mutex_t lock;             /* guards what follows */
     char writer[CLUSTER_ADDRESS_MAX]; /* "": nobody */
@@ -62,8 +64,8 @@ struct cluster {
     /* log_gc.c: ends of entries, the last ones with --log-retain bytes between them. */
     uint64_t marks[LOG_MARKS];
     size_t oldest_mark;
-    uint64_t unmarked_bytes, unsynced_bytes; /* of entries behind the last mark, the last sync */
-    struct buf members; /* as they last told of themselves: the inside of a JSON array */
+    uint64_t unmarked_bytes; /* of entries behind the last mark, the last sync */
+    struct buf members;      /* as they last told of themselves: the inside of a JSON array */
 };
 
 /* What the threads do; `arg` is the cluster. */
@@ -74,9 +76,6 @@ void *log_gc_run(void *arg);
 
 /* Our lease; 0 where there is none, or it may have expired. */
 int64_t election_lease(struct cluster *cluster);
-/* True where who writes was seen lately. */
-bool election_is_fresh(const struct cluster *cluster);
-
 /* Compares the index with PREFIX/store; where there is none yet, publishes the index as the store.
  * A blank index becomes one of the store, if that was blank itself when it was published. What it
  * finds is in *state, REPLICA_REFUSED is logged with what can be done. ST_UNAVAILABLE: etcd does
@@ -91,7 +90,7 @@ void replica_want(struct cluster *cluster, uint64_t head);
 const char *replica_role(struct cluster *cluster);
 
 /* The index has come to this sequence. */
-void read_index_applied(struct cluster *cluster, uint64_t sequence);
+void read_index_applied(void *cluster, uint64_t sequence);
 /* Tells all who wait that it was in vain. */
 void read_index_end(struct cluster *cluster);
 

@@ -2,13 +2,13 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/text.h"
 #include "common/format/etcd_answer.h"
 #include "master/cluster/etcd.h"
 
@@ -56,10 +56,7 @@ enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t
     if (st)
         return st;
     const struct etcd_kv *kv = etcd_answer_find(etcd_last(etcd), keys->head);
-    char *end = NULL;
-    if (kv && kv->value_len)
-        *head = strtoull(kv->value, &end, 10);
-    if (end && end == kv->value + kv->value_len)
+    if (kv && decimal_parse_bytes(kv->value, kv->value_len, head))
         return ST_OK;
     if (!revision)
         log_event(LOG_ERROR, "oplog", "key=%s event=no-head advice=\"was etcd emptied?\"",

@@ -30,8 +30,7 @@ static void through(void *arg)
 static void let(struct read_index_wait *wait, enum status st)
 {
     wait->st = st;
-    wait->message.fn = through;
-    wait->message.arg = wait;
+    wait->message = (struct loop_message){.fn = through, .arg = wait};
     loop_post(wait->loop, &wait->message);
 }
 
@@ -61,8 +60,9 @@ static void settle(struct cluster *cluster, uint64_t sequence)
 }
 
 /* On the thread that has applied, for every entry: where nobody waits it costs a lock. */
-void read_index_applied(struct cluster *cluster, uint64_t sequence)
+void read_index_applied(void *arg, uint64_t sequence)
 {
+    struct cluster *cluster = arg;
     (void)pthread_mutex_lock(&cluster->lock);
     if (cluster->waiting)
         settle(cluster, sequence);

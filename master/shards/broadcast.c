@@ -20,16 +20,17 @@ enum { KNOWN_MS = 4000, KNOWN_LOOK_MS = 20 };
 struct asking {
     struct worker *worker;
     struct http_call_spec spec;
-    char *path;
+    struct loop_message start;
     shards_asked *asked;
     void *arg;
     unsigned turns; /* that have begun, of two */
     size_t open;    /* calls */
     struct shard_answers answers;
     struct asking *slots[SHARDS_MAX]; /* the `arg` of a call: its place tells the shard */
+    char path[];
 };
 
-static void go_on(struct asking *asking);
+static void go_on(void *arg);
 
 static void answered(void *arg, struct http_call *call, enum status st)
 {
@@ -78,14 +79,18 @@ static void finish(struct asking *asking, const struct shard_answers *answers)
         json_free(answers->list[i].json);
     free(asking->answers.list);
     free(asking->answers.map);
-    free(asking->path);
     free(asking);
 }
 
-static void go_on(struct asking *asking)
+static void go_on(void *arg)
 {
+    struct asking *asking = arg;
     struct shard_answers *answers = &asking->answers;
     const struct shard_map *map = answers->map;
+    if (!map || !answers->list) {
+        finish(asking, NULL);
+        return;
+    }
     for (; !asking->open && asking->turns < 2; asking->turns++)
         for (size_t i = 0; i < map->count; i++)
             if (shard_map_takes(map, map->shards[i].name) == (asking->turns == 1))
@@ -105,7 +110,7 @@ static void go_on(struct asking *asking)
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
                       unsigned timeout_ms, shards_asked *asked, void *arg)
 {
-    struct asking *asking = malloc(sizeof *asking);
+    struct asking *asking = malloc(sizeof *asking + strlen(path) + 1);
     if (!asking) {
         asked(arg, NULL);
         return;
@@ -114,16 +119,14 @@ void shards_broadcast(struct worker *worker, const char *method, const char *pat
     *asking =
         (struct asking){.worker = worker,
                         .spec = {.method = method, .done = answered, .timeout_ms = timeout_ms},
-                        .path = strdup(path),
+                        .start = {.fn = go_on, .arg = asking},
                         .asked = asked,
                         .arg = arg,
                         .answers = {.map = shard_map_copy(map, map->count),
                                     .list = calloc(map->count, sizeof(struct shard_answer))}};
     shards_release(worker->master->shards);
-    if (asking->path && asking->answers.map && asking->answers.list)
-        go_on(asking);
-    else
-        finish(asking, NULL);
+    memcpy(asking->path, path, strlen(path) + 1);
+    loop_post(worker->loop, &asking->start);
 }
 
 bool shards_are_meant(struct worker *worker, const struct http_request *req)

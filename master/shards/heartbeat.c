@@ -145,7 +145,7 @@ static void failed(struct greeting *greeting, const char *why)
 }
 
 /* After an error the next answer has the volumes again. */
-static void volume_list_adopted(void *greeting, enum status st UNUSED)
+static void volume_list_adopted(void *greeting)
 {
     finish(greeting, false);
 }
@@ -157,9 +157,8 @@ static void heard(void *arg, bool believed)
     const struct json *volumes = json_member(greeting->answer, "volumes");
     if (greeting->shard && (!believed || greeting->hearing.report.map->self != greeting->shard))
         failed(greeting, "the master there has not the index of this shard");
-    else if (greeting->shard && volumes && master_may_write(worker->master))
-        volume_list_adopt(worker, volumes, volume_list_adopted, greeting);
-    else
+    else if (!greeting->shard || !volumes || !master_may_write(worker->master) ||
+             !volume_list_adopt(worker, volumes, volume_list_adopted, greeting))
         finish(greeting, false);
 }
 

@@ -224,7 +224,7 @@ static enum status decide_removal(void *arg, struct shard_map *map,
     return refuse(posted, ST_NOT_FOUND, "the store has no such shard; 'larder status' names them");
 }
 
-static enum status begin_removal(struct posted *posted, const struct buf *body)
+static void begin_removal(struct posted *posted, const struct buf *body)
 {
     char text[SHARD_ADDRESS];
     (void)snprintf(text, sizeof text, "%s", buf_text(body));
@@ -233,7 +233,6 @@ static enum status begin_removal(struct posted *posted, const struct buf *body)
         memcpy(posted->leaver, name, strlen(name) + 1);
     posted->change.decide = decide_removal;
     map_change(posted->shards, &posted->change);
-    return ST_OK;
 }
 
 static enum status read_report(struct posted *posted, const struct buf *body)
@@ -267,8 +266,9 @@ void shards_posted(struct worker *worker, struct http_request *req, enum status 
                               .req = req,
                               .hearing = {.heard = greeted, .arg = posted},
                               .change = {.done = decided, .arg = posted, .loop = worker->loop}};
-    st = removes ? begin_removal(posted, body) : read_report(posted, body);
-    if (st)
+    if (removes)
+        begin_removal(posted, body);
+    else if ((st = read_report(posted, body)))
         decided(posted, st);
 }
 

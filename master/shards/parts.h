@@ -52,8 +52,8 @@ uint64_t volume_list_digest(struct volumes *volumes);
 /* Appends ,"volumes":[…] */
 void volume_list_write(struct volumes *volumes, struct buf *out);
 /* `list` stays until `taken`, which may be called before this returns. */
-void volume_list_adopt(struct worker *worker, const struct json *list,
-                       void (*taken)(void *arg, enum status st), void *arg);
+bool volume_list_adopt(struct worker *worker, const struct json *list, void (*taken)(void *arg),
+                       void *arg) MUST_CHECK;
 
 /* --- members.c --- */
 
@@ -76,7 +76,6 @@ bool key_sender_idle(const struct key_sender *giver) MUST_CHECK;
 void key_sender_free(struct key_sender *giver);
 
 /* What stands before a key in the entries that move with it. */
-enum { MOVED_KINDS = 3 };
-extern const char *const moved_kinds[MOVED_KINDS];
+const char *moved_key(const char *entry, size_t *len);
 
 #endif

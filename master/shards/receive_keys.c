@@ -27,13 +27,9 @@ struct take {
 
 static bool is_within(const struct take *take, const struct entry_op *op)
 {
-    for (size_t i = 0; i < MOVED_KINDS; i++) {
-        size_t skip = strlen(moved_kinds[i]);
-        if (op->key_len > skip && !memcmp(op->key, moved_kinds[i], skip) && op->key[skip] == '/')
-            return !shard_is_before(op->key + skip, op->key_len - skip, take->begin) &&
-                   shard_is_before(op->key + skip, op->key_len - skip, take->end);
-    }
-    return false;
+    size_t len = op->key_len;
+    const char *key = moved_key(op->key, &len);
+    return key && !shard_is_before(key, len, take->begin) && shard_is_before(key, len, take->end);
 }
 
 static enum status parse(struct take *take, const struct buf *body)

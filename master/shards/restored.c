@@ -52,12 +52,8 @@ bool shards_is_placed(struct shards *shards, const struct key *key)
 
 static bool is_foreign(const struct shard_map *map, const char *entry, size_t len)
 {
-    for (size_t i = 0; i < MOVED_KINDS; i++) {
-        size_t skip = strlen(moved_kinds[i]);
-        if (len > skip && !memcmp(entry, moved_kinds[i], skip) && entry[skip] == '/')
-            return !shard_map_holds(map, entry + skip, len - skip);
-    }
-    return false;
+    const char *key = moved_key(entry, &len);
+    return key && !shard_map_holds(map, key, len);
 }
 
 static void collect(void *arg)

@@ -39,7 +39,21 @@ enum {
     PAUSE_MAX_MS = 2000
 };
 
-const char *const moved_kinds[MOVED_KINDS] = {"", INDEX_META, INDEX_WORK};
+/* The prefixes of the index entries that move with a key: its record, metadata and work. */
+enum { MOVED_KINDS = 3 };
+static const char *const moved_kinds[MOVED_KINDS] = {"", INDEX_META, INDEX_WORK};
+
+const char *moved_key(const char *entry, size_t *len)
+{
+    for (size_t i = 0; i < MOVED_KINDS; i++) {
+        size_t skip = strlen(moved_kinds[i]);
+        if (*len > skip && !memcmp(entry, moved_kinds[i], skip) && entry[skip] == '/') {
+            *len -= skip;
+            return entry + skip;
+        }
+    }
+    return NULL;
+}
 
 struct part {
     struct key_sender *giver;
@@ -314,18 +328,24 @@ static enum status decide_given(void *arg, struct shard_map *map, struct index_c
     return ST_OK;
 }
 
+/* Commits the next step of the batch, or ends the batch if an earlier step failed. */
+static void commit_step(struct key_sender *giver,
+                        enum status (*decide)(void *, struct shard_map *, struct index_change *),
+                        void (*done)(void *arg, enum status st))
+{
+    giver->change = (struct map_change){
+        .decide = decide, .done = done, .arg = giver, .loop = giver->worker->loop};
+    if (giver->st)
+        end_batch(giver, giver->st);
+    else
+        map_change(giver->shards, &giver->change);
+}
+
 static void count_answer(struct key_sender *giver, enum status st)
 {
     giver->st = giver->st ? giver->st : st;
-    if (--giver->unanswered)
-        return;
-    if (giver->st) {
-        end_batch(giver, giver->st);
-        return;
-    }
-    giver->change.decide = decide_given;
-    giver->change.done = end_batch;
-    map_change(giver->shards, &giver->change);
+    if (--giver->unanswered == 0)
+        commit_step(giver, decide_given, end_batch);
 }
 
 static void part_answered(void *arg, struct http_call *call, enum status st)
@@ -407,12 +427,7 @@ static void collected(void *arg)
 {
     struct key_sender *giver = arg;
     close_before(giver->shards, giver->end); /* it may have ended early */
-    giver->change.decide = decide_sent;
-    giver->change.done = send_parts;
-    if (giver->st)
-        end_batch(giver, giver->st);
-    else
-        map_change(giver->shards, &giver->change);
+    commit_step(giver, decide_sent, send_parts);
 }
 
 /* --- when --- */
@@ -482,7 +497,6 @@ struct key_sender *key_sender_new(struct worker *worker)
         return NULL;
     giver->worker = worker;
     giver->shards = worker->master->shards;
-    giver->change = (struct map_change){.arg = giver, .loop = worker->loop};
     giver->pause = loop_timer_new(worker->loop, begin_batch, giver);
     giver->lock_timer = loop_timer_new(worker->loop, await_locks, giver);
     if (giver->pause && giver->lock_timer)

@@ -83,7 +83,8 @@ struct copying {
     const char *facts;
     uint64_t digest;
     struct registry_change change;
-    void (*taken)(void *arg, enum status st);
+    struct loop_message start;
+    void (*taken)(void *arg);
     void *arg;
 };
 
@@ -120,25 +121,30 @@ static void noted(void *arg, enum status st)
     }
     copying->master->shards->roll = st ? 0 : copying->digest;
     janitor_wake(copying->master->janitor);
-    copying->taken(copying->arg, st);
+    copying->taken(copying->arg);
     registry_change_free(&copying->change);
     free(copying);
 }
 
-void volume_list_adopt(struct worker *worker, const struct json *list,
-                       void (*taken)(void *arg, enum status st), void *arg)
+static void start(void *copying)
+{
+    noted(copying, ST_OK);
+}
+
+bool volume_list_adopt(struct worker *worker, const struct json *list, void (*taken)(void *arg),
+                       void *arg)
 {
     struct copying *copying = malloc(sizeof *copying);
-    if (!copying) {
-        taken(arg, ST_NO_MEMORY);
-        return;
-    }
+    if (!copying)
+        return false;
     *copying = (struct copying){
         .master = worker->master,
         .list = list,
         .digest = 1,
+        .start = {.fn = start, .arg = copying},
         .taken = taken,
         .arg = arg,
         .change = {.decide = decide, .done = noted, .arg = copying, .loop = worker->loop}};
-    noted(copying, ST_OK);
+    loop_post(worker->loop, &copying->start);
+    return true;
 }

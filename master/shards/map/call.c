@@ -1,6 +1,6 @@
-#include <stdlib.h>
 
 #include "common/base/buf.h"
+#include "common/base/text.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
@@ -25,7 +25,8 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
 
 uint64_t shards_answered(const struct http_call *call, unsigned shard)
 {
-    char *rest;
+    uint64_t name, number;
     const char *field = http_call_header(call, "Larder-Shard");
-    return field && strtoul(field, &rest, 10) == shard ? strtoull(rest, NULL, 10) : 0;
+    bool matches = field && decimal_next(&field, &name) && name == shard && *field++ == ' ';
+    return matches && decimal_next(&field, &number) ? number : 0;
 }

@@ -55,12 +55,7 @@ void shards_note_unknown(struct shards *shards)
 
 bool shards_are_unknown(struct shards *shards)
 {
-    if (!shards || !shards->unknown || shards->active)
-        return false;
-    (void)shards_hold(shards);
-    bool restored = shards->restored;
-    shards_release(shards);
-    return restored;
+    return shards && shards->unknown && !shards->active && shards->restored;
 }
 
 bool shards_keep_volumes(struct shards *shards)
@@ -128,9 +123,7 @@ const char *shards_explain_doubt(enum index_doubt doubt, const char **advice)
 
 enum status shards_miss(struct shards *shards)
 {
-    if (!shards)
-        return ST_NOT_FOUND;
-    return shards_doubt(shards) || shards->restored ? ST_LAGGING : ST_NOT_FOUND;
+    return shards && (shards_doubt(shards) || shards->restored) ? ST_LAGGING : ST_NOT_FOUND;
 }
 
 /* --- the index tells --- */
@@ -220,28 +213,16 @@ bool shards_are_cramped(const struct shards *shards)
     return shards->lacks_room && (!shards->map->self || !shard_map_has_taken(shards->map));
 }
 
-static bool has_key(struct shards *shards, const struct key *key, bool changes)
+bool shards_may_change(struct shards *shards, const struct key *key)
 {
-    if (!changes && shards_doubt(shards) >= DOUBT_ASKING)
-        return false;
     if (!shards_active(shards))
         return !shards_are_unknown(shards);
     const struct shard_map *map = shards_hold(shards);
     bool has = shards_serves(shards) && shard_map_owner(map, key->bytes, key->len) == map->self;
-    if (has && changes && shard_is_before(key->bytes, key->len, shards->closed))
+    if (has && shard_is_before(key->bytes, key->len, shards->closed))
         has = !shard_map_destination(map, key->bytes, key->len);
     shards_release(shards);
     return has;
-}
-
-bool shards_is_here(struct shards *shards, const struct key *key)
-{
-    return has_key(shards, key, false);
-}
-
-bool shards_may_change(struct shards *shards, const struct key *key)
-{
-    return has_key(shards, key, true);
 }
 
 /* Who is neither giver nor taker cannot tell which of them has the key: he names one that lives. */
@@ -263,6 +244,12 @@ bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
     }
     shards_release(shards);
     return owner != 0;
+}
+
+bool shards_is_here(struct shards *shards, const struct key *key)
+{
+    unsigned other;
+    return shards_find(shards, key, &other) && !other;
 }
 
 unsigned shards_other(struct shards *shards, const struct key *key)

@@ -2,6 +2,7 @@
  * A key in flight is waited for, some milliseconds as a rule. A redirect would be as safe, but go
  * in circles between giver and taker.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,17 +38,14 @@ struct wait {
 static bool wait_look(const struct wait *wait)
 {
     struct shards *shards = wait->worker->master->shards;
-    (void)shards_hold(shards);
     bool late = loop_now_ms() >= wait->until_ms;
-    bool in_vain = shards->restored || late;
-    shards_release(shards);
     enum index_doubt doubt = shards_doubt(shards);
     /* A master of a cluster starts with an empty index and fills it from the log, so the volumes
      * may accept it at their next check although they refused it at the last one. */
     bool may_pass = doubt == DOUBT_ASKING || wait->worker->master->cluster;
     if (doubt >= DOUBT_ASKING)
         return wait->look(wait, late || !may_pass ? ST_LAGGING : ST_OK);
-    return wait->look(wait, in_vain ? ST_SHARD_UNAVAILABLE : ST_OK);
+    return wait->look(wait, late || shards->restored ? ST_SHARD_UNAVAILABLE : ST_OK);
 }
 
 static void wait_due(void *arg)
@@ -119,10 +117,39 @@ void shards_locate(struct worker *worker, const struct key *key, shards_located 
 
 /* --- for a list --- */
 
+/* A refusal on its way through the event loop. */
+struct refusal {
+    struct loop_message message;
+    shards_refused *refused;
+    void *arg;
+    enum status st;
+    char why[];
+};
+
+static void deliver_refusal(void *arg)
+{
+    struct refusal *refusal = arg;
+    refusal->refused(refusal->arg, refusal->st, refusal->why[0] ? refusal->why : NULL);
+    free(refusal);
+}
+
+static void refuse(struct worker *worker, shards_refused *refused, void *arg, enum status st,
+                   const char *why)
+{
+    struct refusal *refusal = malloc(sizeof *refusal + SHARDS_WHY);
+    if (!refusal) {
+        refused(arg, st, why);
+        return;
+    }
+    *refusal = (struct refusal){{.fn = deliver_refusal, .arg = refusal}, refused, arg, st};
+    (void)snprintf(refusal->why, SHARDS_WHY, "%s", why ? why : "");
+    loop_post(worker->loop, &refusal->message);
+}
+
 static void submit(struct worker *worker, struct pool_job *job, shards_refused *refused)
 {
     if (!pool_submit(worker->master->pool, job))
-        refused(job->arg, ST_BUSY, NULL);
+        refuse(worker, refused, job->arg, ST_BUSY, NULL);
 }
 
 static bool is_alone(struct shards *shards)
@@ -147,11 +174,12 @@ static bool look_for_batch(const struct wait *wait, enum status failure)
     shards_release(shards);
     landed = (landed || is_alone(shards)) && shards_doubt(shards) < DOUBT_ASKING;
     if (landed && wait->complete && is_incomplete(wait->worker->master))
-        wait->refused(wait->job->arg, ST_LAGGING, shards_why_untrusted(shards, why));
+        refuse(wait->worker, wait->refused, wait->job->arg, ST_LAGGING,
+               shards_why_untrusted(shards, why));
     else if (landed)
         submit(wait->worker, wait->job, wait->refused);
     else if (failure)
-        wait->refused(wait->job->arg, failure, shards_why(shards, 0, why));
+        refuse(wait->worker, wait->refused, wait->job->arg, failure, shards_why(shards, 0, why));
     return landed || failure;
 }
 
