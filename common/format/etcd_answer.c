@@ -49,26 +49,26 @@ static enum status parse_kv(struct etcd_kv *kv, const struct json *json)
         st = parse_bytes(json, "value", &kv->value, &kv->value_len);
     if (st)
         return st;
-    bool good = kv->key_len && parse_number(json, "create_revision", &kv->create_revision) &&
-                parse_number(json, "mod_revision", &kv->mod_revision) &&
-                parse_number(json, "lease", &kv->lease);
-    return good ? ST_OK : ST_PEER;
+    bool valid = kv->key_len && parse_number(json, "create_revision", &kv->create_revision) &&
+                 parse_number(json, "mod_revision", &kv->mod_revision) &&
+                 parse_number(json, "lease", &kv->lease);
+    return valid ? ST_OK : ST_PEER;
 }
 
 /* Adds the pairs of a range. */
-static enum status parse_range(struct etcd_answer *answer, const struct json *range)
+static enum status parse_range(struct etcd_answer *response, const struct json *range)
 {
     const struct json *kvs = json_member(range, "kvs");
     size_t count = json_count(kvs);
-    answer->more = answer->more || json_bool(json_member(range, "more"), false);
+    response->more = response->more || json_bool(json_member(range, "more"), false);
     if (!count)
         return ST_OK;
-    struct etcd_kv *all = realloc(answer->kvs, (answer->count + count) * sizeof *all);
+    struct etcd_kv *all = realloc(response->kvs, (response->count + count) * sizeof *all);
     if (!all)
         return ST_NO_MEMORY;
-    answer->kvs = all;
+    response->kvs = all;
     for (size_t i = 0; i < count; i++) {
-        struct etcd_kv *kv = &all[answer->count++];
+        struct etcd_kv *kv = &all[response->count++];
         memset(kv, 0, sizeof *kv);
         enum status st = parse_kv(kv, json_item(kvs, i));
         if (st)
@@ -86,7 +86,7 @@ static bool is_error(const struct json *json)
            (json_member(json, "code") && !json_member(json, "header"));
 }
 
-static void parse_error(struct etcd_answer *answer, const struct json *json)
+static void parse_error(struct etcd_answer *response, const struct json *json)
 {
     const struct json *error = json_member(json, "error");
     const struct json *from = json_member(error, "message") ? error : json;
@@ -94,56 +94,57 @@ static void parse_error(struct etcd_answer *answer, const struct json *json)
     if (!text)
         text = json_text(error);
     int64_t code = json_int(json_member(from, "code"), json_int(json_member(from, "grpc_code"), 0));
-    answer->code = code > 0 && code <= ETCD_CODE_MAX ? (int)code : ETCD_UNSAID;
-    (void)snprintf(answer->message, sizeof answer->message, "%s",
+    response->code = code > 0 && code <= ETCD_CODE_MAX ? (int)code : ETCD_UNSAID;
+    (void)snprintf(response->message, sizeof response->message, "%s",
                    text && *text ? text : "no reason given");
 }
 
 /* The header is what every true answer has: it tells an answer from any other JSON. */
-static enum status parse_result(struct etcd_answer *answer, const struct json *json)
+static enum status parse_result(struct etcd_answer *response, const struct json *json)
 {
     const struct json *header = json_member(json, "header");
     const struct json *responses = json_member(json, "responses");
-    enum status st = parse_range(answer, json);
+    enum status st = parse_range(response, json);
     for (size_t i = 0; i < json_count(responses) && !st; i++)
-        st = parse_range(answer, json_member(json_item(responses, i), "response_range"));
+        st = parse_range(response, json_member(json_item(responses, i), "response_range"));
     if (st)
         return st;
-    answer->succeeded = json_bool(json_member(json, "succeeded"), false);
-    bool good = header && parse_number(header, "revision", &answer->revision) &&
-                parse_number(json, "ID", &answer->lease) && parse_number(json, "TTL", &answer->ttl);
-    return good ? ST_OK : ST_PEER;
+    response->succeeded = json_bool(json_member(json, "succeeded"), false);
+    bool valid = header && parse_number(header, "revision", &response->revision) &&
+                 parse_number(json, "ID", &response->lease) &&
+                 parse_number(json, "TTL", &response->ttl);
+    return valid ? ST_OK : ST_PEER;
 }
 
-enum status etcd_answer_parse(struct etcd_answer *answer, const char *text, size_t len)
+enum status etcd_answer_parse(struct etcd_answer *response, const char *text, size_t len)
 {
-    memset(answer, 0, sizeof *answer);
+    memset(response, 0, sizeof *response);
     struct json *json = json_parse(text, len, NULL);
     const struct json *inner = json_member(json, "result"); /* of what is a stream in gRPC */
     enum status st = ST_OK;
     if (is_error(json))
-        parse_error(answer, json);
+        parse_error(response, json);
     else
-        st = parse_result(answer, inner ? inner : json);
+        st = parse_result(response, inner ? inner : json);
     json_free(json);
     return st;
 }
 
-void etcd_answer_free(struct etcd_answer *answer)
+void etcd_answer_free(struct etcd_answer *response)
 {
-    for (size_t i = 0; i < answer->count; i++) {
-        free(answer->kvs[i].key);
-        free(answer->kvs[i].value);
+    for (size_t i = 0; i < response->count; i++) {
+        free(response->kvs[i].key);
+        free(response->kvs[i].value);
     }
-    free(answer->kvs);
-    memset(answer, 0, sizeof *answer);
+    free(response->kvs);
+    memset(response, 0, sizeof *response);
 }
 
-const struct etcd_kv *etcd_answer_find(const struct etcd_answer *answer, const char *key)
+const struct etcd_kv *etcd_answer_find(const struct etcd_answer *response, const char *key)
 {
     size_t len = strlen(key);
-    for (size_t i = 0; i < answer->count; i++)
-        if (answer->kvs[i].key_len == len && memcmp(answer->kvs[i].key, key, len) == 0)
-            return &answer->kvs[i];
+    for (size_t i = 0; i < response->count; i++)
+        if (response->kvs[i].key_len == len && memcmp(response->kvs[i].key, key, len) == 0)
+            return &response->kvs[i];
     return NULL;
 }

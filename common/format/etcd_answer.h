@@ -44,11 +44,12 @@ struct etcd_answer {
 
 /* Fills *answer; free it with etcd_answer_free() in any case. ST_PEER: this is not what etcd
  * answers. ST_NO_MEMORY. */
-enum status etcd_answer_parse(struct etcd_answer *answer, const char *text, size_t len) MUST_CHECK;
+enum status etcd_answer_parse(struct etcd_answer *response, const char *text,
+                              size_t len) MUST_CHECK;
 /* It is empty then, and may be freed again. */
-void etcd_answer_free(struct etcd_answer *answer);
+void etcd_answer_free(struct etcd_answer *response);
 
 /* The pair of this key; NULL without it. */
-const struct etcd_kv *etcd_answer_find(const struct etcd_answer *answer, const char *key);
+const struct etcd_kv *etcd_answer_find(const struct etcd_answer *response, const char *key);
 
 #endif

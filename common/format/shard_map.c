@@ -8,17 +8,17 @@
 
 enum { GROUP_MAX = 7 }; /* masters of a shard whose addresses are kept */
 
-struct shard_map *shard_map_new(size_t room)
+struct shard_map *shard_map_new(size_t capacity)
 {
-    struct shard_map *map = malloc(sizeof *map + room * sizeof map->shards[0]);
+    struct shard_map *map = malloc(sizeof *map + capacity * sizeof map->shards[0]);
     if (map)
         memset(map, 0, sizeof *map);
     return map;
 }
 
-struct shard_map *shard_map_copy(const struct shard_map *map, size_t room)
+struct shard_map *shard_map_copy(const struct shard_map *map, size_t capacity)
 {
-    struct shard_map *copy = shard_map_new(room);
+    struct shard_map *copy = shard_map_new(capacity);
     return copy ? memcpy(copy, map, sizeof *map + map->count * sizeof map->shards[0]) : NULL;
 }
 
@@ -45,8 +45,8 @@ bool shard_map_has_given(const struct shard_map *map)
 
 bool shard_map_has_taken(const struct shard_map *map)
 {
-    for (const struct shard *at = map->shards; at < map->shards + map->count; at++)
-        if (shard_map_gives(map, at->name, map->self) && strcmp(at->taken, SHARD_END) != 0)
+    for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++)
+        if (shard_map_gives(map, shard->name, map->self) && strcmp(shard->taken, SHARD_END) != 0)
             return false;
     return true;
 }
@@ -63,20 +63,20 @@ void shard_map_begin(struct shard_map *map, uint64_t number, unsigned joins, uns
 }
 
 /* What is known here of those who stay is kept: each tells that of itself. */
-void shard_map_follow(struct shard_map *map, const struct shard_map *later)
+void shard_map_follow(struct shard_map *map, const struct shard_map *newer)
 {
     size_t kept = 0;
     for (size_t i = 0; i < map->count; i++)
-        if (shard_map_find(later, map->shards[i].name))
+        if (shard_map_find(newer, map->shards[i].name))
             map->shards[kept++] = map->shards[i];
-    for (size_t i = later->count; i--;) {
-        bool known = kept && map->shards[kept - 1].name == later->shards[i].name;
-        map->shards[i] = known ? map->shards[--kept] : later->shards[i];
+    for (size_t i = newer->count; i--;) {
+        bool known = kept && map->shards[kept - 1].name == newer->shards[i].name;
+        map->shards[i] = known ? map->shards[--kept] : newer->shards[i];
     }
-    map->count = later->count;
-    map->last = later->last;
-    map->since_ms = later->since_ms;
-    shard_map_begin(map, later->number, later->joins, later->leaves);
+    map->count = newer->count;
+    map->last = newer->last;
+    map->since_ms = newer->since_ms;
+    shard_map_begin(map, newer->number, newer->joins, newer->leaves);
 }
 
 /* --- keys --- */
@@ -86,7 +86,7 @@ bool shard_is_before(const char *key, size_t len, const char *position)
     return key_order(key, len, position, strlen(position)) < 0;
 }
 
-static void score_of(const char *key, size_t len, unsigned name, unsigned char score[MD5_SIZE])
+static void compute_score(const char *key, size_t len, unsigned name, unsigned char score[MD5_SIZE])
 {
     char digits[10];
     size_t at = sizeof digits;
@@ -100,20 +100,20 @@ static void score_of(const char *key, size_t len, unsigned name, unsigned char s
 
 struct shard_way shard_map_way(const struct shard_map *map, const char *key, size_t len)
 {
-    struct shard_way way = {0, 0};
+    struct shard_way route = {0, 0};
     unsigned char score[MD5_SIZE], from[MD5_SIZE] = {0}, to[MD5_SIZE] = {0};
-    for (const struct shard *at = map->shards; at < map->shards + map->count; at++) {
-        score_of(key, len, at->name, score);
-        if (at->name != map->joins && memcmp(score, from, MD5_SIZE) >= 0) {
+    for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
+        compute_score(key, len, shard->name, score);
+        if (shard->name != map->joins && memcmp(score, from, MD5_SIZE) >= 0) {
             memcpy(from, score, MD5_SIZE);
-            way.from = at->name;
+            route.from = shard->name;
         }
-        if (at->name != map->leaves && memcmp(score, to, MD5_SIZE) >= 0) {
+        if (shard->name != map->leaves && memcmp(score, to, MD5_SIZE) >= 0) {
             memcpy(to, score, MD5_SIZE);
-            way.to = at->name;
+            route.to = shard->name;
         }
     }
-    return way;
+    return route;
 }
 
 /* Most keys stay when a shard joins, and two scores tell that, however many shards there are. */
@@ -121,27 +121,27 @@ unsigned shard_map_destination(const struct shard_map *map, const char *key, siz
 {
     if (map->joins) {
         unsigned char ours[MD5_SIZE], theirs[MD5_SIZE];
-        score_of(key, len, map->self, ours);
-        score_of(key, len, map->joins, theirs);
+        compute_score(key, len, map->self, ours);
+        compute_score(key, len, map->joins, theirs);
         if (memcmp(theirs, ours, MD5_SIZE) < 0)
             return 0;
     }
-    struct shard_way way = shard_map_way(map, key, len);
-    return way.from == map->self && way.to != map->self ? way.to : 0;
+    struct shard_way route = shard_map_way(map, key, len);
+    return route.from == map->self && route.to != map->self ? route.to : 0;
 }
 
 unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t len)
 {
-    struct shard_way way = shard_map_way(map, key, len);
-    if (way.from == way.to)
-        return way.to;
-    if (map->self == way.to) {
-        const struct shard *giver = shard_map_find(map, way.from);
-        return giver && shard_is_before(key, len, giver->taken) ? way.to : way.from;
+    struct shard_way route = shard_map_way(map, key, len);
+    if (route.from == route.to)
+        return route.to;
+    if (map->self == route.to) {
+        const struct shard *source = shard_map_find(map, route.from);
+        return source && shard_is_before(key, len, source->taken) ? route.to : route.from;
     }
-    if (map->self != way.from || shard_is_before(key, len, map->given))
-        return way.to;
-    return shard_is_before(key, len, map->sent) ? 0 : way.from;
+    if (map->self != route.from || shard_is_before(key, len, map->given))
+        return route.to;
+    return shard_is_before(key, len, map->sent) ? 0 : route.from;
 }
 
 /* --- addresses --- */

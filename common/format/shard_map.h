@@ -64,8 +64,8 @@ struct shard_map {
 };
 
 /* Without shards, and with room for so many. Maps are freed by free(); NULL: no memory. */
-struct shard_map *shard_map_new(size_t room) MUST_CHECK;
-struct shard_map *shard_map_copy(const struct shard_map *map, size_t room) MUST_CHECK;
+struct shard_map *shard_map_new(size_t capacity) MUST_CHECK;
+struct shard_map *shard_map_copy(const struct shard_map *map, size_t capacity) MUST_CHECK;
 
 void shard_map_write(const struct shard_map *map, struct buf *out);
 /* NULL also where it is no sound map. */
@@ -82,10 +82,10 @@ static inline bool shard_map_moves(const struct shard_map *map)
 }
 
 /* Who leaves gives to all, and who joins takes from all. */
-static inline bool shard_map_gives(const struct shard_map *map, unsigned giver, unsigned taker)
+static inline bool shard_map_gives(const struct shard_map *map, unsigned source, unsigned dest)
 {
-    return giver != taker && shard_map_moves(map) &&
-           (map->joins ? taker == map->joins : giver == map->leaves);
+    return source != dest && shard_map_moves(map) &&
+           (map->joins ? dest == map->joins : source == map->leaves);
 }
 
 static inline bool shard_map_takes(const struct shard_map *map, unsigned shard)
@@ -100,7 +100,7 @@ bool shard_map_has_taken(const struct shard_map *map) MUST_CHECK;
 /* Makes it the list of that number, in which no key has moved yet. */
 void shard_map_begin(struct shard_map *map, uint64_t number, unsigned joins, unsigned leaves);
 /* Takes the list of `later` over; `map` has room for it. */
-void shard_map_follow(struct shard_map *map, const struct shard_map *later);
+void shard_map_follow(struct shard_map *map, const struct shard_map *newer);
 
 /* --- keys --- */
 

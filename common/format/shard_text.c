@@ -71,38 +71,38 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
 
 /* --- reading --- */
 
-struct reading {
+struct parser {
     const struct json *object;
     bool bad; /* a member is missing, or is not what it must be */
 };
 
-static uint64_t number_of(struct reading *in, const char *name, int64_t most)
+static uint64_t read_number(struct parser *parser, const char *name, int64_t max)
 {
-    int64_t number = json_int(json_member(in->object, name), -1);
-    in->bad |= number < 0 || number > most;
-    return in->bad ? 0 : (uint64_t)number;
+    int64_t number = json_int(json_member(parser->object, name), -1);
+    parser->bad |= number < 0 || number > max;
+    return parser->bad ? 0 : (uint64_t)number;
 }
 
 /* `letters`: all that it may have; NULL: any. */
-static void read_text(struct reading *in, const char *name, const char *letters, char *to,
+static void read_text(struct parser *parser, const char *name, const char *allowed, char *to,
                       size_t size)
 {
-    const char *text = json_text(json_member(in->object, name));
-    if (text && strlen(text) < size && (!letters || !text[strspn(text, letters)]))
+    const char *text = json_text(json_member(parser->object, name));
+    if (text && strlen(text) < size && (!allowed || !text[strspn(text, allowed)]))
         memcpy(to, text, strlen(text) + 1);
     else
-        in->bad = true;
+        parser->bad = true;
 }
 
-static void read_position(struct reading *in, const char *name, char to[SHARD_POSITION])
+static void read_position(struct parser *parser, const char *name, char to[SHARD_POSITION])
 {
-    const char *text = json_text(json_member(in->object, name));
+    const char *text = json_text(json_member(parser->object, name));
     long len = text ? key_decode(to, SHARD_POSITION - 1, text, strlen(text)) : -1;
     to[len < 0 ? 0 : len] = 0;
-    in->bad |= (long)strlen(to) != len || strcmp(to, SHARD_END) > 0;
+    parser->bad |= (long)strlen(to) != len || strcmp(to, SHARD_END) > 0;
 }
 
-static bool is_sound(const struct shard_map *map)
+static bool is_valid(const struct shard_map *map)
 {
     for (size_t i = 0; i < map->count; i++)
         if (map->shards[i].name <= (i ? map->shards[i - 1].name : 0))
@@ -117,34 +117,34 @@ struct shard_map *shard_map_read(const struct json *json)
 {
     const struct json *shards = json_member(json, "shards");
     size_t count = json_count(shards);
-    struct reading in = {json, false};
-    if (number_of(&in, "format", FORMAT) != FORMAT || !count || count > SHARDS_MAX)
+    struct parser parser = {json, false};
+    if (read_number(&parser, "format", FORMAT) != FORMAT || !count || count > SHARDS_MAX)
         return NULL;
     struct shard_map *map = shard_map_new(count);
     if (!map)
         return NULL;
-    map->number = number_of(&in, "number", INT64_MAX);
-    map->last = (unsigned)number_of(&in, "last", INT_MAX);
-    map->joins = (unsigned)number_of(&in, "joins", map->last);
-    map->leaves = (unsigned)number_of(&in, "leaves", map->last);
-    map->since_ms = number_of(&in, "since", INT64_MAX);
-    map->self = (unsigned)number_of(&in, "self", INT_MAX);
-    map->standing = (enum shard_standing)number_of(&in, "standing", SHARD_PLACED);
-    map->passed = number_of(&in, "passed", INT64_MAX);
-    map->moved = number_of(&in, "moved", INT64_MAX);
-    read_position(&in, "given", map->given);
-    read_position(&in, "sent", map->sent);
-    read_text(&in, "settings", NULL, map->settings, SHARD_SETTINGS);
+    map->number = read_number(&parser, "number", INT64_MAX);
+    map->last = (unsigned)read_number(&parser, "last", INT_MAX);
+    map->joins = (unsigned)read_number(&parser, "joins", map->last);
+    map->leaves = (unsigned)read_number(&parser, "leaves", map->last);
+    map->since_ms = read_number(&parser, "since", INT64_MAX);
+    map->self = (unsigned)read_number(&parser, "self", INT_MAX);
+    map->standing = (enum shard_standing)read_number(&parser, "standing", SHARD_PLACED);
+    map->passed = read_number(&parser, "passed", INT64_MAX);
+    map->moved = read_number(&parser, "moved", INT64_MAX);
+    read_position(&parser, "given", map->given);
+    read_position(&parser, "sent", map->sent);
+    read_text(&parser, "settings", NULL, map->settings, SHARD_SETTINGS);
     for (; map->count < count; map->count++) {
         struct shard *shard = &map->shards[map->count];
-        in.object = json_item(shards, map->count);
-        *shard = (struct shard){.name = (unsigned)number_of(&in, "name", map->last)};
-        shard->life = number_of(&in, "life", INT64_MAX);
-        read_text(&in, "id", HEX, shard->id, sizeof shard->id);
-        read_text(&in, "masters", ADDRESS ",", shard->masters, SHARD_MASTERS);
-        read_position(&in, "taken", shard->taken);
+        parser.object = json_item(shards, map->count);
+        *shard = (struct shard){.name = (unsigned)read_number(&parser, "name", map->last)};
+        shard->life = read_number(&parser, "life", INT64_MAX);
+        read_text(&parser, "id", HEX, shard->id, sizeof shard->id);
+        read_text(&parser, "masters", ADDRESS ",", shard->masters, SHARD_MASTERS);
+        read_position(&parser, "taken", shard->taken);
     }
-    if (!in.bad && is_sound(map))
+    if (!parser.bad && is_valid(map))
         return map;
     free(map);
     return NULL;
@@ -152,18 +152,19 @@ struct shard_map *shard_map_read(const struct json *json)
 
 bool shard_report_read(struct shard_report *report, const struct json *json)
 {
-    struct reading in = {json, false};
+    struct parser parser = {json, false};
     *report = (struct shard_report){.group = json_bool(json_member(json, "group"), false),
                                     .writes = json_bool(json_member(json, "writes"), false),
                                     .astray = json_bool(json_member(json, "astray"), true),
                                     .ready = json_bool(json_member(json, "ready"), false)};
-    report->roll = number_of(&in, "roll", INT64_MAX);
-    report->owning_ms = number_of(&in, "owning", INT64_MAX);
-    read_text(&in, "store", HEX, report->store, sizeof report->store);
-    read_text(&in, "id", HEX, report->id, sizeof report->id);
-    read_text(&in, "address", ADDRESS, report->address, SHARD_ADDRESS);
-    read_text(&in, "settings", NULL, report->settings, SHARD_SETTINGS);
-    if (!in.bad && strlen(report->store) == IDENTITY_SIZE && strlen(report->id) == IDENTITY_SIZE)
+    report->roll = read_number(&parser, "roll", INT64_MAX);
+    report->owning_ms = read_number(&parser, "owning", INT64_MAX);
+    read_text(&parser, "store", HEX, report->store, sizeof report->store);
+    read_text(&parser, "id", HEX, report->id, sizeof report->id);
+    read_text(&parser, "address", ADDRESS, report->address, SHARD_ADDRESS);
+    read_text(&parser, "settings", NULL, report->settings, SHARD_SETTINGS);
+    if (!parser.bad && strlen(report->store) == IDENTITY_SIZE &&
+        strlen(report->id) == IDENTITY_SIZE)
         report->map = shard_map_read(json_member(json, "map"));
     return report->map != NULL;
 }

@@ -16,8 +16,8 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    AGAIN_MS = 20,        /* between two tries of an append: etcd may have no leader */
-    STALE_LOOKS_MS = 3000 /* who writes is not known any more after that */
+    RETRY_MS = 20,       /* between two tries of an append: etcd may have no leader */
+    POLL_STALE_MS = 3000 /* who writes is not known any more after that */
 };
 
 /* --- the log, for the index --- */
@@ -32,7 +32,7 @@ struct append_claim {
 static bool may_try(void *arg, bool again)
 {
     const struct append_claim *claim = arg;
-    const struct timespec time = {0, AGAIN_MS * 1000000L};
+    const struct timespec time = {0, RETRY_MS * 1000000L};
     if (again)
         (void)nanosleep(&time, NULL);
     return election_lease(claim->cluster) &&
@@ -44,12 +44,12 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
                           const struct buf *ops)
 {
     struct cluster *cluster = arg;
-    struct append_claim of = {cluster, term};
-    struct oplog_claim claim = {.term = (int64_t)term, .may_try = may_try, .arg = &of};
+    struct append_claim context = {cluster, term};
+    struct oplog_claim claim = {.term = (int64_t)term, .may_try = may_try, .arg = &context};
     struct entry entry = {
         .first = first, .count = count, .ops = buf_text(ops), .ops_len = ops->len};
     claim.lease = election_lease(cluster);
-    if (!claim.lease || !may_try(&of, false))
+    if (!claim.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
     enum status st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
     if (!st)
@@ -59,7 +59,7 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     return st;
 }
 
-static void volume_told(void *arg, const char *name, const char *value)
+static void apply_volume(void *arg, const char *name, const char *value)
 {
     struct cluster *cluster = arg;
     struct volume_facts facts;
@@ -85,7 +85,7 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     (void)pthread_mutex_init(&cluster->lock, NULL);
     cluster->config = config;
     cluster->master = master;
-    cluster->log = (struct index_log){append, read_index_applied, volume_told, cluster};
+    cluster->log = (struct index_log){append, read_index_applied, apply_volume, cluster};
     cluster->etcd = etcd_new(endpoints->items, endpoints->count);
     enum status st = cluster->etcd ? ST_OK : ST_NO_MEMORY;
     if (!st && !oplog_keys_init(&cluster->keys, config->cluster_prefix)) {
@@ -105,9 +105,9 @@ static enum status start_threads(struct cluster *cluster)
     static void *(*const runs[])(void *) = {[ELECTION] = election_run,
                                             [LOG_GC] = log_gc_run,
                                             [READ_INDEX] = read_index_run,
-                                            [REPLICA] = replica_run};
+                                            [FOLLOWER] = follower_run};
     const struct option_list *endpoints = &cluster->config->cluster;
-    for (int i = MEMBERS; i--;) {
+    for (int i = THREAD_COUNT; i--;) {
         struct etcd *etcd = etcd_new(endpoints->items, endpoints->count);
         cluster->etcds[i] = etcd;
         if (etcd && thread_begin(&cluster->threads[i], runs[i], cluster))
@@ -131,8 +131,8 @@ enum status cluster_start(struct cluster *cluster, uint16_t port)
         return ST_BAD_REQUEST;
     /* An index that does not belong here is refused at the start where etcd answers; else its
      * thread finds out later, and the master serves nothing. */
-    enum replica_state state;
-    if (!replica_attach(cluster, cluster->etcd, &state) && state == REPLICA_REFUSED)
+    enum follower_state state;
+    if (!follower_attach(cluster, cluster->etcd, &state) && state == FOLLOWER_REFUSED)
         return ST_FOREIGN;
     return start_threads(cluster);
 }
@@ -141,7 +141,7 @@ void cluster_stop(struct cluster *cluster)
 {
     if (!cluster)
         return;
-    for (int i = 0; i < MEMBERS; i++) {
+    for (int i = 0; i < THREAD_COUNT; i++) {
         struct thread *thread = &cluster->threads[i];
         if (!cluster->etcds[i])
             continue;
@@ -161,7 +161,7 @@ void cluster_free(struct cluster *cluster)
     if (!cluster)
         return;
     cluster_stop(cluster);
-    for (int i = 0; i < MEMBERS; i++)
+    for (int i = 0; i < THREAD_COUNT; i++)
         if (cluster->etcds[i]) {
             etcd_free(cluster->etcds[i]);
             thread_release(&cluster->threads[i]);
@@ -188,15 +188,15 @@ bool cluster_may_write(struct cluster *cluster)
 /* What changes before its turn has begun would be nobody's on the volumes. */
 bool cluster_has_epoch(struct cluster *cluster)
 {
-    struct epoch turn;
-    return cluster_may_write(cluster) && index_epoch(cluster->master->index, &turn);
+    struct epoch epoch;
+    return cluster_may_write(cluster) && index_epoch(cluster->master->index, &epoch);
 }
 
 /* What was seen long ago may lead clients to a master that is gone: better they wait and ask again.
  */
 bool cluster_hears_etcd(struct cluster *cluster)
 {
-    return cluster->looked_ms && loop_now_ms() - cluster->looked_ms < STALE_LOOKS_MS;
+    return cluster->polled_ms && loop_now_ms() - cluster->polled_ms < POLL_STALE_MS;
 }
 
 /* Not ourselves: who asks is not the writer at this moment, so to name us would send a client
@@ -205,24 +205,24 @@ bool cluster_hears_etcd(struct cluster *cluster)
 bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 {
     (void)pthread_mutex_lock(&cluster->lock);
-    bool known = cluster->writer[0] && strcmp(cluster->writer, cluster->address) != 0 &&
+    bool known = cluster->leader[0] && strcmp(cluster->leader, cluster->address) != 0 &&
                  cluster_hears_etcd(cluster);
     if (known)
-        memcpy(address, cluster->writer, CLUSTER_ADDRESS_MAX);
+        memcpy(address, cluster->leader, CLUSTER_ADDRESS_MAX);
     (void)pthread_mutex_unlock(&cluster->lock);
     return known;
 }
 
 const char *cluster_why_void(struct cluster *cluster)
 {
-    if (cluster->state == REPLICA_REFUSED)
+    if (cluster->state == FOLLOWER_REFUSED)
         return "the index of this master does not belong to the log in etcd; its log says why";
-    return cluster->state == REPLICA_EMPTY ? "this master has no index of the store yet" : NULL;
+    return cluster->state == FOLLOWER_EMPTY ? "this master has no index of the store yet" : NULL;
 }
 
 bool cluster_is_attaching(struct cluster *cluster)
 {
-    return cluster->state == REPLICA_ATTACHING;
+    return cluster->state == FOLLOWER_ATTACHING;
 }
 
 /* Where the writer is not known, this master could answer stale reads only. */
@@ -231,7 +231,7 @@ enum status cluster_ready(struct cluster *cluster)
     char other[CLUSTER_ADDRESS_MAX];
     if (!cluster)
         return ST_OK;
-    if (cluster->state != REPLICA_GOING || !cluster->caught_up)
+    if (cluster->state != FOLLOWER_ACTIVE || !cluster->caught_up)
         return ST_LAGGING;
     return cluster_may_write(cluster) || cluster_leader(cluster, other) ? ST_OK : ST_NOT_LEADER;
 }
@@ -246,18 +246,18 @@ static uint64_t known_head(struct cluster *cluster, uint64_t applied)
 void cluster_json(struct cluster *cluster, struct buf *out)
 {
     char other[CLUSTER_ADDRESS_MAX];
-    const char *writer = "";
+    const char *leader = "";
     if (!cluster)
         return;
     uint64_t applied = index_sequence(cluster->master->index), head = known_head(cluster, applied);
     if (cluster_may_write(cluster))
-        writer = cluster->address;
+        leader = cluster->address;
     else if (cluster_leader(cluster, other))
-        writer = other;
-    buf_addf(out, "\"cluster\":{\"role\":\"%s\",\"address\":", replica_role(cluster));
+        leader = other;
+    buf_addf(out, "\"cluster\":{\"role\":\"%s\",\"address\":", follower_role(cluster));
     json_add_string(out, cluster->address, strlen(cluster->address));
     buf_adds(out, ",\"writer\":");
-    json_add_string(out, writer, strlen(writer));
+    json_add_string(out, leader, strlen(leader));
     buf_addf(out,
              ",\"term\":%" PRIu64 ",\"head\":%" PRIu64 ",\"applied\":%" PRIu64
              ",\"synced\":%" PRIu64 ",\"lag\":%" PRIu64 ",\"members\":[",

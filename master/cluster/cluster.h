@@ -72,9 +72,9 @@ struct read_index_wait {
 };
 /* Until the index has everything that was in the log when this was called, and what belongs to
  * sequence `least`, whichever is more. */
-void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint64_t least);
+void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence);
 /* Until the index has come to `least`. */
-void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uint64_t least);
+void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence);
 
 /* Appends "cluster":{…} as a member of a JSON object, with a comma behind it; nothing for NULL. */
 void cluster_json(struct cluster *cluster, struct buf *out);

@@ -26,7 +26,7 @@ struct etcd {
     struct http_fetcher *fetcher;
     struct buf request;
     struct buf body; /* of the answer */
-    struct etcd_answer answer;
+    struct etcd_answer response;
 };
 
 struct etcd *etcd_new(char *const *endpoints, size_t count)
@@ -48,7 +48,7 @@ void etcd_free(struct etcd *etcd)
     http_fetcher_free(etcd->fetcher);
     buf_free(&etcd->request);
     buf_free(&etcd->body);
-    etcd_answer_free(&etcd->answer);
+    etcd_answer_free(&etcd->response);
     free(etcd);
 }
 
@@ -64,16 +64,16 @@ void etcd_resume(struct etcd *etcd)
 
 const struct etcd_answer *etcd_last(const struct etcd *etcd)
 {
-    return &etcd->answer;
+    return &etcd->response;
 }
 
 /* --- what is wrong with etcd --- */
 
 /* Two, since etcd at its quota goes on answering reads. "": nothing. */
 static pthread_mutex_t trouble_lock = PTHREAD_MUTEX_INITIALIZER;
-static char away[ETCD_TROUBLE_MAX]; /* it does not answer, or not as etcd does */
-static char full[ETCD_TROUBLE_MAX]; /* it takes no changes for want of space */
-static bool emptied;                /* it responds, but it has lost the log */
+static char outage[ETCD_TROUBLE_MAX]; /* it does not answer, or not as etcd does */
+static char full[ETCD_TROUBLE_MAX];   /* it takes no changes for want of space */
+static bool emptied;                  /* it responds, but it has lost the log */
 
 void etcd_note_emptied(bool is_emptied)
 {
@@ -88,7 +88,7 @@ void etcd_note_emptied(bool is_emptied)
 bool etcd_is_emptied(void)
 {
     (void)pthread_mutex_lock(&trouble_lock);
-    bool is_emptied = emptied && !*away;
+    bool is_emptied = emptied && !*outage;
     (void)pthread_mutex_unlock(&trouble_lock);
     return is_emptied;
 }
@@ -96,7 +96,7 @@ bool etcd_is_emptied(void)
 bool etcd_trouble(char text[ETCD_TROUBLE_MAX])
 {
     (void)pthread_mutex_lock(&trouble_lock);
-    (void)snprintf(text, ETCD_TROUBLE_MAX, "%s", *away ? away : emptied ? ETCD_EMPTIED : full);
+    (void)snprintf(text, ETCD_TROUBLE_MAX, "%s", *outage ? outage : emptied ? ETCD_EMPTIED : full);
     (void)pthread_mutex_unlock(&trouble_lock);
     return *text != 0;
 }
@@ -111,35 +111,37 @@ enum request {
 
 /* By how a request has ended, after all endpoints that were asked. In the log an outage has two
  * lines at most: that there is no answer, and what is wrong with the one (`http`) that comes. */
-static void note(const char *endpoint, enum request kind, enum status st, int http,
-                 const struct etcd_answer *answer)
+static void note_result(const char *endpoint, enum request kind, enum status st, int http,
+                        const struct etcd_answer *response)
 {
-    static int said; /* 0: nothing, 1, 2 */
-    bool silent = st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN || answer->code == ETCD_INVALID;
+    static int logged; /* 0: nothing, 1, 2 */
+    bool failed =
+        st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN || response->code == ETCD_INVALID;
     if (kind == READ_LOCAL)
         return;
     (void)pthread_mutex_lock(&trouble_lock);
     bool was_full = *full;
-    int trouble = !silent ? 0 : http ? 2 : 1;
-    if (!silent)
-        *away = 0;
-    else if (answer->code)
-        (void)snprintf(away, sizeof away, "etcd at %.100s refuses: %s", endpoint, answer->message);
+    int trouble = !failed ? 0 : http ? 2 : 1;
+    if (!failed)
+        *outage = 0;
+    else if (response->code)
+        (void)snprintf(outage, sizeof outage, "etcd at %.100s refuses: %s", endpoint,
+                       response->message);
     else
-        (void)snprintf(away, sizeof away, "%s", answer->message);
+        (void)snprintf(outage, sizeof outage, "%s", response->message);
     if (st == ST_NO_SPACE)
         (void)snprintf(full, sizeof full, "etcd at %.100s takes no changes: %s", endpoint,
-                       answer->message);
+                       response->message);
     else if (!st && kind == GROWTH)
         *full = 0;
-    if (trouble > said)
+    if (trouble > logged)
         log_event(LOG_WARN, "etcd",
                   "event=etcd-does-not-answer error=\"%s\" doing=\"stale reads only, until it "
                   "does\"",
-                  away);
-    else if (!trouble && said)
+                  outage);
+    else if (!trouble && logged)
         log_event(LOG_INFO, "etcd", "event=etcd-answers");
-    said = trouble && trouble < said ? said : trouble;
+    logged = trouble && trouble < logged ? logged : trouble;
     if (*full && !was_full)
         log_event(LOG_WARN, "etcd",
                   "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"make room with "
@@ -149,10 +151,10 @@ static void note(const char *endpoint, enum request kind, enum status st, int ht
 }
 
 /* Of an endpoint that gave no answer, or none of etcd's. */
-static void explain(struct etcd_answer *answer, const char *endpoint, enum status st, int http)
+static void explain(struct etcd_answer *response, const char *endpoint, enum status st, int http)
 {
-    char *to = answer->message;
-    size_t size = sizeof answer->message;
+    char *to = response->message;
+    size_t size = sizeof response->message;
     if (st == ST_UNAVAILABLE)
         (void)snprintf(to, size, "no connection to etcd at %.100s", endpoint);
     else if (st == ST_PEER_TIMEOUT)
@@ -183,11 +185,11 @@ static bool write_body(void *arg, const char *data, size_t len)
 }
 
 /* What etcd's refusal means; see the list in the header. */
-static enum status refused(const struct etcd_answer *answer)
+static enum status error_status(const struct etcd_answer *response)
 {
-    switch (answer->code) {
+    switch (response->code) {
     case ETCD_EXHAUSTED:
-        return strstr(answer->message, "space") ? ST_NO_SPACE : ST_UNAVAILABLE;
+        return strstr(response->message, "space") ? ST_NO_SPACE : ST_UNAVAILABLE;
     case ETCD_NOT_FOUND:
         return ST_NOT_FOUND;
     case ETCD_INVALID:
@@ -201,15 +203,15 @@ static enum status refused(const struct etcd_answer *answer)
 /* One try at one endpoint. ST_CLOSED: interrupted. */
 static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t timeout_ms)
 {
-    static const char *const fields[] = {"Content-Type: application/json", NULL};
+    static const char *const headers[] = {"Content-Type: application/json", NULL};
     const char *endpoint = etcd->endpoints[etcd->current];
-    struct etcd_answer *answer = &etcd->answer;
+    struct etcd_answer *response = &etcd->response;
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s/v3/%s", endpoint, path);
     const struct http_call_spec spec = {
         .method = "POST",
         .url = buf_text(&url),
-        .fields = fields,
+        .fields = headers,
         .foreign = true,
         .has_body = true,
         .body_length = (int64_t)etcd->request.len,
@@ -224,25 +226,25 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     if (buf_ok(&url) && buf_ok(&etcd->request))
         st = http_fetch(etcd->fetcher, &spec);
     buf_free(&url);
-    etcd_answer_free(answer);
+    etcd_answer_free(response);
     /* Nothing was sent only where there was no connection. One that broke off may have carried
      * all of it. */
     if (st) {
         const char *why = http_fetch_why(etcd->fetcher);
         if (strstr(why, HTTP_TLS_FAULT))
-            (void)snprintf(answer->message, sizeof answer->message, "etcd at %.100s: %s", endpoint,
-                           why);
+            (void)snprintf(response->message, sizeof response->message, "etcd at %.100s: %s",
+                           endpoint, why);
         else
-            explain(answer, endpoint, st, 0);
+            explain(response, endpoint, st, 0);
         if (st == ST_CLOSED)
             return st;
         return st == ST_UNAVAILABLE || st == ST_NO_MEMORY ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
     }
-    st = etcd_answer_parse(answer, buf_text(&etcd->body), etcd->body.len);
+    st = etcd_answer_parse(response, buf_text(&etcd->body), etcd->body.len);
     if (!st)
-        return answer->code ? refused(answer) : ST_OK;
+        return response->code ? error_status(response) : ST_OK;
     int http = http_fetch_status(etcd->fetcher);
-    explain(answer, endpoint, ST_OK, http);
+    explain(response, endpoint, ST_OK, http);
     return http == 404 ? ST_UNAVAILABLE
                        : ST_OUTCOME_UNKNOWN; /* nobody is there who could have done it */
 }
@@ -255,7 +257,7 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
     uint64_t deadline_ms = loop_now_ms() + ms;
     enum status st = ST_UNAVAILABLE;
     const char *endpoint = etcd->endpoints[etcd->current];
-    etcd_answer_free(&etcd->answer);
+    etcd_answer_free(&etcd->response);
     for (size_t i = 0; i < etcd->count; i++) {
         uint64_t now = loop_now_ms();
         if (now >= deadline_ms)
@@ -273,9 +275,9 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
         if (st != ST_UNAVAILABLE && !(reads && st == ST_OUTCOME_UNKNOWN))
             break;
     }
-    if (st && !etcd->answer.message[0])
-        explain(&etcd->answer, endpoint, ST_PEER_TIMEOUT, 0); /* there was no time to ask it */
-    note(endpoint, kind, st, http_fetch_status(etcd->fetcher), &etcd->answer);
+    if (st && !etcd->response.message[0])
+        explain(&etcd->response, endpoint, ST_PEER_TIMEOUT, 0); /* there was no time to ask it */
+    note_result(endpoint, kind, st, http_fetch_status(etcd->fetcher), &etcd->response);
     return reads && st == ST_OUTCOME_UNKNOWN ? ST_UNAVAILABLE : st;
 }
 
@@ -395,6 +397,6 @@ enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t n
     buf_clear(&etcd->request);
     buf_addf(&etcd->request, "{\"%s\":\"%" PRId64 "\"}", commands[command].field, number);
     enum status st = send(etcd, commands[command].path, commands[command].kind, ms);
-    bool gone = command == ETCD_KEEP_ALIVE && !st && etcd->answer.ttl <= 0;
+    bool gone = command == ETCD_KEEP_ALIVE && !st && etcd->response.ttl <= 0;
     return gone ? ST_NOT_FOUND : st;
 }

@@ -18,7 +18,7 @@ enum {
     FIRST_MS = 100,                /* until the others know of this one */
     SYNC_TICKS = 5,                /* ticks between two syncs, and between two collections */
     SYNC_BYTES = 64 * 1024 * 1024, /* of entries: sooner after so many */
-    ASK_MS = 3000,                 /* for an answer of etcd */
+    REQUEST_MS = 3000,             /* for an answer of etcd */
     COMPACT_REVISIONS = 1000       /* of etcd, that are worth a compaction, while it has room */
 };
 
@@ -59,12 +59,12 @@ static void sync_index(struct cluster *cluster)
 
 /* The member's key lives as long as the lease; the position stays. True where etcd has both. A
  * failure needs no word: the next tick tries again. */
-static bool tell(struct log_gc *gc)
+static bool publish_position(struct log_gc *gc)
 {
     struct cluster *cluster = gc->cluster;
     char member[OPLOG_KEY_MAX];
     char position[OPLOG_KEY_MAX];
-    char about[128];
+    char status[128];
     char synced[24];
     int64_t lease = election_lease(cluster);
     if (!lease)
@@ -73,10 +73,10 @@ static bool tell(struct log_gc *gc)
     (void)snprintf(position, sizeof position, "%.220s%.280s", cluster->keys.positions,
                    cluster->address);
     (void)snprintf(synced, sizeof synced, "%" PRIu64, cluster->synced);
-    (void)snprintf(about, sizeof about, "{\"applied\":%" PRIu64 ",\"synced\":%s,\"role\":\"%s\"}",
-                   index_sequence(cluster->master->index), synced, replica_role(cluster));
-    const struct etcd_txn txn = {.puts = {{member, about, 0, lease}, {position, synced, 0, 0}}};
-    enum status st = etcd_txn(gc->etcd, &txn, ASK_MS);
+    (void)snprintf(status, sizeof status, "{\"applied\":%" PRIu64 ",\"synced\":%s,\"role\":\"%s\"}",
+                   index_sequence(cluster->master->index), synced, follower_role(cluster));
+    const struct etcd_txn txn = {.puts = {{member, status, 0, lease}, {position, synced, 0, 0}}};
+    enum status st = etcd_txn(gc->etcd, &txn, REQUEST_MS);
     if (!st || st == ST_NO_SPACE)
         gc->full = st == ST_NO_SPACE;
     return !st;
@@ -84,19 +84,19 @@ static bool tell(struct log_gc *gc)
 
 /* From the nearest etcd, since this is for people and for verify, whose page must not wait; what is
  * deleted goes by the positions. */
-static void look_at_members(struct log_gc *gc)
+static void read_members(struct log_gc *gc)
 {
     struct cluster *cluster = gc->cluster;
     const struct etcd_range range = {
         .key = cluster->keys.members, .end = cluster->keys.members_end, .local = true};
     size_t skip = strlen(range.key);
-    if (etcd_range(gc->etcd, &range, ASK_MS))
+    if (etcd_range(gc->etcd, &range, REQUEST_MS))
         return;
-    const struct etcd_answer *answer = etcd_last(gc->etcd);
+    const struct etcd_answer *response = etcd_last(gc->etcd);
     (void)pthread_mutex_lock(&cluster->lock);
     buf_clear(&cluster->members);
-    for (size_t i = 0; i < answer->count; i++) {
-        const struct etcd_kv *kv = &answer->kvs[i];
+    for (size_t i = 0; i < response->count; i++) {
+        const struct etcd_kv *kv = &response->kvs[i];
         buf_addf(&cluster->members, "%s{\"address\":", i ? "," : "");
         json_add_string(&cluster->members, kv->key + skip, kv->key_len - skip);
         /* without its brace */
@@ -113,9 +113,9 @@ static void look_at_members(struct log_gc *gc)
 static bool may_collect(struct cluster *cluster)
 {
     (void)pthread_mutex_lock(&cluster->lock);
-    bool nobody = !cluster->writer[0] && cluster_hears_etcd(cluster);
+    bool leaderless = !cluster->leader[0] && cluster_hears_etcd(cluster);
     (void)pthread_mutex_unlock(&cluster->lock);
-    return cluster_may_write(cluster) || (nobody && cluster->state == REPLICA_GOING);
+    return cluster_may_write(cluster) || (leaderless && cluster->state == FOLLOWER_ACTIVE);
 }
 
 /* Without it etcd keeps every version of every key that ever was, deleted entries as well. A
@@ -126,7 +126,7 @@ static void compact(struct log_gc *gc, int64_t revision)
     if (revision - gc->compacted < (gc->full ? 1 : COMPACT_REVISIONS))
         return;
     /* Another writer may have done it before: that is an error to etcd, and fine. */
-    enum status st = etcd_command(gc->etcd, ETCD_COMPACT, revision, ASK_MS);
+    enum status st = etcd_command(gc->etcd, ETCD_COMPACT, revision, REQUEST_MS);
     if (!st || st == ST_PEER)
         gc->compacted = revision;
 }
@@ -149,7 +149,7 @@ static void delete_entries(struct log_gc *gc, uint64_t last)
     const struct oplog_keys *keys = &gc->cluster->keys;
     char end[OPLOG_KEY_MAX];
     oplog_entry_key(keys, last + 1, end);
-    if (!etcd_delete(gc->etcd, keys->log, end, ASK_MS))
+    if (!etcd_delete(gc->etcd, keys->log, end, REQUEST_MS))
         compact(gc, etcd_last(gc->etcd)->revision);
 }
 
@@ -160,10 +160,10 @@ static void collect(struct log_gc *gc)
     struct cluster *cluster = gc->cluster;
     const struct etcd_range range = {.key = cluster->keys.positions,
                                      .end = cluster->keys.positions_end};
-    if (etcd_range(gc->etcd, &range, ASK_MS))
+    if (etcd_range(gc->etcd, &range, REQUEST_MS))
         return;
     (void)pthread_mutex_lock(&cluster->lock);
-    uint64_t beyond = cluster->marks[cluster->oldest_mark]; /* 0: there is not that much yet */
+    uint64_t retain_from = cluster->marks[cluster->oldest_mark]; /* 0: there is not that much yet */
     (void)pthread_mutex_unlock(&cluster->lock);
     uint64_t synced = cluster->synced;
     const struct etcd_answer *positions = etcd_last(gc->etcd);
@@ -172,21 +172,21 @@ static void collect(struct log_gc *gc)
     if (!positions->count)
         return; /* nothing is known of anyone */
     for (size_t i = 0; i < positions->count; i++) {
-        uint64_t at = strtoull(positions->kvs[i].value, NULL, 10);
-        if (at <= lowest) {
-            lowest = at;
+        uint64_t position = strtoull(positions->kvs[i].value, NULL, 10);
+        if (position <= lowest) {
+            lowest = position;
             last = &positions->kvs[i];
         }
     }
-    if (last && lowest < beyond) {
+    if (last && lowest < retain_from) {
         log_event(LOG_WARN, "trim",
                   "member=%s position=%" PRIu64
                   " event=given-up reason=\"more than --log-retain behind: it will need a "
                   "checkpoint\"",
                   last->key + strlen(range.key), lowest);
-        if (etcd_delete(gc->etcd, last->key, NULL, ASK_MS))
+        if (etcd_delete(gc->etcd, last->key, NULL, REQUEST_MS))
             log_event(LOG_DEBUG, "trim", "event=position-not-dropped");
-        lowest = beyond < synced ? beyond : synced; /* however little is to be retained */
+        lowest = retain_from < synced ? retain_from : synced; /* however little is to be retained */
     }
     if (lowest)
         delete_entries(gc, lowest);
@@ -197,14 +197,14 @@ void *log_gc_run(void *arg)
 {
     struct cluster *cluster = arg;
     struct log_gc gc = {.cluster = cluster, .etcd = cluster->etcds[LOG_GC]};
-    bool told = false;
+    bool published = false;
     sync_index(cluster); /* or the first position that is told would be 0 */
-    for (unsigned tick = 1; !thread_pause(&cluster->threads[LOG_GC], told ? TICK_MS : FIRST_MS);
-         tick++) {
+    for (unsigned tick = 1;
+         !thread_pause(&cluster->threads[LOG_GC], published ? TICK_MS : FIRST_MS); tick++) {
         if (tick % SYNC_TICKS == 0 || cluster->unsynced_bytes > SYNC_BYTES)
             sync_index(cluster);
-        told = tell(&gc) || told;
-        look_at_members(&gc);
+        published = publish_position(&gc) || published;
+        read_members(&gc);
         if (tick % SYNC_TICKS == 0 && may_collect(cluster))
             collect(&gc);
     }

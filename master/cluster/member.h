@@ -23,14 +23,14 @@
 
 /* In the order in which they end. The lease first: while this master has it nobody writes, and the
  * last sync may take its time. */
-enum member { ELECTION, LOG_GC, READ_INDEX, REPLICA, MEMBERS };
+enum cluster_thread { ELECTION, LOG_GC, READ_INDEX, FOLLOWER, THREAD_COUNT };
 
-enum replica_state {
-    REPLICA_ATTACHING, /* etcd has not answered yet */
-    REPLICA_GOING,     /* it has what a member has, or will have soon */
-    REPLICA_JOINING,   /* waits for a checkpoint: what it has is old */
-    REPLICA_EMPTY,     /* the same, and it has nothing at all */
-    REPLICA_REFUSED    /* the index does not belong to this store; for ever */
+enum follower_state {
+    FOLLOWER_ATTACHING, /* etcd has not answered yet */
+    FOLLOWER_ACTIVE,    /* it has what a member has, or will have soon */
+    FOLLOWER_JOINING,   /* waits for a checkpoint: what it has is old */
+    FOLLOWER_EMPTY,     /* the same, and it has nothing at all */
+    FOLLOWER_REFUSED    /* the index does not belong to this store; for ever */
 };
 
 enum { LOG_MARKS = 32 };
@@ -42,24 +42,24 @@ struct cluster {
     char address[CLUSTER_ADDRESS_MAX]; /* ours */
     struct index_log log;
     struct etcd *etcd; /* the committer's */
-    struct thread threads[MEMBERS];
-    struct etcd *etcds[MEMBERS]; /* theirs; NULL: it was not started */
+    struct thread threads[THREAD_COUNT];
+    struct etcd *etcds[THREAD_COUNT]; /* theirs; NULL: it was not started */
 
     /* For all to read at any time. */
     _Atomic int64_t lease;           /* election.c's; 0: none */
     _Atomic uint64_t lease_until_ms; /* it cannot have expired before */
-    _Atomic uint64_t looked_ms;      /* when it was seen who writes; 0: never */
+    _Atomic uint64_t polled_ms;      /* when it was seen who writes; 0: never */
     _Atomic uint64_t head;           /* the log is known to have come so far */
-    _Atomic enum replica_state state;
+    _Atomic enum follower_state state;
     _Atomic bool caught_up;  /* it was at the end of the log, since it is REPLICA_GOING */
     _Atomic uint64_t synced; /* up to here the index is on the disk */
     /* The size of the entries that were applied since the last sync. */
     _Atomic uint64_t unsynced_bytes;
 
-    pthread_mutex_t lock;             /* guards what follows */
-    char writer[CLUSTER_ADDRESS_MAX]; /* "": nobody */
-    struct read_index_wait *asking;   /* for the head */
-    struct read_index_wait *waiting;  /* until the index has come so far */
+    pthread_mutex_t lock;                   /* guards what follows */
+    char leader[CLUSTER_ADDRESS_MAX];       /* "": nobody */
+    struct read_index_wait *awaiting_head;  /* for the head */
+    struct read_index_wait *awaiting_index; /* until the index has come so far */
 
     /* log_gc.c: ends of entries, the last ones with --log-retain bytes between them. */
     uint64_t marks[LOG_MARKS];
@@ -70,7 +70,7 @@ struct cluster {
 
 /* What the threads do; `arg` is the cluster. */
 void *election_run(void *arg);
-void *replica_run(void *arg);
+void *follower_run(void *arg);
 void *read_index_run(void *arg);
 void *log_gc_run(void *arg);
 
@@ -80,14 +80,14 @@ int64_t election_lease(struct cluster *cluster);
  * A blank index becomes one of the store, if that was blank itself when it was published. What it
  * finds is in *state, REPLICA_REFUSED is logged with what can be done. ST_UNAVAILABLE: etcd does
  * not answer, nothing is known. */
-enum status replica_attach(struct cluster *cluster, struct etcd *etcd,
-                           enum replica_state *state) MUST_CHECK;
+enum status follower_attach(struct cluster *cluster, struct etcd *etcd,
+                            enum follower_state *state) MUST_CHECK;
 /* The log ends before what the index has: etcd was set back. Refuses the index from now on. */
-void replica_set_back(struct cluster *cluster, uint64_t head);
+void follower_note_rollback(struct cluster *cluster, uint64_t head);
 /* The log has come to this sequence: fetch until there, without pause. */
-void replica_want(struct cluster *cluster, uint64_t head);
+void follower_note_head(struct cluster *cluster, uint64_t head);
 /* For people, and for who looks for a checkpoint. */
-const char *replica_role(struct cluster *cluster);
+const char *follower_role(struct cluster *cluster);
 
 /* The index has come to this sequence. */
 void read_index_applied(void *cluster, uint64_t sequence);

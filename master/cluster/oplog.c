@@ -111,12 +111,12 @@ static enum status prepare(struct append *append, struct entry *entry)
 
 /* What stands at our place, after a compare was false, for good, or etcd refused: it is there where
  * a try of ours has succeeded. */
-static bool is_ours(const struct append *append, const struct etcd_answer *answer)
+static bool is_ours(const struct append *append, const struct etcd_answer *response)
 {
-    const struct etcd_kv *kv = etcd_answer_find(answer, append->key);
-    struct entry there;
-    return kv && !entry_decode(&there, kv->value, kv->value_len) &&
-           memcmp(there.token, append->entry->token, ENTRY_TOKEN) == 0;
+    const struct etcd_kv *kv = etcd_answer_find(response, append->key);
+    struct entry stored;
+    return kv && !entry_decode(&stored, kv->value, kv->value_len) &&
+           memcmp(stored.token, append->entry->token, ENTRY_TOKEN) == 0;
 }
 
 /* One try. All of what is compared was true when the term began, and only we make it untrue, or
@@ -132,13 +132,13 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
                  {keys->head, append->after, 0, 0}},
         .otherwise = append->key, /* read in the same transaction: no other can come between */
     };
-    const struct etcd_answer *answer = etcd_last(etcd);
+    const struct etcd_answer *response = etcd_last(etcd);
     enum status st = etcd_txn(etcd, &txn, TRY_MS);
     if (!st)
-        return answer->succeeded || is_ours(append, answer) ? ST_OK : ST_NOT_LEADER;
+        return response->succeeded || is_ours(append, response) ? ST_OK : ST_NOT_LEADER;
     log_event(LOG_WARN, "oplog", "first=%" PRIu64 " count=%u event=append-%s error=\"%s\"",
               append->entry->first, append->entry->count,
-              st == ST_OUTCOME_UNKNOWN ? "unanswered" : "refused", answer->message);
+              st == ST_OUTCOME_UNKNOWN ? "unanswered" : "refused", response->message);
     if (st != ST_NO_SPACE)
         return st;
     /* At its quota etcd may refuse a transaction that it has made all the same: it looks at the
@@ -147,32 +147,33 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
     const struct etcd_range range = {.key = append->key};
     if (etcd_range(etcd, &range, TRY_MS))
         return ST_OUTCOME_UNKNOWN;
-    return is_ours(append, answer) ? ST_OK : ST_NO_SPACE;
+    return is_ours(append, response) ? ST_OK : ST_NO_SPACE;
 }
 
 enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
                          const struct oplog_claim *claim, struct entry *entry)
 {
     struct append append = {.keys = keys, .claim = claim, .bytes = BUF_INIT};
-    uint64_t doubtful = 0; /* since when a try may have been successful, or may be yet; 0: none */
+    uint64_t in_doubt_ms =
+        0; /* since when a try may have been successful, or may be yet; 0: none */
     enum status st = prepare(&append, entry);
     for (bool again = false; !st; again = true) {
         /* Also before the first try: a queue may have waited here for long. */
         if (!claim->may_try(claim->arg, again)) {
-            st = doubtful ? ST_OUTCOME_UNKNOWN : ST_NOT_LEADER;
+            st = in_doubt_ms ? ST_OUTCOME_UNKNOWN : ST_NOT_LEADER;
             break;
         }
         st = try_append(&append, etcd);
         /* With a try in doubt, no other answer settles what becomes of that one. */
         if (st == ST_OK || st == ST_NOT_LEADER)
             break;
-        if (st == ST_OUTCOME_UNKNOWN && !doubtful)
-            doubtful = loop_now_ms();
-        if (st != ST_UNAVAILABLE && !doubtful)
+        if (st == ST_OUTCOME_UNKNOWN && !in_doubt_ms)
+            in_doubt_ms = loop_now_ms();
+        if (st != ST_UNAVAILABLE && !in_doubt_ms)
             break;
         /* Else everybody would wait as long as etcd keeps the lease alive. */
-        bool over = doubtful && loop_now_ms() - doubtful >= DOUBT_MS;
-        st = over ? ST_OUTCOME_UNKNOWN : ST_OK;
+        bool expired = in_doubt_ms && loop_now_ms() - in_doubt_ms >= DOUBT_MS;
+        st = expired ? ST_OUTCOME_UNKNOWN : ST_OK;
     }
     buf_free(&append.bytes);
     return st;
@@ -191,11 +192,11 @@ enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64
     const struct etcd_range range = {
         .key = key, .end = keys->log_end, .limit = OPLOG_FETCH, .local = local};
     enum status st = etcd_range(etcd, &range, FETCH_MS);
-    const struct etcd_answer *answer = etcd_last(etcd);
-    *count = answer->count;
-    *revision = answer->revision;
-    for (size_t i = 0; i < answer->count && !st; i++) {
-        const struct etcd_kv *kv = &answer->kvs[i];
+    const struct etcd_answer *response = etcd_last(etcd);
+    *count = response->count;
+    *revision = response->revision;
+    for (size_t i = 0; i < response->count && !st; i++) {
+        const struct etcd_kv *kv = &response->kvs[i];
         struct entry entry;
         st = entry_decode(&entry, kv->value, kv->value_len);
         if (st)

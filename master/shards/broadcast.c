@@ -15,118 +15,120 @@
 #include "master/context.h"
 #include "master/shards/members.h"
 
-enum { KNOWN_MS = 4000, KNOWN_LOOK_MS = 20 };
+enum { SPREAD_MS = 4000, SPREAD_POLL_MS = 20 };
 
-struct asking {
+struct broadcast {
     struct worker *worker;
     struct http_call_spec spec;
     struct loop_message start;
-    shards_asked *asked;
+    shards_asked *done;
     void *arg;
-    unsigned turns; /* that have begun, of two */
-    size_t open;    /* calls */
-    struct shard_answers answers;
-    struct asking *slots[SHARDS_MAX]; /* the `arg` of a call: its place tells the shard */
+    unsigned rounds; /* that have begun, of two */
+    size_t pending;  /* calls */
+    struct shard_answers responses;
+    struct broadcast *slots[SHARDS_MAX]; /* the `arg` of a call: its place tells the shard */
     char path[];
 };
 
-static void go_on(void *arg);
+static void advance(void *arg);
 
-static void answered(void *arg, struct http_call *call, enum status st)
+static void on_response(void *arg, struct http_call *call, enum status st)
 {
-    struct asking **slot = arg, *asking = *slot;
-    struct shard_answers *answers = &asking->answers;
-    struct shard_answer *answer = &answers->list[slot - asking->slots];
-    unsigned name = answers->map->shards[slot - asking->slots].name;
+    struct broadcast **slot = arg, *broadcast = *slot;
+    struct shard_answers *responses = &broadcast->responses;
+    struct shard_answer *response = &responses->list[slot - broadcast->slots];
+    unsigned name = responses->map->shards[slot - broadcast->slots].name;
     uint64_t number = st ? 0 : shards_answered(call, name);
     size_t len = 0;
     const char *body = number ? http_call_body(call, &len) : "";
     if (number && http_call_status(call) / 100 == 2) {
-        answer->number = number;
-        answer->json = json_parse(body, len, NULL);
+        response->number = number;
+        response->json = json_parse(body, len, NULL);
     } else if (len) {
-        (void)snprintf(answers->why, SHARDS_WHY, "shard %u (%s): %.*s", name, answer->address,
+        (void)snprintf(responses->why, SHARDS_WHY, "shard %u (%s): %.*s", name, response->address,
                        (int)strcspn(body, "\r\n"), body);
     }
-    asking->open--;
-    go_on(asking);
+    broadcast->pending--;
+    advance(broadcast);
 }
 
-static void ask(struct asking *asking, size_t i)
+static void send_request(struct broadcast *broadcast, size_t i)
 {
-    struct master *master = asking->worker->master;
-    const struct shard_map *map = asking->answers.map;
-    char *address = asking->answers.list[i].address;
-    char writer[CLUSTER_ADDRESS_MAX];
+    struct master *master = broadcast->worker->master;
+    const struct shard_map *map = broadcast->responses.map;
+    char *address = broadcast->responses.list[i].address;
+    char leader[CLUSTER_ADDRESS_MAX];
     struct buf url = BUF_INIT;
     if (!map->self || !shards_address(master->shards, map->shards[i].name, address))
         return;
     if (map->shards[i].name == map->self && master->cluster &&
-        cluster_leader(master->cluster, writer))
-        (void)snprintf(address, SHARD_ADDRESS, "%.*s", SHARD_ADDRESS - 1, writer);
-    buf_addf(&url, "%s%s%s", url_scheme(), address, asking->path);
-    asking->slots[i] = asking;
-    asking->spec.url = buf_text(&url);
-    asking->spec.arg = &asking->slots[i];
-    asking->open += buf_ok(&url) && http_call_start(asking->worker->client, &asking->spec);
+        cluster_leader(master->cluster, leader))
+        (void)snprintf(address, SHARD_ADDRESS, "%.*s", SHARD_ADDRESS - 1, leader);
+    buf_addf(&url, "%s%s%s", url_scheme(), address, broadcast->path);
+    broadcast->slots[i] = broadcast;
+    broadcast->spec.url = buf_text(&url);
+    broadcast->spec.arg = &broadcast->slots[i];
+    broadcast->pending +=
+        buf_ok(&url) && http_call_start(broadcast->worker->client, &broadcast->spec);
     buf_free(&url);
 }
 
-static void finish(struct asking *asking, const struct shard_answers *answers)
+static void finish(struct broadcast *broadcast, const struct shard_answers *responses)
 {
-    asking->asked(asking->arg, answers);
-    for (size_t i = 0; answers && i < answers->map->count; i++)
-        json_free(answers->list[i].json);
-    free(asking->answers.list);
-    free(asking->answers.map);
-    free(asking);
+    broadcast->done(broadcast->arg, responses);
+    for (size_t i = 0; responses && i < responses->map->count; i++)
+        json_free(responses->list[i].json);
+    free(broadcast->responses.list);
+    free(broadcast->responses.map);
+    free(broadcast);
 }
 
-static void go_on(void *arg)
+static void advance(void *arg)
 {
-    struct asking *asking = arg;
-    struct shard_answers *answers = &asking->answers;
-    const struct shard_map *map = answers->map;
-    if (!map || !answers->list) {
-        finish(asking, NULL);
+    struct broadcast *broadcast = arg;
+    struct shard_answers *responses = &broadcast->responses;
+    const struct shard_map *map = responses->map;
+    if (!map || !responses->list) {
+        finish(broadcast, NULL);
         return;
     }
-    for (; !asking->open && asking->turns < 2; asking->turns++)
+    for (; !broadcast->pending && broadcast->rounds < 2; broadcast->rounds++)
         for (size_t i = 0; i < map->count; i++)
-            if (shard_map_takes(map, map->shards[i].name) == (asking->turns == 1))
-                ask(asking, i);
-    if (asking->open)
+            if (shard_map_takes(map, map->shards[i].name) == (broadcast->rounds == 1))
+                send_request(broadcast, i);
+    if (broadcast->pending)
         return;
-    answers->agree = true;
+    responses->agree = true;
     for (size_t i = 0; i < map->count; i++) {
-        uint64_t number = answers->list[i].number;
-        answers->agree &= number && number == map->number;
-        if (!number && !answers->why[0])
-            (void)shards_why(asking->worker->master->shards, map->shards[i].name, answers->why);
+        uint64_t number = responses->list[i].number;
+        responses->agree &= number && number == map->number;
+        if (!number && !responses->why[0])
+            (void)shards_why(broadcast->worker->master->shards, map->shards[i].name,
+                             responses->why);
     }
-    finish(asking, answers);
+    finish(broadcast, responses);
 }
 
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
-                      unsigned timeout_ms, shards_asked *asked, void *arg)
+                      unsigned timeout_ms, shards_asked *done, void *arg)
 {
-    struct asking *asking = malloc(sizeof *asking + strlen(path) + 1);
-    if (!asking) {
-        asked(arg, NULL);
+    struct broadcast *broadcast = malloc(sizeof *broadcast + strlen(path) + 1);
+    if (!broadcast) {
+        done(arg, NULL);
         return;
     }
     const struct shard_map *map = shards_hold(worker->master->shards);
-    *asking =
-        (struct asking){.worker = worker,
-                        .spec = {.method = method, .done = answered, .timeout_ms = timeout_ms},
-                        .start = {.fn = go_on, .arg = asking},
-                        .asked = asked,
-                        .arg = arg,
-                        .answers = {.map = shard_map_copy(map, map->count),
-                                    .list = calloc(map->count, sizeof(struct shard_answer))}};
+    *broadcast = (struct broadcast){
+        .worker = worker,
+        .spec = {.method = method, .done = on_response, .timeout_ms = timeout_ms},
+        .start = {.fn = advance, .arg = broadcast},
+        .done = done,
+        .arg = arg,
+        .responses = {.map = shard_map_copy(map, map->count),
+                      .list = calloc(map->count, sizeof(struct shard_answer))}};
     shards_release(worker->master->shards);
-    memcpy(asking->path, path, strlen(path) + 1);
-    loop_post(worker->loop, &asking->start);
+    memcpy(broadcast->path, path, strlen(path) + 1);
+    loop_post(worker->loop, &broadcast->start);
 }
 
 bool shards_are_meant(struct worker *worker, const struct http_request *req)
@@ -144,16 +146,17 @@ struct reply {
     struct buf text;
 };
 
-static void reply_due(void *arg)
+static void poll_reply(void *arg)
 {
     struct reply *reply = arg;
     if (reply->timer && loop_now_ms() < reply->until_ms && shards_unaware(reply->shards, false)) {
-        loop_timer_set(reply->timer, KNOWN_LOOK_MS);
+        loop_timer_set(reply->timer, SPREAD_POLL_MS);
         return;
     }
-    unsigned unaware = shards_unaware(reply->shards, true);
-    if (unaware)
-        buf_addf(&reply->text, "\nShard %u does not know yet; it is told when it answers", unaware);
+    unsigned outdated = shards_unaware(reply->shards, true);
+    if (outdated)
+        buf_addf(&reply->text, "\nShard %u does not know yet; it is told when it answers",
+                 outdated);
     http_reply_status(reply->req, ST_OK, buf_text(&reply->text));
     loop_timer_free(reply->timer);
     buf_free(&reply->text);
@@ -170,8 +173,8 @@ void shards_reply_when_known(struct worker *worker, struct http_request *req, co
     }
     *reply = (struct reply){.shards = shards,
                             .req = req,
-                            .timer = loop_timer_new(worker->loop, reply_due, reply),
-                            .until_ms = loop_now_ms() + KNOWN_MS};
+                            .timer = loop_timer_new(worker->loop, poll_reply, reply),
+                            .until_ms = loop_now_ms() + SPREAD_MS};
     buf_adds(&reply->text, text);
-    reply_due(reply);
+    poll_reply(reply);
 }

@@ -20,13 +20,13 @@ struct shard_answers {
 };
 
 /* `answers` is gone afterwards; NULL: no memory. */
-typedef void shards_asked(void *arg, const struct shard_answers *answers);
+typedef void shards_asked(void *arg, const struct shard_answers *responses);
 
 /* Sends a request without a body to the writer of each shard, also of this one; to those that take
  * keys when those that give have answered. So a key that moves may be met twice, but is met.
  * `asked` is called once, perhaps before this returns. `method` must stay. */
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
-                      unsigned timeout_ms, shards_asked *asked, void *arg);
+                      unsigned timeout_ms, shards_asked *done, void *arg);
 
 /* Whether a request is for all of them: there are shards, and it has no ?own. */
 bool shards_are_meant(struct worker *worker, const struct http_request *req) MUST_CHECK;

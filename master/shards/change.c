@@ -9,7 +9,7 @@
 
 #include "master/shards/parts.h"
 
-static void go_on(struct shards *shards);
+static void run_queue(struct shards *shards);
 
 static void finish(void *arg)
 {
@@ -22,7 +22,7 @@ static void committed(void *arg, enum status st)
 {
     struct map_change *change = arg;
     change->st = st;
-    go_on(change->shards);
+    run_queue(change->shards);
     finish(change);
 }
 
@@ -73,7 +73,7 @@ static enum status decide(struct shards *shards, struct map_change *change)
 }
 
 /* True where the index has it now. */
-static bool take_turn(struct shards *shards, struct map_change *change)
+static bool start_change(struct shards *shards, struct map_change *change)
 {
     index_change_begin(&change->change, change->loop, committed, change);
     change->st = decide(shards, change);
@@ -86,7 +86,7 @@ static bool take_turn(struct shards *shards, struct map_change *change)
     return false;
 }
 
-static void go_on(struct shards *shards)
+static void run_queue(struct shards *shards)
 {
     struct map_change *change;
     do {
@@ -95,7 +95,7 @@ static void go_on(struct shards *shards)
         shards->queue = change ? change->next : NULL;
         shards->changing = change != NULL;
         (void)pthread_mutex_unlock(&shards->queue_lock);
-    } while (change && !take_turn(shards, change));
+    } while (change && !start_change(shards, change));
 }
 
 void map_change(struct shards *shards, struct map_change *change)
@@ -111,5 +111,5 @@ void map_change(struct shards *shards, struct map_change *change)
     shards->changing = true;
     (void)pthread_mutex_unlock(&shards->queue_lock);
     if (!waits)
-        go_on(shards);
+        run_queue(shards);
 }

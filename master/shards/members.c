@@ -23,43 +23,43 @@
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
-enum { CALL_BACK_MS = 2000 };
+enum { PROBE_MS = 2000 };
 
-struct posted {
+struct shards_request {
     struct worker *worker;
     struct shards *shards;
     struct http_request *req;
-    struct hearing hearing;
-    char leaver[SHARD_ADDRESS]; /* its name, or the address of one of its masters */
+    struct incoming_report incoming;
+    char leaving[SHARD_ADDRESS]; /* its name, or the address of one of its masters */
     struct map_change change;
     char why[2 * SHARD_SETTINGS + 256];
 };
 
 PRINTF_LIKE(3, 4)
-static enum status refuse(struct posted *posted, enum status st, const char *format, ...)
+static enum status refuse(struct shards_request *request, enum status st, const char *format, ...)
 {
-    va_list values;
-    va_start(values, format);
-    (void)vsnprintf(posted->why, sizeof posted->why, format, values);
-    va_end(values);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(request->why, sizeof request->why, format, args);
+    va_end(args);
     return st;
 }
 
-static void decided(void *arg, enum status st)
+static void respond(void *arg, enum status st)
 {
-    struct posted *posted = arg;
-    const struct shard_report *asker = &posted->hearing.report;
+    struct shards_request *request = arg;
+    const struct shard_report *requester = &request->incoming.report;
     if (st)
-        http_reply_status(posted->req, st, posted->why[0] ? posted->why : NULL);
+        http_reply_status(request->req, st, request->why[0] ? request->why : NULL);
     else
-        report_reply(posted->shards, posted->req, asker->map ? asker : NULL);
-    free(asker->map);
-    free(posted);
+        report_reply(request->shards, request->req, requester->map ? requester : NULL);
+    free(requester->map);
+    free(request);
 }
 
-static void greeted(void *posted, bool believed UNUSED)
+static void on_report(void *request, bool trusted UNUSED)
 {
-    decided(posted, ST_OK);
+    respond(request, ST_OK);
 }
 
 /* --- the next list --- */
@@ -98,17 +98,17 @@ static void end_move(struct shards *shards, struct shard_map *map, unsigned gone
     next_list(shards, map, 0, 0);
 }
 
-static enum status begin_move(struct posted *posted, struct shard_map *map, unsigned joins,
+static enum status begin_move(struct shards_request *request, struct shard_map *map, unsigned joins,
                               unsigned leaves)
 {
-    struct shards *shards = posted->shards;
+    struct shards *shards = request->shards;
     char why[SHARDS_WHY];
     if (shard_map_moves(map) || shard_map_first(map) != map->self)
-        return refuse(posted, ST_SHARD_UNAVAILABLE,
+        return refuse(request, ST_SHARD_UNAVAILABLE,
                       "keys are moving, and shards come and go one at a time");
     unsigned awaited = shards_awaited(shards);
     if (awaited || (awaited = shards_unaware(shards, true)))
-        return refuse(posted, ST_SHARD_UNAVAILABLE, "all shards must be up for that, and %s",
+        return refuse(request, ST_SHARD_UNAVAILABLE, "all shards must be up for that, and %s",
                       shards_why(shards, awaited, why));
     next_list(shards, map, joins, leaves);
     return ST_OK;
@@ -116,35 +116,36 @@ static enum status begin_move(struct posted *posted, struct shard_map *map, unsi
 
 static enum status decide_join(void *arg, struct shard_map *map, struct index_change *change UNUSED)
 {
-    struct posted *posted = arg;
-    const struct shard_report *report = &posted->hearing.report;
-    for (const struct shard *at = map->shards; at < map->shards + map->count; at++) {
-        bool same = !strcmp(at->id, report->id);
-        if (same && at->name == map->joins)
+    struct shards_request *request = arg;
+    const struct shard_report *report = &request->incoming.report;
+    for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
+        bool same = !strcmp(shard->id, report->id);
+        if (same && shard->name == map->joins)
             return ST_OK; /* our answer was lost */
-        if (same || shard_has_master(at, report->address))
-            return refuse(posted, ST_CONFLICT,
+        if (same || shard_has_master(shard, report->address))
+            return refuse(request, ST_CONFLICT,
                           "%s is shard %u of the store, but has not its index: is --db right? If "
                           "that is lost, "
                           "'larder rebuild --join URL --shard %u' makes it anew",
-                          report->address, at->name, at->name);
+                          report->address, shard->name, shard->name);
     }
-    if (strcmp(report->settings, posted->shards->settings) != 0)
-        return refuse(posted, ST_CONFLICT,
+    if (strcmp(report->settings, request->shards->settings) != 0)
+        return refuse(request, ST_CONFLICT,
                       "the store runs with '%s', this master with '%s': they must be the same",
-                      posted->shards->settings, report->settings);
+                      request->shards->settings, report->settings);
     char volume[VOLUME_NAME_MAX + 1];
-    if (volumes_lack_shards(posted->worker->master->volumes, volume))
-        return refuse(posted, ST_CONFLICT,
+    if (volumes_lack_shards(request->worker->master->volumes, volume))
+        return refuse(request, ST_CONFLICT,
                       "the volume %s cannot serve shards: upgrade it if it is a larder-volume; "
                       "else allow GET, PUT and DELETE of all files in /.larder/ there, and "
                       "start the store's master again",
                       volume);
     if (map->count == SHARDS_MAX)
-        return refuse(posted, ST_CONFLICT, "a store has %d shards at most", SHARDS_MAX);
-    unsigned last = posted->worker->master->last_shard; /* of before a rebuild of the whole store */
+        return refuse(request, ST_CONFLICT, "a store has %d shards at most", SHARDS_MAX);
+    unsigned last =
+        request->worker->master->last_shard; /* of before a rebuild of the whole store */
     map->last = last > map->last ? last : map->last;
-    enum status st = begin_move(posted, map, map->last + 1, 0);
+    enum status st = begin_move(request, map, map->last + 1, 0);
     if (st)
         return st;
     if (map->number == 1) /* later than any from before a rebuild of the whole store */
@@ -156,97 +157,96 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
     return ST_OK;
 }
 
-static void called_back(void *arg, struct http_call *call, enum status st)
+static void on_probe(void *arg, struct http_call *call, enum status st)
 {
-    struct posted *posted = arg;
-    const struct shard_report *report = &posted->hearing.report;
+    struct shards_request *request = arg;
+    const struct shard_report *report = &request->incoming.report;
     size_t len;
     const char *body = st ? http_call_why(call) : http_call_body(call, &len);
     if (!st && http_call_status(call) == 200 && strstr(body, report->id)) {
-        posted->change.decide = decide_join;
-        map_change(posted->shards, &posted->change);
+        request->change.decide = decide_join;
+        map_change(request->shards, &request->change);
         return;
     }
     if (!st && http_call_status(call) == 200)
         body = "another server answers there";
-    decided(posted, refuse(posted, ST_SHARD_UNAVAILABLE,
-                           "the store does not reach the new master at %s (%.*s): are --listen and "
-                           "--advertise right?",
-                           report->address, (int)strcspn(body, "\r\n"), body));
+    respond(request,
+            refuse(request, ST_SHARD_UNAVAILABLE,
+                   "the store does not reach the new master at %s (%.*s): are --listen and "
+                   "--advertise right?",
+                   report->address, (int)strcspn(body, "\r\n"), body));
 }
 
 /* A shard that nobody reaches would keep the store's lists from being answered. */
-static enum status call_back(struct posted *posted)
+static enum status probe_joiner(struct shards_request *request)
 {
     char url[SHARD_ADDRESS + 32];
     (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(),
-                   posted->hearing.report.address);
-    const struct http_call_spec spec = {.method = "GET",
-                                        .url = url,
-                                        .done = called_back,
-                                        .arg = posted,
-                                        .timeout_ms = CALL_BACK_MS};
-    return http_call_start(posted->worker->client, &spec) ? ST_OK : ST_NO_MEMORY;
+                   request->incoming.report.address);
+    const struct http_call_spec spec = {
+        .method = "GET", .url = url, .done = on_probe, .arg = request, .timeout_ms = PROBE_MS};
+    return http_call_start(request->worker->client, &spec) ? ST_OK : ST_NO_MEMORY;
 }
 
 /* The others give to a new shard only after the first has begun to. */
-static bool may_take_back(struct shards *shards, const struct shard_map *map)
+static bool may_cancel_join(struct shards *shards, const struct shard_map *map)
 {
-    bool may = shard_map_first(map) == map->self && map->standing == SHARD_WHOLE && !map->sent[0];
+    bool allowed =
+        shard_map_first(map) == map->self && map->standing == SHARD_WHOLE && !map->sent[0];
     const struct shard_map *now = shards_hold(shards);
     for (size_t i = 0; i < now->count; i++) {
         const struct shard_news *news = &shards->peers[i].news;
         if (now->shards[i].name != map->self && now->shards[i].name != map->joins)
-            may = may && news->number == map->number && !news->astray && !news->sent[0];
+            allowed = allowed && news->number == map->number && !news->astray && !news->sent[0];
     }
     shards_release(shards);
-    return may;
+    return allowed;
 }
 
 static enum status decide_removal(void *arg, struct shard_map *map,
                                   struct index_change *change UNUSED)
 {
-    struct posted *posted = arg;
-    for (const struct shard *at = map->shards; at < map->shards + map->count; at++) {
+    struct shards_request *request = arg;
+    for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
         char name[16];
-        (void)snprintf(name, sizeof name, "%u", at->name);
-        if (strcmp(name, posted->leaver) != 0 && !shard_has_master(at, posted->leaver))
+        (void)snprintf(name, sizeof name, "%u", shard->name);
+        if (strcmp(name, request->leaving) != 0 && !shard_has_master(shard, request->leaving))
             continue;
         if (map->count == 1)
-            return refuse(posted, ST_CONFLICT,
+            return refuse(request, ST_CONFLICT,
                           "that is the only shard: its keys have nowhere to go");
-        if (at->name == map->joins && may_take_back(posted->shards, map)) {
-            end_move(posted->shards, map, map->joins);
+        if (shard->name == map->joins && may_cancel_join(request->shards, map)) {
+            end_move(request->shards, map, map->joins);
             return ST_OK;
         }
-        return at->name == map->leaves ? ST_OK : begin_move(posted, map, 0, at->name);
+        return shard->name == map->leaves ? ST_OK : begin_move(request, map, 0, shard->name);
     }
-    return refuse(posted, ST_NOT_FOUND, "the store has no such shard; 'larder status' names them");
+    return refuse(request, ST_NOT_FOUND, "the store has no such shard; 'larder status' names them");
 }
 
-static void begin_removal(struct posted *posted, const struct buf *body)
+static void begin_removal(struct shards_request *request, const struct buf *body)
 {
     char text[SHARD_ADDRESS];
     (void)snprintf(text, sizeof text, "%s", buf_text(body));
     const char *name = text_trim(text);
-    if (placement_volume_name(name, strlen(name), posted->leaver))
-        memcpy(posted->leaver, name, strlen(name) + 1);
-    posted->change.decide = decide_removal;
-    map_change(posted->shards, &posted->change);
+    if (placement_volume_name(name, strlen(name), request->leaving))
+        memcpy(request->leaving, name, strlen(name) + 1);
+    request->change.decide = decide_removal;
+    map_change(request->shards, &request->change);
 }
 
-static enum status read_report(struct posted *posted, const struct buf *body)
+static enum status read_report(struct shards_request *request, const struct buf *body)
 {
     struct json *json = json_parse(buf_text(body), body->len, NULL);
-    bool sound = shard_report_read(&posted->hearing.report, json);
+    bool valid = shard_report_read(&request->incoming.report, json);
     json_free(json);
-    if (!sound)
+    if (!valid)
         return refuse(
-            posted, ST_BAD_REQUEST,
+            request, ST_BAD_REQUEST,
             "that is no report of a master; a shard is added by 'larder-master --join URL'");
-    if (http_request_has(posted->req, "join"))
-        return call_back(posted);
-    report_hear(posted->worker, &posted->hearing);
+    if (http_request_has(request->req, "join"))
+        return probe_joiner(request);
+    report_receive(request->worker, &request->incoming);
     return ST_OK;
 }
 
@@ -256,20 +256,21 @@ void shards_posted(struct worker *worker, struct http_request *req, enum status 
     bool removes = http_request_has(req, "remove");
     if (!st && (removes || http_request_has(req, "join")) && route_to_first(worker, req))
         return;
-    struct posted *posted = st ? NULL : malloc(sizeof *posted);
-    if (!posted) {
+    struct shards_request *request = st ? NULL : malloc(sizeof *request);
+    if (!request) {
         http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
         return;
     }
-    *posted = (struct posted){.worker = worker,
-                              .shards = worker->master->shards,
-                              .req = req,
-                              .hearing = {.heard = greeted, .arg = posted},
-                              .change = {.done = decided, .arg = posted, .loop = worker->loop}};
+    *request =
+        (struct shards_request){.worker = worker,
+                                .shards = worker->master->shards,
+                                .req = req,
+                                .incoming = {.done = on_report, .arg = request},
+                                .change = {.done = respond, .arg = request, .loop = worker->loop}};
     if (removes)
-        begin_removal(posted, body);
-    else if ((st = read_report(posted, body)))
-        decided(posted, st);
+        begin_removal(request, body);
+    else if ((st = read_report(request, body)))
+        respond(request, st);
 }
 
 void shards_show(struct worker *worker, struct http_request *req)
@@ -279,7 +280,7 @@ void shards_show(struct worker *worker, struct http_request *req)
 
 /* --- what follows from the news of the others --- */
 
-static bool have_all_given(const struct shard_map *map, const struct shard_news *news)
+static bool is_move_complete(const struct shard_map *map, const struct shard_news *news)
 {
     for (size_t i = 0; i < map->count; i++)
         if (map->shards[i].name != map->self &&
@@ -288,7 +289,7 @@ static bool have_all_given(const struct shard_map *map, const struct shard_news 
     return shard_map_has_given(map) && shard_map_has_taken(map);
 }
 
-enum status members_go_on(struct shards *shards, struct shard_map *map)
+enum status members_advance(struct shards *shards, struct shard_map *map)
 {
     bool ends =
         map->standing == SHARD_WHOLE && shard_map_moves(map) && shard_map_first(map) == map->self;
@@ -304,7 +305,7 @@ enum status members_go_on(struct shards *shards, struct shard_map *map)
             news[i] = peer->news;
     }
     shards_release(shards);
-    if (ends && have_all_given(map, news))
+    if (ends && is_move_complete(map, news))
         end_move(shards, map, map->leaves);
     else if (!ends && !shard_map_place(map, news))
         map->standing = SHARD_PLACED;
@@ -334,7 +335,7 @@ static enum status decide_seeking(void *arg UNUSED, struct shard_map *map,
     return ST_OK;
 }
 
-static void seeks(void *arg, enum status st)
+static void seek_committed(void *arg, enum status st)
 {
     struct seeking *seeking = arg;
     seeking->done(seeking->arg, st);
@@ -349,6 +350,8 @@ void shards_seek(struct worker *worker, void (*done)(void *arg, enum status st),
         return;
     }
     *seeking = (struct seeking){
-        {.decide = decide_seeking, .done = seeks, .arg = seeking, .loop = worker->loop}, done, arg};
+        {.decide = decide_seeking, .done = seek_committed, .arg = seeking, .loop = worker->loop},
+        done,
+        arg};
     map_change(worker->master->shards, &seeking->change);
 }

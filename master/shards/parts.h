@@ -31,20 +31,20 @@ void map_change(struct shards *shards, struct map_change *change);
 /* Whether this master could give and take keys now. */
 bool report_is_ready(struct shards *shards) MUST_CHECK;
 /* Appends this master's; as the answer to `asker`, with the volumes where he needs them. */
-void report_write(struct shards *shards, const struct shard_report *asker, struct buf *out);
+void report_write(struct shards *shards, const struct shard_report *requester, struct buf *out);
 void report_reply(struct shards *shards, struct http_request *req,
-                  const struct shard_report *asker);
+                  const struct shard_report *requester);
 
 /* The report of another master, on its way into map and peers. */
-struct hearing {
+struct incoming_report {
     struct shard_report report;
-    bool answers;                            /* a greeting of ours */
-    void (*heard)(void *arg, bool believed); /* `believed`: it speaks for the shard that it names */
+    bool is_response;                      /* a greeting of ours */
+    void (*done)(void *arg, bool trusted); /* `believed`: it speaks for the shard that it names */
     void *arg;
     /* report.c's own: */
     struct map_change change;
 };
-void report_hear(struct worker *worker, struct hearing *hearing);
+void report_receive(struct worker *worker, struct incoming_report *incoming);
 
 /* --- volume_list.c: all shards have the volumes of the first --- */
 
@@ -52,28 +52,28 @@ uint64_t volume_list_digest(struct volumes *volumes);
 /* Appends ,"volumes":[…] */
 void volume_list_write(struct volumes *volumes, struct buf *out);
 /* `list` stays until `taken`, which may be called before this returns. */
-bool volume_list_adopt(struct worker *worker, const struct json *list, void (*taken)(void *arg),
+bool volume_list_adopt(struct worker *worker, const struct json *list, void (*done)(void *arg),
                        void *arg) MUST_CHECK;
 
 /* --- members.c --- */
 
 /* For a `decide`: what follows from the peers' news: a move ends, a restored index is placed. */
-enum status members_go_on(struct shards *shards, struct shard_map *map) MUST_CHECK;
+enum status members_advance(struct shards *shards, struct shard_map *map) MUST_CHECK;
 
 /* --- heartbeat.c and send_keys.c: at work on the first loop. Freed when the loops have ended. ---
  */
 
 struct heartbeat *heartbeat_new(struct worker *worker) MUST_CHECK;
-void heartbeat_stop(struct heartbeat *greeter);
-bool heartbeat_idle(const struct heartbeat *greeter) MUST_CHECK;
-void heartbeat_free(struct heartbeat *greeter);
+void heartbeat_stop(struct heartbeat *heartbeat);
+bool heartbeat_idle(const struct heartbeat *heartbeat) MUST_CHECK;
+void heartbeat_free(struct heartbeat *heartbeat);
 
 struct key_sender *key_sender_new(struct worker *worker) MUST_CHECK;
 /* There may be something to give. */
-void key_sender_wake(struct key_sender *giver);
-void key_sender_stop(struct key_sender *giver);
-bool key_sender_idle(const struct key_sender *giver) MUST_CHECK;
-void key_sender_free(struct key_sender *giver);
+void key_sender_wake(struct key_sender *sender);
+void key_sender_stop(struct key_sender *sender);
+bool key_sender_idle(const struct key_sender *sender) MUST_CHECK;
+void key_sender_free(struct key_sender *sender);
 
 /* What stands before a key in the entries that move with it. */
 const char *moved_key(const char *entry, size_t *len);

@@ -12,12 +12,12 @@
 #include "master/shards/members.h"
 #include "master/shards/parts.h"
 
-struct take {
+struct batch {
     struct master *master;
     struct http_request *req;
-    uint64_t number, source_incarnation, our_incarnation;
+    uint64_t number, source_incarnation, dest_incarnation;
     uint64_t after; /* the giver's events of these keys have no higher numbers */
-    unsigned giver, self;
+    unsigned source, self;
     char begin[SHARD_POSITION], end[SHARD_POSITION];
     struct buf ops;
     bool was_last; /* of all givers' */
@@ -25,94 +25,94 @@ struct take {
     struct map_change change;
 };
 
-static bool is_within(const struct take *take, const struct entry_op *op)
+static bool is_in_range(const struct batch *batch, const struct entry_op *op)
 {
     size_t len = op->key_len;
     const char *key = moved_key(op->key, &len);
-    return key && !shard_is_before(key, len, take->begin) && shard_is_before(key, len, take->end);
+    return key && !shard_is_before(key, len, batch->begin) && shard_is_before(key, len, batch->end);
 }
 
-static enum status parse(struct take *take, const struct buf *body)
+static enum status parse(struct batch *batch, const struct buf *body)
 {
     char query[160];
     size_t len;
     struct entry entry;
     struct entry_op op;
-    const char *raw = http_request_query(take->req, &len);
-    const char *range = http_request_header(take->req, "Larder-Batch");
+    const char *raw = http_request_query(batch->req, &len);
+    const char *range = http_request_header(batch->req, "Larder-Batch");
     (void)snprintf(query, sizeof query, "%.*s", (int)len, raw);
     if (sscanf(query,
                "list=%19" SCNu64 "&from=%9u.%19" SCNu64 "&to=%9u.%19" SCNu64 "&after=%19" SCNu64,
-               &take->number, &take->giver, &take->source_incarnation, &take->self,
-               &take->our_incarnation, &take->after) < 5 ||
-        !range || key_query(range, strlen(range), "begin", take->begin, SHARD_POSITION) < 0 ||
-        key_query(range, strlen(range), "end", take->end, SHARD_POSITION) < 0 ||
-        strcmp(take->begin, take->end) > 0 || strcmp(take->end, SHARD_END) > 0 ||
+               &batch->number, &batch->source, &batch->source_incarnation, &batch->self,
+               &batch->dest_incarnation, &batch->after) < 5 ||
+        !range || key_query(range, strlen(range), "begin", batch->begin, SHARD_POSITION) < 0 ||
+        key_query(range, strlen(range), "end", batch->end, SHARD_POSITION) < 0 ||
+        strcmp(batch->begin, batch->end) > 0 || strcmp(batch->end, SHARD_END) > 0 ||
         entry_decode(&entry, buf_text(body), body->len))
         return ST_BAD_REQUEST;
     for (const char *at = entry.ops; entry_next_op(&at, entry.ops + entry.ops_len, &op);)
-        if (!op.value || !is_within(take, &op))
+        if (!op.value || !is_in_range(batch, &op))
             return ST_BAD_REQUEST;
-    buf_add(&take->ops, entry.ops, entry.ops_len);
-    return buf_ok(&take->ops) ? ST_OK : ST_NO_MEMORY;
+    buf_add(&batch->ops, entry.ops, entry.ops_len);
+    return buf_ok(&batch->ops) ? ST_OK : ST_NO_MEMORY;
 }
 
 /* A batch that came twice or late would undo what clients have written since. */
 static enum status decide(void *arg, struct shard_map *map, struct index_change *change)
 {
-    struct take *take = arg;
-    struct shard *giver = shard_map_find(map, take->giver);
+    struct batch *batch = arg;
+    struct shard *source = shard_map_find(map, batch->source);
     const struct shard *self = shard_map_find(map, map->self);
-    if (!giver || !self || take->self != map->self || take->number != map->number ||
-        !shard_map_gives(map, take->giver, map->self))
-        take->why = "the batch is of another move than this master knows";
-    else if (giver->life != take->source_incarnation || self->life != take->our_incarnation ||
+    if (!source || !self || batch->self != map->self || batch->number != map->number ||
+        !shard_map_gives(map, batch->source, map->self))
+        batch->why = "the batch is of another move than this master knows";
+    else if (source->life != batch->source_incarnation || self->life != batch->dest_incarnation ||
              map->standing != SHARD_WHOLE)
-        take->why = "the index of one of the two shards is out of date; see 'larder status'";
-    else if (!strcmp(giver->taken, take->end) && !planted("take-twice"))
+        batch->why = "the index of one of the two shards is out of date; see 'larder status'";
+    else if (!strcmp(source->taken, batch->end) && !planted("take-twice"))
         return ST_OK;
-    else if (strcmp(giver->taken, take->begin) != 0 && !planted("take-twice"))
-        take->why = "the batch is not the next one";
-    if (take->why)
+    else if (strcmp(source->taken, batch->begin) != 0 && !planted("take-twice"))
+        batch->why = "the batch is not the next one";
+    if (batch->why)
         return ST_SHARD_UNAVAILABLE;
-    buf_add(&change->ops, buf_text(&take->ops), take->ops.len);
+    buf_add(&change->ops, buf_text(&batch->ops), batch->ops.len);
     struct key mark;
-    mark.len =
-        (size_t)snprintf(mark.bytes, sizeof mark.bytes, " %u %" PRIu64, take->giver, take->after);
+    mark.len = (size_t)snprintf(mark.bytes, sizeof mark.bytes, " %u %" PRIu64, batch->source,
+                                batch->after);
     index_change_event(change, CHANGES_MARK, &mark, 0, "");
-    memcpy(giver->taken, take->end, SHARD_POSITION);
-    take->was_last = shard_map_has_taken(map);
+    memcpy(source->taken, batch->end, SHARD_POSITION);
+    batch->was_last = shard_map_has_taken(map);
     return ST_OK;
 }
 
-static void taken(void *arg, enum status st)
+static void respond(void *arg, enum status st)
 {
-    struct take *take = arg;
+    struct batch *batch = arg;
     /* Our sweep may have passed where keys have come that their giver's had not reached. */
-    if (!st && take->was_last)
-        janitor_demand_sweep(take->master->janitor);
+    if (!st && batch->was_last)
+        janitor_demand_sweep(batch->master->janitor);
     if (st)
-        http_reply_status(take->req, st, take->why);
+        http_reply_status(batch->req, st, batch->why);
     else
-        http_reply(take->req, 204, NULL, 0);
-    buf_free(&take->ops);
-    free(take);
+        http_reply(batch->req, 204, NULL, 0);
+    buf_free(&batch->ops);
+    free(batch);
 }
 
 void shards_take(struct worker *worker, struct http_request *req, enum status st,
                  const struct buf *body, int what UNUSED)
 {
-    struct take *take = malloc(sizeof *take);
-    if (!take) {
+    struct batch *batch = malloc(sizeof *batch);
+    if (!batch) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *take = (struct take){
+    *batch = (struct batch){
         .master = worker->master,
         .req = req,
-        .change = {.decide = decide, .done = taken, .arg = take, .loop = worker->loop}};
-    if (st || (st = parse(take, body)))
-        taken(take, st);
+        .change = {.decide = decide, .done = respond, .arg = batch, .loop = worker->loop}};
+    if (st || (st = parse(batch, body)))
+        respond(batch, st);
     else
-        map_change(worker->master->shards, &take->change);
+        map_change(worker->master->shards, &batch->change);
 }

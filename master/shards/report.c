@@ -22,7 +22,7 @@ bool report_is_ready(struct shards *shards)
     struct master *master = shards->master;
     size_t writable, checked, full;
     const struct shard_map *map = shards_hold(shards);
-    bool knows =
+    bool informed =
         map->number ? shards_serves(shards) && shards->roll : map->self && !shards->restored;
     bool cramped = shards_are_cramped(shards);
     bool joins = map->joins == map->self;
@@ -31,19 +31,19 @@ bool report_is_ready(struct shards *shards)
     if (joins && writable + full < master->config->min_replicas &&
         writable + full < volumes_members(master->volumes))
         return false;
-    return knows && !cramped && master_may_write(master) && !index_health(master->index) &&
+    return informed && !cramped && master_may_write(master) && !index_health(master->index) &&
            !volumes_settling(master->volumes, master->config->replicas);
 }
 
 /* An old copy of the first shard's index would set back the volumes of all: they get time to expose
  * it. */
-static bool may_hand_out(const struct master *master, const struct shard_map *asker)
+static bool may_send_volumes(const struct master *master, const struct shard_map *requester)
 {
-    return master->vouched || asker->joins == asker->self ||
+    return master->vouched || requester->joins == requester->self ||
            loop_now_ms() - master->started_ms > VOUCH_MS;
 }
 
-void report_write(struct shards *shards, const struct shard_report *asker, struct buf *out)
+void report_write(struct shards *shards, const struct shard_report *requester, struct buf *out)
 {
     struct master *master = shards->master;
     struct shard_report report = {.group = master->cluster != NULL,
@@ -59,7 +59,7 @@ void report_write(struct shards *shards, const struct shard_report *asker, struc
     const struct shard *self = shard_map_find(map, map->self);
     unsigned first = shard_map_first(map);
     bool is_first = first == map->self;
-    bool whole = map->standing == SHARD_WHOLE;
+    bool normal = map->standing == SHARD_WHOLE;
     bool placed = map->standing == SHARD_PLACED && self && !strcmp(self->id, report.id);
     report.astray = !placed && (shards->restored || map->standing != SHARD_WHOLE);
     report.map = shards->map;
@@ -67,24 +67,26 @@ void report_write(struct shards *shards, const struct shard_report *asker, struc
     shard_report_write(&report, out);
     shards_release(shards);
     /* A first shard whose index was lost has them from any other. */
-    if (asker && !report.astray &&
-        (is_first ? asker->roll != report.roll && (placed || may_hand_out(master, asker->map))
-                  : whole && asker->astray && asker->map->self == first))
+    if (requester && !report.astray &&
+        (is_first ? requester->roll != report.roll &&
+                        (placed || may_send_volumes(master, requester->map))
+                  : normal && requester->astray && requester->map->self == first))
         volume_list_write(master->volumes, out);
     buf_adds(out, "}\n");
 }
 
-void report_reply(struct shards *shards, struct http_request *req, const struct shard_report *asker)
+void report_reply(struct shards *shards, struct http_request *req,
+                  const struct shard_report *requester)
 {
     struct buf text = BUF_INIT;
-    report_write(shards, asker, &text);
+    report_write(shards, requester, &text);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
     buf_free(&text);
 }
 
 /* --- who speaks --- */
 
-static bool is_of_store(const struct shards *shards, const struct shard_report *report)
+static bool is_same_store(const struct shards *shards, const struct shard_report *report)
 {
     char store[IDENTITY_SIZE + 1];
     index_store(shards->master->index, store);
@@ -92,8 +94,8 @@ static bool is_of_store(const struct shards *shards, const struct shard_report *
 }
 
 /* Its list is from before `larder rebuild` made one index of all shards. */
-static bool is_bygone(const struct shards *shards, const struct shard_map *map,
-                      const struct shard_map *theirs)
+static bool predates_rebuild(const struct shards *shards, const struct shard_map *map,
+                             const struct shard_map *theirs)
 {
     const struct index *index = shards->master->index;
     uint64_t since_ms =
@@ -101,25 +103,25 @@ static bool is_bygone(const struct shards *shards, const struct shard_map *map,
     return theirs->number > map->number && theirs->since_ms < since_ms;
 }
 
-static bool is_believed(const struct shard_map *map, const struct shard_report *report)
+static bool is_trusted(const struct shard_map *map, const struct shard_report *report)
 {
     const struct shard *known = shard_map_find(map, report->map->self);
-    const struct shard *says = shard_map_find(report->map, report->map->self);
-    return known && says && known->name != map->self && known->life == says->life &&
+    const struct shard *claimed = shard_map_find(report->map, report->map->self);
+    return known && claimed && known->name != map->self && known->life == claimed->life &&
            shard_has_master(known, report->address);
 }
 
 /* A shard's writer says which masters it has, and knows them by their greetings. A copy of an index
  * that runs beside the original does not get its place. */
-static void learn_sender(struct shards *shards, struct shard_map *map,
+static void merge_sender(struct shards *shards, struct shard_map *map,
                          const struct shard_report *report)
 {
     struct shard *known = shard_map_find(map, report->map->self);
-    const struct shard *says = shard_map_find(report->map, report->map->self);
-    if (!known || !says || says->life < known->life)
+    const struct shard *claimed = shard_map_find(report->map, report->map->self);
+    if (!known || !claimed || claimed->life < known->life)
         return;
-    bool of_group = report->group && !strcmp(known->id, report->id);
-    if (known->name == map->self && of_group && shards->master->cluster)
+    bool same_cluster = report->group && !strcmp(known->id, report->id);
+    if (known->name == map->self && same_cluster && shards->master->cluster)
         shard_add_master(known, report->address, true);
     if (known->name == map->self || !report->writes)
         return;
@@ -127,12 +129,12 @@ static void learn_sender(struct shards *shards, struct shard_map *map,
     const struct peer *peer = shards_peer(shards, known->name);
     bool vacant = peer && (peer->down || (peer->news.astray && !report->astray));
     shards_release(shards);
-    if (shard_has_master(says, report->address) &&
-        (vacant || of_group || says->life > known->life ||
+    if (shard_has_master(claimed, report->address) &&
+        (vacant || same_cluster || claimed->life > known->life ||
          shard_has_master(known, report->address)))
-        memcpy(known->masters, says->masters, SHARD_MASTERS);
-    if (says->life > known->life) {
-        known->life = says->life;
+        memcpy(known->masters, claimed->masters, SHARD_MASTERS);
+    if (claimed->life > known->life) {
+        known->life = claimed->life;
         memcpy(known->id, report->id, sizeof known->id);
     }
 }
@@ -140,7 +142,7 @@ static void learn_sender(struct shards *shards, struct shard_map *map,
 /* --- what follows --- */
 
 /* How the report shows that this shard has done more than its index knows; NULL: it does not. */
-static const char *setback(const struct shard_map *map, const struct shard_report *report)
+static const char *stale_reason(const struct shard_map *map, const struct shard_report *report)
 {
     const struct shard_map *theirs = report->map;
     const struct shard *self = shard_map_find(map, map->self),
@@ -155,7 +157,7 @@ static const char *setback(const struct shard_map *map, const struct shard_repor
         return "another index has taken its place";
     if (theirs->number > map->number + 1)
         return "shards have come or gone since";
-    if (!sender || !is_believed(map, report) || theirs->number < map->number)
+    if (!sender || !is_trusted(map, report) || theirs->number < map->number)
         return NULL;
     if (theirs->number > map->number && !shard_map_moves(map))
         return shard_map_first(map) == map->self ? "it has let a shard come or go since" : NULL;
@@ -169,8 +171,8 @@ static const char *setback(const struct shard_map *map, const struct shard_repor
 }
 
 /* The first list that names this index makes it a shard. */
-static void enter(struct shards *shards, struct shard_map *map, const struct shard_report *report,
-                  struct index_change *change)
+static void complete_join(struct shards *shards, struct shard_map *map,
+                          const struct shard_report *report, struct index_change *change)
 {
     char id[IDENTITY_SIZE + 1];
     const struct shard *joiner = shard_map_find(report->map, report->map->joins);
@@ -184,20 +186,20 @@ static void enter(struct shards *shards, struct shard_map *map, const struct sha
     index_change_store(change, report->store, map->since_ms);
 }
 
-static enum status learn(void *arg, struct shard_map *map, struct index_change *change)
+static enum status merge_report(void *arg, struct shard_map *map, struct index_change *change)
 {
-    const struct hearing *hearing = arg;
-    const struct shard_report *report = &hearing->report;
-    struct shards *shards = hearing->change.shards;
+    const struct incoming_report *incoming = arg;
+    const struct shard_report *report = &incoming->report;
+    struct shards *shards = incoming->change.shards;
     if (!map->self) {
-        enter(shards, map, report, change);
+        complete_join(shards, map, report, change);
         return ST_OK;
     }
-    if (!is_of_store(shards, report) || is_bygone(shards, map, report->map))
+    if (!is_same_store(shards, report) || predates_rebuild(shards, map, report->map))
         return ST_FOREIGN;
-    learn_sender(shards, map, report);
-    bool astray = map->standing == SHARD_STALE || map->standing == SHARD_SEEKING;
-    const char *why = astray || !report->writes ? NULL : setback(map, report);
+    merge_sender(shards, map, report);
+    bool stale = map->standing == SHARD_STALE || map->standing == SHARD_SEEKING;
+    const char *why = stale || !report->writes ? NULL : stale_reason(map, report);
     if (why) {
         log_event(LOG_ERROR, "shards",
                   "event=older-index shard=%u told-by=%s error=\"%s\" advice=\"stop this master "
@@ -210,25 +212,25 @@ static enum status learn(void *arg, struct shard_map *map, struct index_change *
     struct shard *self = shard_map_find(map, map->self);
     const struct shard *us = shard_map_find(report->map, map->self);
     /* With an earlier life nobody would note its address. One that seeks has a slow clock. */
-    if (astray && self && us && us->life > self->life)
+    if (stale && self && us && us->life > self->life)
         self->life = us->life + (map->standing == SHARD_SEEKING);
-    bool believed = is_believed(map, report);
-    if (report->map->number > map->number && report->writes && (believed || astray || why || !self))
+    bool trusted = is_trusted(map, report);
+    if (report->map->number > map->number && report->writes && (trusted || stale || why || !self))
         shard_map_follow(map, report->map);
-    if (believed && report->writes && report->map->self == shard_map_first(map))
+    if (trusted && report->writes && report->map->self == shard_map_first(map))
         memcpy(map->settings, report->settings, SHARD_SETTINGS);
     return ST_OK;
 }
 
 static void note_peer(struct shards *shards, struct peer *peer, const struct shard_report *report,
-                      bool answers)
+                      bool is_response)
 {
     const struct shard_map *map = shards->map;
     const struct shard *us = shard_map_find(report->map, map->self);
     /* Once only: it may reach us, and yet not be where it says. */
-    bool revives =
-        peer->down && (answers || !peer->revived || strcmp(peer->address, report->address) != 0);
-    peer->revived = !answers && (peer->revived || revives);
+    bool revives = peer->down &&
+                   (is_response || !peer->revived || strcmp(peer->address, report->address) != 0);
+    peer->revived = !is_response && (peer->revived || revives);
     if (revives)
         log_event(LOG_INFO, "shards", "event=up shard=%u address=%s", report->map->self,
                   report->address);
@@ -247,23 +249,26 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
 }
 
 /* Also where the map could not be changed, as on a master that does not write. */
-static void learnt(void *arg, enum status st UNUSED)
+static void report_merged(void *arg, enum status st UNUSED)
 {
-    struct hearing *hearing = arg;
-    const struct shard_report *report = &hearing->report;
-    struct shards *shards = hearing->change.shards;
-    bool believed = report->writes && is_of_store(shards, report);
+    struct incoming_report *incoming = arg;
+    const struct shard_report *report = &incoming->report;
+    struct shards *shards = incoming->change.shards;
+    bool trusted = report->writes && is_same_store(shards, report);
     (void)pthread_rwlock_wrlock(&shards->lock);
-    believed = believed && is_believed(shards->map, report);
-    if (believed)
-        note_peer(shards, shards_peer(shards, report->map->self), report, hearing->answers);
+    trusted = trusted && is_trusted(shards->map, report);
+    if (trusted)
+        note_peer(shards, shards_peer(shards, report->map->self), report, incoming->is_response);
     shards_release(shards);
-    hearing->heard(hearing->arg, believed);
+    incoming->done(incoming->arg, trusted);
 }
 
-void report_hear(struct worker *worker, struct hearing *hearing)
+void report_receive(struct worker *worker, struct incoming_report *incoming)
 {
-    hearing->change = (struct map_change){
-        .decide = learn, .done = learnt, .arg = hearing, .loop = worker->loop, .urgent = true};
-    map_change(worker->master->shards, &hearing->change);
+    incoming->change = (struct map_change){.decide = merge_report,
+                                           .done = report_merged,
+                                           .arg = incoming,
+                                           .loop = worker->loop,
+                                           .urgent = true};
+    map_change(worker->master->shards, &incoming->change);
 }

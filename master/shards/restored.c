@@ -14,12 +14,12 @@
 #include "master/index/index_cursor.h"
 #include "master/shards/parts.h"
 
-enum { LOOK_MAX = 16000, BATCH_BYTES = 128 * 1024 };
+enum { SCAN_MAX = 16000, BATCH_BYTES = 128 * 1024 };
 
 struct purge {
     struct shards *shards;
     struct shard_map *map; /* as it was at the beginning */
-    struct purged at;
+    struct purged progress;
     bool more;
     struct buf ops;
     enum status st;
@@ -59,26 +59,26 @@ static bool is_foreign(const struct shard_map *map, const char *entry, size_t le
 static void collect(void *arg)
 {
     struct purge *purge = arg;
-    struct index_cursor at;
-    const struct buf start = {.data = purge->at.entry, .len = purge->at.len};
-    index_cursor_begin(&at, purge->shards->master->index, "", 0, &start);
-    for (size_t n = 0; !purge->more && index_cursor_next(&at); n++) {
-        purge->more = (n >= LOOK_MAX || purge->ops.len >= BATCH_BYTES) &&
-                      at.key_len <= sizeof purge->at.entry;
+    struct index_cursor cursor;
+    const struct buf start = {.data = purge->progress.entry, .len = purge->progress.len};
+    index_cursor_begin(&cursor, purge->shards->master->index, "", 0, &start);
+    for (size_t n = 0; !purge->more && index_cursor_next(&cursor); n++) {
+        purge->more = (n >= SCAN_MAX || purge->ops.len >= BATCH_BYTES) &&
+                      cursor.key_len <= sizeof purge->progress.entry;
         if (purge->more) {
-            purge->at.len = at.key_len;
-            memcpy(purge->at.entry, at.key, at.key_len);
-        } else if (is_foreign(purge->map, at.key, at.key_len)) {
-            entry_add_op(&purge->ops, "", at.key, at.key_len, NULL, 0);
+            purge->progress.len = cursor.key_len;
+            memcpy(purge->progress.entry, cursor.key, cursor.key_len);
+        } else if (is_foreign(purge->map, cursor.key, cursor.key_len)) {
+            entry_add_op(&purge->ops, "", cursor.key, cursor.key_len, NULL, 0);
         }
     }
-    purge->st = index_cursor_end(&at);
+    purge->st = index_cursor_end(&cursor);
 }
 
 static enum status decide(void *arg, struct shard_map *map, struct index_change *change)
 {
     const struct purge *purge = arg;
-    if (!purge->at.life || placed_incarnation(map) != purge->at.life)
+    if (!purge->progress.life || placed_incarnation(map) != purge->progress.life)
         return ST_SHARD_UNAVAILABLE;
     buf_add(&change->ops, buf_text(&purge->ops), purge->ops.len);
     return buf_ok(&purge->ops) ? purge->st : ST_NO_MEMORY;
@@ -95,7 +95,7 @@ static void purged(void *arg, enum status st)
     struct purge *purge = arg;
     if (!st && purge->more) {
         (void)pthread_rwlock_wrlock(&purge->shards->lock);
-        purge->shards->purged = purge->at;
+        purge->shards->purged = purge->progress;
         shards_release(purge->shards);
         st = ST_BUSY;
     }
@@ -117,13 +117,13 @@ void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st)
     *purge = (struct purge){
         .shards = shards,
         .map = shard_map_copy(map, map->count),
-        .at.life = placed_incarnation(map),
+        .progress.life = placed_incarnation(map),
         .job = {.run = collect, .done = collected, .arg = purge, .loop = worker->loop},
         .change = {.decide = decide, .done = purged, .arg = purge, .loop = worker->loop},
         .done = done,
         .arg = arg};
-    if (shards->purged.life == purge->at.life)
-        purge->at = shards->purged;
+    if (shards->purged.life == purge->progress.life)
+        purge->progress = shards->purged;
     shards_release(shards);
     if (purge->map)
         pool_continue(worker->master->pool, &purge->job);

@@ -61,7 +61,7 @@ void route_answering(struct shards *shards, struct http_request *req)
 /* --- by the key --- */
 
 /* A request whose key is in flight. */
-struct held {
+struct waiting_request {
     struct worker *worker;
     struct http_request *req;
     struct key key;
@@ -70,24 +70,24 @@ struct held {
 
 static void located(void *arg, enum status st, unsigned shard)
 {
-    struct held *held = arg;
+    struct waiting_request *waiting = arg;
     if (st || shard)
-        route_to_shard(held->worker, held->req, shard);
+        route_to_shard(waiting->worker, waiting->req, shard);
     else
-        held->serve(held->worker, held->req, &held->key);
-    free(held);
+        waiting->serve(waiting->worker, waiting->req, &waiting->key);
+    free(waiting);
 }
 
-static void hold(struct worker *worker, struct http_request *req, const struct key *key,
-                 route_server *serve)
+static void wait_for_key(struct worker *worker, struct http_request *req, const struct key *key,
+                         route_server *serve)
 {
-    struct held *held = malloc(sizeof *held);
-    if (!held) {
+    struct waiting_request *waiting = malloc(sizeof *waiting);
+    if (!waiting) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *held = (struct held){.worker = worker, .req = req, .key = *key, .serve = serve};
-    shards_locate(worker, key, located, held);
+    *waiting = (struct waiting_request){.worker = worker, .req = req, .key = *key, .serve = serve};
+    shards_locate(worker, key, located, waiting);
 }
 
 void route_by_key(struct worker *worker, struct http_request *req, const struct key *key,
@@ -95,14 +95,15 @@ void route_by_key(struct worker *worker, struct http_request *req, const struct 
 {
     unsigned other;
     if (!shards_find(worker->master->shards, key, &other))
-        hold(worker, req, key, serve);
+        wait_for_key(worker, req, key, serve);
     else if (other)
         route_to_shard(worker, req, other);
     else
         serve(worker, req, key);
 }
 
-static void ask_again(struct worker *worker, struct http_request *req, const struct key *key UNUSED)
+static void redirect_to_self(struct worker *worker, struct http_request *req,
+                             const struct key *key UNUSED)
 {
     route_to_master(worker, req, worker->master->shards->address);
 }
@@ -111,6 +112,6 @@ bool route_if_gone(struct worker *worker, struct http_request *req, const struct
 {
     if (shards_is_here(worker->master->shards, key))
         return false;
-    route_by_key(worker, req, key, ask_again);
+    route_by_key(worker, req, key, redirect_to_self);
     return true;
 }

@@ -28,12 +28,12 @@
 enum {
     BATCH_KEYS = 2000,
     BATCH_BUSY = 500,            /* while clients may have to wait for it */
-    LOOK_MAX = 128000,           /* keys that are gone through for one */
+    SCAN_MAX = 128000,           /* keys that are gone through for one */
     BATCH_BYTES = ENTRY_MAX / 2, /* it is one entry of a log, with the map */
     LOCK_MS = 2,
     LONG_LOCK_MS = 50, /* then a key is left for a batch of its own */
-    ANSWER_MS = 30000,
-    AGAIN_MS = 200,
+    RESPONSE_MS = 30000,
+    RETRY_MS = 200,
     BUSY_RATE = 200, /* requests of clients a second: so many are busy, */
     BUSY_SHARE = 5,  /* … and have all but one of so many parts of a taker's time */
     PAUSE_MAX_MS = 2000
@@ -55,10 +55,11 @@ const char *moved_key(const char *entry, size_t *len)
     return NULL;
 }
 
-struct part {
-    struct key_sender *giver;
-    unsigned taker;
-    bool has_it; /* he gets no entries: a rebuilt index has all that he has written there since */
+struct delivery {
+    struct key_sender *sender;
+    unsigned dest;
+    bool already_stored; /* he gets no entries: a rebuilt index has all that he has written there
+                            since */
     struct buf ops, body;
     struct http_call *call;
 };
@@ -73,14 +74,14 @@ struct key_sender {
     uint64_t warned_ms;
 
     /* The batch: */
-    struct shard_map *map; /* as it was at its beginning; NULL: there is none */
-    struct part *parts;    /* for map->shards */
+    struct shard_map *map;       /* as it was at its beginning; NULL: there is none */
+    struct delivery *deliveries; /* for map->shards */
     char end[SHARD_POSITION];
     char locked[SHARD_POSITION]; /* its first key that has a lock, or `end` */
     uint64_t term, closed_ms;
     uint64_t reopenings; /* index_reopenings() at its beginning */
     uint64_t passed, moved;
-    size_t unanswered;
+    size_t pending;
     enum status st;
     struct pool_job job;
     struct map_change change;
@@ -102,84 +103,84 @@ static bool is_in_flight(const struct shard_map *map)
     return strcmp(map->given, map->sent) != 0;
 }
 
-static void close_before(struct shards *shards, const char *position)
+static void deny_locks_before(struct shards *shards, const char *position)
 {
     (void)pthread_rwlock_wrlock(&shards->lock);
     set_position(shards->closed, position, strlen(position));
     shards_release(shards);
 }
 
-static void on_pool(struct key_sender *giver, void (*run)(void *arg), void (*done)(void *arg))
+static void on_pool(struct key_sender *sender, void (*run)(void *arg), void (*done)(void *arg))
 {
-    giver->job =
-        (struct pool_job){.run = run, .done = done, .arg = giver, .loop = giver->worker->loop};
-    pool_continue(giver->worker->master->pool, &giver->job);
+    sender->job =
+        (struct pool_job){.run = run, .done = done, .arg = sender, .loop = sender->worker->loop};
+    pool_continue(sender->worker->master->pool, &sender->job);
 }
 
-static void warn(struct key_sender *giver, unsigned shard, const char *why)
+static void warn(struct key_sender *sender, unsigned shard, const char *why)
 {
-    if (giver->stopped || loop_now_ms() < giver->warned_ms + 10000)
+    if (sender->stopped || loop_now_ms() < sender->warned_ms + 10000)
         return;
-    giver->warned_ms = loop_now_ms();
+    sender->warned_ms = loop_now_ms();
     log_event(LOG_WARN, "shards", "event=move-held-up shard=%u error=\"%.*s\"", shard,
               (int)strcspn(why, "\"\r\n"), why);
 }
 
 static void end_batch(void *arg, enum status st)
 {
-    struct key_sender *giver = arg;
-    uint64_t givers = giver->map->joins ? giver->map->count - 1 : 1;
+    struct key_sender *sender = arg;
+    uint64_t sources = sender->map->joins ? sender->map->count - 1 : 1;
     uint64_t pause =
-        giver->busy ? (loop_now_ms() - giver->began_ms) * (BUSY_SHARE * givers - 1) : 0;
+        sender->busy ? (loop_now_ms() - sender->began_ms) * (BUSY_SHARE * sources - 1) : 0;
     if (st)
-        warn(giver, giver->map->self, status_text(st));
-    close_before(giver->shards, "");
-    for (size_t i = 0; giver->parts && i < giver->map->count; i++) {
-        buf_free(&giver->parts[i].ops);
-        buf_free(&giver->parts[i].body);
+        warn(sender, sender->map->self, status_text(st));
+    deny_locks_before(sender->shards, "");
+    for (size_t i = 0; sender->deliveries && i < sender->map->count; i++) {
+        buf_free(&sender->deliveries[i].ops);
+        buf_free(&sender->deliveries[i].body);
     }
-    free(giver->parts);
-    free(giver->map);
-    giver->map = NULL;
-    giver->pausing = true;
-    loop_timer_set(giver->pause, st ? AGAIN_MS : pause < PAUSE_MAX_MS ? pause : PAUSE_MAX_MS);
+    free(sender->deliveries);
+    free(sender->map);
+    sender->map = NULL;
+    sender->pausing = true;
+    loop_timer_set(sender->pause, st ? RETRY_MS : pause < PAUSE_MAX_MS ? pause : PAUSE_MAX_MS);
 }
 
 /* --- which keys --- */
 
-static void begin_at(struct key_sender *giver, struct index_cursor *cursor, const char *kind)
+static void begin_at(struct key_sender *sender, struct index_cursor *cursor, const char *kind)
 {
     struct buf start = BUF_INIT;
     char prefix[8];
     (void)snprintf(prefix, sizeof prefix, "%s/", kind);
-    buf_addf(&start, "%s%s", kind, giver->map->given);
+    buf_addf(&start, "%s%s", kind, sender->map->given);
     if (!buf_ok(&start))
-        giver->st = ST_NO_MEMORY;
-    index_cursor_begin(cursor, giver->worker->master->index, prefix, strlen(prefix), &start);
+        sender->st = ST_NO_MEMORY;
+    index_cursor_begin(cursor, sender->worker->master->index, prefix, strlen(prefix), &start);
     buf_free(&start);
 }
 
-static void end_cursor(struct key_sender *giver, struct index_cursor *cursor)
+static void end_cursor(struct key_sender *sender, struct index_cursor *cursor)
 {
     enum status st = index_cursor_end(cursor);
-    giver->st = giver->st ? giver->st : st;
+    sender->st = sender->st ? sender->st : st;
 }
 
 /* A new shard takes an even share, so none of the keys has to be scored for this. */
-static void choose(void *arg)
+static void choose_end(void *arg)
 {
-    struct key_sender *giver = arg;
+    struct key_sender *sender = arg;
     struct index_cursor at;
     size_t keys =
-        (giver->busy ? BATCH_BUSY : BATCH_KEYS) * (giver->map->joins ? giver->map->count : 1);
-    set_position(giver->end, SHARD_END, strlen(SHARD_END));
-    begin_at(giver, &at, "");
+        (sender->busy ? BATCH_BUSY : BATCH_KEYS) * (sender->map->joins ? sender->map->count : 1);
+    set_position(sender->end, SHARD_END, strlen(SHARD_END));
+    begin_at(sender, &at, "");
     for (size_t n = 0; index_cursor_next(&at); n++)
-        if ((n >= keys || n >= LOOK_MAX) && is_position(at.key, at.key_len)) {
-            set_position(giver->end, at.key, at.key_len);
+        if ((n >= keys || n >= SCAN_MAX) && is_position(at.key, at.key_len)) {
+            set_position(sender->end, at.key, at.key_len);
             break;
         }
-    end_cursor(giver, &at);
+    end_cursor(sender, &at);
 }
 
 static void collect(void *arg);
@@ -187,62 +188,63 @@ static void collected(void *arg);
 
 static void note_lock(void *arg, const char *key, size_t len)
 {
-    struct key_sender *giver = arg;
-    if (shard_is_before(key, len, giver->locked) && !shard_is_before(key, len, giver->map->given) &&
-        shard_map_destination(giver->map, key, len))
-        set_position(giver->locked, key, len);
+    struct key_sender *sender = arg;
+    if (shard_is_before(key, len, sender->locked) &&
+        !shard_is_before(key, len, sender->map->given) &&
+        shard_map_destination(sender->map, key, len))
+        set_position(sender->locked, key, len);
 }
 
 /* A long upload holds up the move, and nobody else: the batch ends before its key, and the next one
  * has that alone. */
 static void await_locks(void *arg)
 {
-    struct key_sender *giver = arg;
-    memcpy(giver->locked, giver->end, SHARD_POSITION);
-    keylock_each(giver->worker->master->locks, note_lock, giver);
-    if (strcmp(giver->locked, giver->end) != 0 && !is_in_flight(giver->map) &&
-        loop_now_ms() - giver->closed_ms >= LONG_LOCK_MS) {
-        char *behind = stpcpy(giver->end, giver->locked);
-        if (!strcmp(giver->locked, giver->map->given))
-            set_position(behind, "\1", 1);
-        close_before(giver->shards, giver->end);
+    struct key_sender *sender = arg;
+    memcpy(sender->locked, sender->end, SHARD_POSITION);
+    keylock_each(sender->worker->master->locks, note_lock, sender);
+    if (strcmp(sender->locked, sender->end) != 0 && !is_in_flight(sender->map) &&
+        loop_now_ms() - sender->closed_ms >= LONG_LOCK_MS) {
+        char *tail = stpcpy(sender->end, sender->locked);
+        if (!strcmp(sender->locked, sender->map->given))
+            set_position(tail, "\1", 1);
+        deny_locks_before(sender->shards, sender->end);
     }
-    if (giver->stopped)
-        end_batch(giver, ST_CLOSED);
-    else if (strcmp(giver->locked, giver->end) != 0)
-        loop_timer_set(giver->lock_timer, LOCK_MS);
+    if (sender->stopped)
+        end_batch(sender, ST_CLOSED);
+    else if (strcmp(sender->locked, sender->end) != 0)
+        loop_timer_set(sender->lock_timer, LOCK_MS);
     else
-        on_pool(giver, collect, collected);
+        on_pool(sender, collect, collected);
 }
 
 static void close_batch(void *arg)
 {
-    struct key_sender *giver = arg;
-    if (giver->st) {
-        end_batch(giver, giver->st);
+    struct key_sender *sender = arg;
+    if (sender->st) {
+        end_batch(sender, sender->st);
         return;
     }
-    close_before(giver->shards, giver->end);
-    giver->closed_ms = loop_now_ms();
-    await_locks(giver);
+    deny_locks_before(sender->shards, sender->end);
+    sender->closed_ms = loop_now_ms();
+    await_locks(sender);
 }
 
 /* --- their entries --- */
 
 /* The client's key at which a cursor stands. */
-struct head {
+struct cursor_key {
     const char *key; /* NULL: at none */
     size_t len;
 };
 
-static struct head next_head(struct index_cursor *cursor, const char *kind)
+static struct cursor_key next_key(struct index_cursor *cursor, const char *kind)
 {
     if (!index_cursor_next(cursor))
-        return (struct head){NULL, 0};
-    return (struct head){cursor->key + strlen(kind), cursor->key_len - strlen(kind)};
+        return (struct cursor_key){NULL, 0};
+    return (struct cursor_key){cursor->key + strlen(kind), cursor->key_len - strlen(kind)};
 }
 
-static int compare(struct head a, struct head b)
+static int compare(struct cursor_key a, struct cursor_key b)
 {
     if (!a.key || !b.key)
         return !a.key - !b.key;
@@ -252,192 +254,197 @@ static int compare(struct head a, struct head b)
 /* The kinds are read side by side, so that a batch that grows too large can end at any key. */
 static void collect(void *arg)
 {
-    struct key_sender *giver = arg;
-    const struct shard_map *map = giver->map;
+    struct key_sender *sender = arg;
+    const struct shard_map *map = sender->map;
     struct index_cursor at[MOVED_KINDS];
-    struct head heads[MOVED_KINDS];
+    struct cursor_key keys[MOVED_KINDS];
     for (size_t i = 0; i < MOVED_KINDS; i++) {
-        begin_at(giver, &at[i], moved_kinds[i]);
-        heads[i] = next_head(&at[i], moved_kinds[i]);
+        begin_at(sender, &at[i], moved_kinds[i]);
+        keys[i] = next_key(&at[i], moved_kinds[i]);
     }
     for (size_t bytes = 0;;) {
-        struct head least = heads[0];
+        struct cursor_key least = keys[0];
         bool has[MOVED_KINDS];
         for (size_t i = 1; i < MOVED_KINDS; i++)
-            least = compare(heads[i], least) < 0 ? heads[i] : least;
-        if (!least.key || !shard_is_before(least.key, least.len, giver->end))
+            least = compare(keys[i], least) < 0 ? keys[i] : least;
+        if (!least.key || !shard_is_before(least.key, least.len, sender->end))
             break;
         if (bytes >= BATCH_BYTES && !is_in_flight(map) && is_position(least.key, least.len)) {
-            set_position(giver->end, least.key, least.len);
+            set_position(sender->end, least.key, least.len);
             break;
         }
-        unsigned taker = shard_map_destination(map, least.key, least.len);
+        unsigned dest = shard_map_destination(map, least.key, least.len);
         for (size_t i = 0; i < MOVED_KINDS; i++)
-            has[i] = !compare(heads[i], least);
-        giver->passed += has[0];
-        giver->moved += has[0] && taker;
+            has[i] = !compare(keys[i], least);
+        sender->passed += has[0];
+        sender->moved += has[0] && dest;
         for (size_t i = 0; i < MOVED_KINDS; i++) {
-            if (has[i] && taker) {
-                struct buf *ops = &giver->parts[shard_map_find(map, taker) - map->shards].ops;
+            if (has[i] && dest) {
+                struct buf *ops = &sender->deliveries[shard_map_find(map, dest) - map->shards].ops;
                 size_t before = ops->len;
                 entry_add_op(ops, "", at[i].key, at[i].key_len, at[i].value, at[i].value_len);
                 bytes += ops->len - before;
             }
             if (has[i])
-                heads[i] = next_head(&at[i], moved_kinds[i]);
+                keys[i] = next_key(&at[i], moved_kinds[i]);
         }
     }
     for (size_t i = 0; i < MOVED_KINDS; i++)
-        end_cursor(giver, &at[i]);
-    for (struct part *part = giver->parts; part < giver->parts + map->count && !giver->st; part++) {
+        end_cursor(sender, &at[i]);
+    for (struct delivery *delivery = sender->deliveries;
+         delivery < sender->deliveries + map->count && !sender->st; delivery++) {
         const struct entry entry = {.first = 1,
                                     .count = 1,
-                                    .ops = buf_text(&part->ops),
-                                    .ops_len = part->has_it ? 0 : part->ops.len};
-        giver->st = buf_ok(&part->ops) ? entry_encode(&part->body, &entry) : ST_NO_MEMORY;
+                                    .ops = buf_text(&delivery->ops),
+                                    .ops_len = delivery->already_stored ? 0 : delivery->ops.len};
+        sender->st = buf_ok(&delivery->ops) ? entry_encode(&delivery->body, &entry) : ST_NO_MEMORY;
     }
 }
 
 /* --- handing them over --- */
 
 /* Nothing has come between: no other writer of this shard, and no repair of its index. */
-static bool is_current(const struct key_sender *giver, const struct shard_map *map,
+static bool is_current(const struct key_sender *sender, const struct shard_map *map,
                        const struct index_change *change)
 {
-    const struct shard_map *then = giver->map;
-    return change->term == giver->term && map->standing == SHARD_WHOLE &&
-           map->number == then->number && !strcmp(map->given, then->given) &&
-           shard_map_find(map, map->self)->life == shard_map_find(then, map->self)->life;
+    const struct shard_map *start = sender->map;
+    return change->term == sender->term && map->standing == SHARD_WHOLE &&
+           map->number == start->number && !strcmp(map->given, start->given) &&
+           shard_map_find(map, map->self)->life == shard_map_find(start, map->self)->life;
 }
 
 static enum status decide_given(void *arg, struct shard_map *map, struct index_change *change)
 {
-    const struct key_sender *giver = arg;
+    const struct key_sender *sender = arg;
     struct entry_op op;
-    if (!is_current(giver, map, change))
+    if (!is_current(sender, map, change))
         return ST_NOT_LEADER;
-    for (const struct part *part = giver->parts; part < giver->parts + map->count; part++)
-        for (const char *at = buf_text(&part->ops), *end = at + part->ops.len;
+    for (const struct delivery *delivery = sender->deliveries;
+         delivery < sender->deliveries + map->count; delivery++)
+        for (const char *at = buf_text(&delivery->ops), *end = at + delivery->ops.len;
              entry_next_op(&at, end, &op);)
             entry_add_op(&change->ops, "", op.key, op.key_len, NULL, 0);
     /* Watches that stand at the takers' marks learn by this one how far we are. */
     index_change_event(change, CHANGES_MARK, NULL, 0, "");
-    memcpy(map->given, giver->end, SHARD_POSITION);
-    map->passed += giver->passed;
-    map->moved += giver->moved;
+    memcpy(map->given, sender->end, SHARD_POSITION);
+    map->passed += sender->passed;
+    map->moved += sender->moved;
     return ST_OK;
 }
 
 /* Commits the next step of the batch, or ends the batch if an earlier step failed. */
-static void commit_step(struct key_sender *giver,
+static void commit_step(struct key_sender *sender,
                         enum status (*decide)(void *, struct shard_map *, struct index_change *),
                         void (*done)(void *arg, enum status st))
 {
-    giver->change = (struct map_change){
-        .decide = decide, .done = done, .arg = giver, .loop = giver->worker->loop};
-    if (giver->st)
-        end_batch(giver, giver->st);
+    sender->change = (struct map_change){
+        .decide = decide, .done = done, .arg = sender, .loop = sender->worker->loop};
+    if (sender->st)
+        end_batch(sender, sender->st);
     else
-        map_change(giver->shards, &giver->change);
+        map_change(sender->shards, &sender->change);
 }
 
-static void count_answer(struct key_sender *giver, enum status st)
+static void count_response(struct key_sender *sender, enum status st)
 {
-    giver->st = giver->st ? giver->st : st;
-    if (--giver->unanswered == 0)
-        commit_step(giver, decide_given, end_batch);
+    sender->st = sender->st ? sender->st : st;
+    if (--sender->pending == 0)
+        commit_step(sender, decide_given, end_batch);
 }
 
-static void part_answered(void *arg, struct http_call *call, enum status st)
+static void on_response(void *arg, struct http_call *call, enum status st)
 {
-    struct part *part = arg;
+    struct delivery *delivery = arg;
     size_t len;
-    bool taken = !st && http_call_status(call) == 204 && shards_answered(call, part->taker);
-    part->call = NULL;
-    if (!taken)
-        warn(part->giver, part->taker, st ? "it does not answer" : http_call_body(call, &len));
-    count_answer(part->giver, taken ? ST_OK : ST_SHARD_UNAVAILABLE);
+    bool stored = !st && http_call_status(call) == 204 && shards_answered(call, delivery->dest);
+    delivery->call = NULL;
+    if (!stored)
+        warn(delivery->sender, delivery->dest,
+             st ? "it does not answer" : http_call_body(call, &len));
+    count_response(delivery->sender, stored ? ST_OK : ST_SHARD_UNAVAILABLE);
 }
 
-static enum status send_part(struct key_sender *giver, struct part *part, const struct shard *taker)
+static enum status deliver(struct key_sender *sender, struct delivery *delivery,
+                           const struct shard *dest)
 {
-    const struct shard_map *map = giver->map;
+    const struct shard_map *map = sender->map;
     struct buf url = BUF_INIT, range = BUF_INIT;
     enum status st = ST_NO_MEMORY;
     buf_addf(&url, "/admin/take?list=%" PRIu64 "&from=%u.%" PRIu64 "&to=%u.%" PRIu64, map->number,
-             map->self, shard_map_find(map, map->self)->life, taker->name, taker->life);
+             map->self, shard_map_find(map, map->self)->life, dest->name, dest->life);
     uint64_t oldest, newest;
-    changes_range(giver->worker->master->changes, &oldest, &newest);
+    changes_range(sender->worker->master->changes, &oldest, &newest);
     buf_addf(&url, "&after=%" PRIu64, newest);
     buf_adds(&range, "Larder-Batch: begin=");
     /* Without its entries the part must not advance a taker whose index has been set back. */
-    const char *begin = part->has_it ? giver->end : map->given;
+    const char *begin = delivery->already_stored ? sender->end : map->given;
     key_encode(&range, begin, strlen(begin));
     buf_adds(&range, "&end=");
-    key_encode(&range, giver->end, strlen(giver->end));
-    const char *const fields[] = {range.data, NULL};
+    key_encode(&range, sender->end, strlen(sender->end));
+    const char *const headers[] = {range.data, NULL};
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = url.data,
-                                        .fields = fields,
+                                        .fields = headers,
                                         .has_body = true,
-                                        .body = part->body.data,
-                                        .body_length = (int64_t)part->body.len,
-                                        .done = part_answered,
-                                        .arg = part,
-                                        .timeout_ms = ANSWER_MS};
-    part->giver = giver;
-    part->taker = taker->name;
+                                        .body = delivery->body.data,
+                                        .body_length = (int64_t)delivery->body.len,
+                                        .done = on_response,
+                                        .arg = delivery,
+                                        .timeout_ms = RESPONSE_MS};
+    delivery->sender = sender;
+    delivery->dest = dest->name;
     if (buf_ok(&url) && buf_ok(&range))
-        part->call = shards_call(giver->worker, taker->name, &spec, &st);
-    giver->unanswered += !st;
+        delivery->call = shards_call(sender->worker, dest->name, &spec, &st);
+    sender->pending += !st;
     buf_free(&url);
     buf_free(&range);
     return st;
 }
 
-static void send_parts(void *arg, enum status st)
+static void deliver_all(void *arg, enum status st)
 {
-    struct key_sender *giver = arg;
-    const struct shard_map *map = giver->map;
-    giver->unanswered = 1;
+    struct key_sender *sender = arg;
+    const struct shard_map *map = sender->map;
+    sender->pending = 1;
     for (size_t i = 0; i < map->count && !st; i++)
         if (shard_map_gives(map, map->self, map->shards[i].name))
-            st = giver->stopped ? ST_CLOSED : send_part(giver, &giver->parts[i], &map->shards[i]);
-    count_answer(giver, st);
+            st = sender->stopped ? ST_CLOSED
+                                 : deliver(sender, &sender->deliveries[i], &map->shards[i]);
+    count_response(sender, st);
 }
 
 /* A taker with a new life has been told `sent`: no later batch may reach its old index. */
 static enum status decide_sent(void *arg, struct shard_map *map, struct index_change *change)
 {
-    const struct key_sender *giver = arg;
-    if (!is_current(giver, map, change) || strcmp(map->sent, giver->map->sent) != 0)
+    const struct key_sender *sender = arg;
+    if (!is_current(sender, map, change) || strcmp(map->sent, sender->map->sent) != 0)
         return ST_NOT_LEADER;
     /* A client's failed write may have become visible since the entries were collected. Readers
      * have then seen it here, and the destination must not go back to the older entry. */
-    if (index_reopenings(giver->worker->master->index) != giver->reopenings)
+    if (index_reopenings(sender->worker->master->index) != sender->reopenings)
         return ST_IO;
     for (size_t i = 0; i < map->count; i++)
-        if (map->shards[i].life != giver->map->shards[i].life)
+        if (map->shards[i].life != sender->map->shards[i].life)
             return ST_SHARD_UNAVAILABLE;
-    memcpy(map->sent, giver->end, SHARD_POSITION);
+    memcpy(map->sent, sender->end, SHARD_POSITION);
     return ST_OK;
 }
 
 static void collected(void *arg)
 {
-    struct key_sender *giver = arg;
-    close_before(giver->shards, giver->end); /* it may have ended early */
-    commit_step(giver, decide_sent, send_parts);
+    struct key_sender *sender = arg;
+    deny_locks_before(sender->shards, sender->end); /* it may have ended early */
+    commit_step(sender, decide_sent, deliver_all);
 }
 
 /* --- when --- */
 
-static void watch_clients(struct key_sender *giver)
+static void measure_load(struct key_sender *sender)
 {
-    uint64_t requests = master_requests(giver->worker->master), now = loop_now_ms();
-    giver->busy = (requests - giver->requests) * 1000 > BUSY_RATE * (now - giver->began_ms);
-    giver->requests = requests;
-    giver->began_ms = now;
+    uint64_t requests = master_requests(sender->worker->master), now = loop_now_ms();
+    sender->busy = (requests - sender->requests) * 1000 > BUSY_RATE * (now - sender->began_ms);
+    sender->requests = requests;
+    sender->began_ms = now;
 }
 
 /* With the lock held. Until the first shard gives, it can take a join back. */
@@ -451,82 +458,84 @@ static bool is_final(const struct shards *shards)
 /* A batch in flight keeps clients waiting, so it waits for nobody but its takers. */
 static void begin_batch(void *arg)
 {
-    struct key_sender *giver = arg;
-    struct master *master = giver->worker->master;
-    giver->pausing = false;
-    giver->term = index_reading_term(master->index);
-    giver->reopenings = index_reopenings(master->index);
-    if (giver->stopped || !master_may_write(master) || index_health(master->index))
+    struct key_sender *sender = arg;
+    struct master *master = sender->worker->master;
+    sender->pausing = false;
+    sender->term = index_reading_term(master->index);
+    sender->reopenings = index_reopenings(master->index);
+    if (sender->stopped || !master_may_write(master) || index_health(master->index))
         return;
-    watch_clients(giver);
-    bool ready = report_is_ready(giver->shards);
-    const struct shard_map *map = shards_hold(giver->shards);
-    if (shards_serves(giver->shards) && !shard_map_has_given(map) &&
-        (is_in_flight(map) || (ready && !shards_laggard(giver->shards) && is_final(giver->shards))))
-        giver->map = shard_map_copy(map, map->count);
-    giver->parts = giver->map ? calloc(map->count, sizeof *giver->parts) : NULL;
-    for (size_t i = 0; giver->parts && is_in_flight(map) && i < map->count; i++) {
-        const struct shard_news *news = &giver->shards->peers[i].news;
-        giver->parts[i].has_it = news->number == map->number && !news->astray &&
-                                 !strcmp(news->taken, map->sent) && !planted("take-twice");
+    measure_load(sender);
+    bool ready = report_is_ready(sender->shards);
+    const struct shard_map *map = shards_hold(sender->shards);
+    if (shards_serves(sender->shards) && !shard_map_has_given(map) &&
+        (is_in_flight(map) ||
+         (ready && !shards_laggard(sender->shards) && is_final(sender->shards))))
+        sender->map = shard_map_copy(map, map->count);
+    sender->deliveries = sender->map ? calloc(map->count, sizeof *sender->deliveries) : NULL;
+    for (size_t i = 0; sender->deliveries && is_in_flight(map) && i < map->count; i++) {
+        const struct shard_news *news = &sender->shards->peers[i].news;
+        sender->deliveries[i].already_stored = news->number == map->number && !news->astray &&
+                                               !strcmp(news->taken, map->sent) &&
+                                               !planted("take-twice");
     }
-    shards_release(giver->shards);
-    if (!giver->map)
+    shards_release(sender->shards);
+    if (!sender->map)
         return;
-    giver->st = ST_OK;
-    giver->passed = giver->moved = 0;
-    memcpy(giver->end, giver->map->sent, SHARD_POSITION);
-    if (!giver->parts)
-        end_batch(giver, ST_NO_MEMORY);
-    else if (is_in_flight(giver->map))
-        close_batch(giver);
+    sender->st = ST_OK;
+    sender->passed = sender->moved = 0;
+    memcpy(sender->end, sender->map->sent, SHARD_POSITION);
+    if (!sender->deliveries)
+        end_batch(sender, ST_NO_MEMORY);
+    else if (is_in_flight(sender->map))
+        close_batch(sender);
     else
-        on_pool(giver, choose, close_batch);
+        on_pool(sender, choose_end, close_batch);
 }
 
-void key_sender_wake(struct key_sender *giver)
+void key_sender_wake(struct key_sender *sender)
 {
-    if (!giver->map && !giver->pausing)
-        begin_batch(giver);
+    if (!sender->map && !sender->pausing)
+        begin_batch(sender);
 }
 
 struct key_sender *key_sender_new(struct worker *worker)
 {
-    struct key_sender *giver = calloc(1, sizeof *giver);
-    if (!giver)
+    struct key_sender *sender = calloc(1, sizeof *sender);
+    if (!sender)
         return NULL;
-    giver->worker = worker;
-    giver->shards = worker->master->shards;
-    giver->pause = loop_timer_new(worker->loop, begin_batch, giver);
-    giver->lock_timer = loop_timer_new(worker->loop, await_locks, giver);
-    if (giver->pause && giver->lock_timer)
-        return giver;
-    key_sender_free(giver);
+    sender->worker = worker;
+    sender->shards = worker->master->shards;
+    sender->pause = loop_timer_new(worker->loop, begin_batch, sender);
+    sender->lock_timer = loop_timer_new(worker->loop, await_locks, sender);
+    if (sender->pause && sender->lock_timer)
+        return sender;
+    key_sender_free(sender);
     return NULL;
 }
 
-void key_sender_stop(struct key_sender *giver)
+void key_sender_stop(struct key_sender *sender)
 {
-    giver->stopped = true;
-    if (!giver->unanswered)
+    sender->stopped = true;
+    if (!sender->pending)
         return;
-    for (size_t i = 0; i < giver->map->count; i++)
-        if (giver->parts[i].call)
-            http_call_cancel(giver->parts[i].call);
-    giver->unanswered = 0;
-    end_batch(giver, ST_CLOSED);
+    for (size_t i = 0; i < sender->map->count; i++)
+        if (sender->deliveries[i].call)
+            http_call_cancel(sender->deliveries[i].call);
+    sender->pending = 0;
+    end_batch(sender, ST_CLOSED);
 }
 
-bool key_sender_idle(const struct key_sender *giver)
+bool key_sender_idle(const struct key_sender *sender)
 {
-    return !giver->map;
+    return !sender->map;
 }
 
-void key_sender_free(struct key_sender *giver)
+void key_sender_free(struct key_sender *sender)
 {
-    if (!giver)
+    if (!sender)
         return;
-    loop_timer_free(giver->pause);
-    loop_timer_free(giver->lock_timer);
-    free(giver);
+    loop_timer_free(sender->pause);
+    loop_timer_free(sender->lock_timer);
+    free(sender);
 }

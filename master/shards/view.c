@@ -10,10 +10,10 @@ bool shards_view(struct shards *shards, struct shard_view *view)
     *view = (struct shard_view){0};
     if (!shards_active(shards))
         return false;
-    bool writes = master_may_write(shards->master);
+    bool is_leader = master_may_write(shards->master);
     const struct shard_map *map = shards_hold(shards);
     bool member = shard_map_find(map, map->self) != NULL;
-    bool moves = member && writes && shard_map_moves(map);
+    bool moves = member && is_leader && shard_map_moves(map);
     *view = (struct shard_view){.name = map->self,
                                 .removed = map->self && !member,
                                 .emptied = !member ||

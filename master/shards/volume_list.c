@@ -66,17 +66,17 @@ uint64_t volume_list_digest(struct volumes *volumes)
 unsigned shards_unaware(struct shards *shards, bool all)
 {
     uint64_t digest = volume_list_digest(shards->master->volumes);
-    unsigned unaware = 0;
+    unsigned outdated = 0;
     const struct shard_map *map = shards_hold(shards);
-    for (size_t i = 0; i < map->count && !unaware; i++)
+    for (size_t i = 0; i < map->count && !outdated; i++)
         if (map->shards[i].name != map->self && shards->peers[i].news.roll != digest &&
             (all || !shards->peers[i].down))
-            unaware = map->shards[i].name;
+            outdated = map->shards[i].name;
     shards_release(shards);
-    return unaware;
+    return outdated;
 }
 
-struct copying {
+struct adoption {
     struct master *master;
     const struct json *list;
     size_t next;
@@ -84,67 +84,67 @@ struct copying {
     uint64_t digest;
     struct registry_change change;
     struct loop_message start;
-    void (*taken)(void *arg);
+    void (*done)(void *arg);
     void *arg;
 };
 
 static enum status decide(void *arg, bool known, struct volume_facts *facts)
 {
-    const struct copying *copying = arg;
+    const struct adoption *adoption = arg;
     struct buf text = BUF_INIT;
-    volumes_describe_shared(&text, copying->change.name, facts);
-    bool same = known && !strcmp(buf_text(&text), copying->facts);
+    volumes_describe_shared(&text, adoption->change.name, facts);
+    bool same = known && !strcmp(buf_text(&text), adoption->facts);
     buf_free(&text);
     struct local_facts local = facts->local;
-    volumes_read(facts, copying->facts);
+    volumes_read(facts, adoption->facts);
     facts->local = local;
     facts->forgets_id = true;
     return same ? ST_EXISTS : ST_OK;
 }
 
-static void noted(void *arg, enum status st)
+static void adopt_next(void *arg, enum status st)
 {
-    struct copying *copying = arg;
+    struct adoption *adoption = arg;
     if (st == ST_EXISTS)
         st = ST_OK;
-    if (!st && copying->next < json_count(copying->list)) {
-        const struct json *pair = json_item(copying->list, copying->next++);
+    if (!st && adoption->next < json_count(adoption->list)) {
+        const struct json *pair = json_item(adoption->list, adoption->next++);
         const char *name = json_text(json_item(pair, 0));
-        copying->facts = json_text(json_item(pair, 1));
-        if (name && copying->facts &&
-            !placement_volume_name(name, strlen(name), copying->change.name)) {
-            add_digest(&copying->digest, name, copying->facts);
-            registry_submit(copying->master->registry, &copying->change);
+        adoption->facts = json_text(json_item(pair, 1));
+        if (name && adoption->facts &&
+            !placement_volume_name(name, strlen(name), adoption->change.name)) {
+            add_digest(&adoption->digest, name, adoption->facts);
+            registry_submit(adoption->master->registry, &adoption->change);
             return;
         }
         st = ST_PEER;
     }
-    copying->master->shards->roll = st ? 0 : copying->digest;
-    janitor_wake(copying->master->janitor);
-    copying->taken(copying->arg);
-    registry_change_free(&copying->change);
-    free(copying);
+    adoption->master->shards->roll = st ? 0 : adoption->digest;
+    janitor_wake(adoption->master->janitor);
+    adoption->done(adoption->arg);
+    registry_change_free(&adoption->change);
+    free(adoption);
 }
 
-static void start(void *copying)
+static void start(void *adoption)
 {
-    noted(copying, ST_OK);
+    adopt_next(adoption, ST_OK);
 }
 
-bool volume_list_adopt(struct worker *worker, const struct json *list, void (*taken)(void *arg),
+bool volume_list_adopt(struct worker *worker, const struct json *list, void (*done)(void *arg),
                        void *arg)
 {
-    struct copying *copying = malloc(sizeof *copying);
-    if (!copying)
+    struct adoption *adoption = malloc(sizeof *adoption);
+    if (!adoption)
         return false;
-    *copying = (struct copying){
+    *adoption = (struct adoption){
         .master = worker->master,
         .list = list,
         .digest = 1,
-        .start = {.fn = start, .arg = copying},
-        .taken = taken,
+        .start = {.fn = start, .arg = adoption},
+        .done = done,
         .arg = arg,
-        .change = {.decide = decide, .done = noted, .arg = copying, .loop = worker->loop}};
-    loop_post(worker->loop, &copying->start);
+        .change = {.decide = decide, .done = adopt_next, .arg = adoption, .loop = worker->loop}};
+    loop_post(worker->loop, &adoption->start);
     return true;
 }

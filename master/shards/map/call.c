@@ -11,13 +11,13 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
 {
     char address[SHARD_ADDRESS];
     struct buf url = BUF_INIT;
-    struct http_call_spec whole = *spec;
+    struct http_call_spec absolute = *spec;
     *st = ST_SHARD_UNAVAILABLE;
     if (!shards_address(worker->master->shards, shard, address))
         return NULL;
     buf_addf(&url, "%s%s%s", url_scheme(), address, spec->url);
-    whole.url = buf_text(&url);
-    struct http_call *call = buf_ok(&url) ? http_call_start(worker->client, &whole) : NULL;
+    absolute.url = buf_text(&url);
+    struct http_call *call = buf_ok(&url) ? http_call_start(worker->client, &absolute) : NULL;
     buf_free(&url);
     *st = call ? ST_OK : ST_NO_MEMORY;
     return call;
@@ -26,7 +26,7 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
 uint64_t shards_answered(const struct http_call *call, unsigned shard)
 {
     uint64_t name, number;
-    const char *field = http_call_header(call, "Larder-Shard");
-    bool matches = field && decimal_next(&field, &name) && name == shard && *field++ == ' ';
-    return matches && decimal_next(&field, &number) ? number : 0;
+    const char *header = http_call_header(call, "Larder-Shard");
+    bool matches = header && decimal_next(&header, &name) && name == shard && *header++ == ' ';
+    return matches && decimal_next(&header, &number) ? number : 0;
 }

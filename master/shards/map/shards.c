@@ -150,10 +150,10 @@ static void replace(struct shards *shards, struct shard_map *map, struct peer *p
 {
     struct shard_map *old = shards->map;
     for (size_t i = 0; old && i < map->count; i++) {
-        const struct shard *was = shard_map_find(old, map->shards[i].name);
-        if (was)
-            peers[i] = shards->peers[was - old->shards];
-        if (was && was->life != map->shards[i].life)
+        const struct shard *previous = shard_map_find(old, map->shards[i].name);
+        if (previous)
+            peers[i] = shards->peers[previous - old->shards];
+        if (previous && previous->life != map->shards[i].life)
             peers[i].news = (struct shard_news){.number = 0};
     }
     if (map->number != (old ? old->number : 0))
@@ -210,7 +210,7 @@ bool shards_serves(const struct shards *shards)
 
 bool shards_are_cramped(const struct shards *shards)
 {
-    return shards->lacks_room && (!shards->map->self || !shard_map_has_taken(shards->map));
+    return shards->low_on_space && (!shards->map->self || !shard_map_has_taken(shards->map));
 }
 
 bool shards_may_change(struct shards *shards, const struct key *key)
@@ -238,9 +238,9 @@ bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
     if (owner != map->self)
         *other = owner;
     if (*other && is_down(shards, owner)) {
-        unsigned giver = shard_map_way(map, key->bytes, key->len).from;
-        if (giver != map->self)
-            *other = giver;
+        unsigned source = shard_map_way(map, key->bytes, key->len).from;
+        if (source != map->self)
+            *other = source;
     }
     shards_release(shards);
     return owner != 0;

@@ -13,10 +13,10 @@ struct peer {
     char address[SHARD_ADDRESS]; /* where it was heard last; "": nowhere yet */
     char hint[SHARD_ADDRESS];    /* where a third one has it */
     bool down;
-    bool revived;    /* by a greeting from there, and none of ours has been answered since */
-    bool knows_us;   /* at our address: we are no copy that runs beside the original */
-    bool greeted;    /* a greeting is under way */
-    uint64_t due_ms; /* of the next one */
+    bool revived;     /* by a greeting from there, and none of ours has been answered since */
+    bool knows_us;    /* at our address: we are no copy that runs beside the original */
+    bool in_progress; /* a greeting is under way */
+    uint64_t due_ms;  /* of the next one */
     struct shard_news news;
 };
 
@@ -32,9 +32,9 @@ struct shards {
     _Atomic bool active;
     _Atomic bool unknown; /* see shards_note_unknown() */
     _Atomic enum index_doubt doubt;
-    _Atomic bool written;    /* see shards_note_write() */
-    _Atomic bool lacks_room; /* the disk of its index is nearly full */
-    _Atomic uint64_t roll;   /* see struct shard_report */
+    _Atomic bool written;      /* see shards_note_write() */
+    _Atomic bool low_on_space; /* the disk of its index is nearly full */
+    _Atomic uint64_t roll;     /* see struct shard_report */
     /* Set at the start: */
     char address[SHARD_ADDRESS];   /* of this master */
     char contact[SHARD_ADDRESS];   /* --join; "": none */

@@ -10,12 +10,12 @@
 #include "master/index/index.h"
 #include "master/shards/map/state.h"
 
-enum { LOOK_MS = 2 };
+enum { POLL_MS = 2 };
 
 struct wait {
     struct worker *worker;
     /* True where it has come to its end. With a `failure` it does so in any case. */
-    bool (*look)(const struct wait *wait, enum status failure);
+    bool (*check)(const struct wait *wait, enum status failure);
     struct loop_timer *timer;
     uint64_t until_ms;
     union {
@@ -35,7 +35,7 @@ struct wait {
     };
 };
 
-static bool wait_look(const struct wait *wait)
+static bool wait_check(const struct wait *wait)
 {
     struct shards *shards = wait->worker->master->shards;
     bool late = loop_now_ms() >= wait->until_ms;
@@ -44,15 +44,15 @@ static bool wait_look(const struct wait *wait)
      * may accept it at their next check although they refused it at the last one. */
     bool may_pass = doubt == DOUBT_ASKING || wait->worker->master->cluster;
     if (doubt >= DOUBT_ASKING)
-        return wait->look(wait, late || !may_pass ? ST_LAGGING : ST_OK);
-    return wait->look(wait, late || shards->restored ? ST_SHARD_UNAVAILABLE : ST_OK);
+        return wait->check(wait, late || !may_pass ? ST_LAGGING : ST_OK);
+    return wait->check(wait, late || shards->restored ? ST_SHARD_UNAVAILABLE : ST_OK);
 }
 
 static void wait_due(void *arg)
 {
     struct wait *wait = arg;
-    if (!wait_look(wait)) {
-        loop_timer_set(wait->timer, LOOK_MS);
+    if (!wait_check(wait)) {
+        loop_timer_set(wait->timer, POLL_MS);
         return;
     }
     loop_timer_free(wait->timer);
@@ -62,22 +62,22 @@ static void wait_due(void *arg)
 static void wait_start(struct wait *first)
 {
     first->until_ms = loop_now_ms() + SHARDS_WAIT_MS;
-    if (wait_look(first))
+    if (wait_check(first))
         return;
     struct wait *wait = malloc(sizeof *wait);
     first->timer = wait ? loop_timer_new(first->worker->loop, wait_due, wait) : NULL;
     if (!first->timer) {
         free(wait);
-        (void)first->look(first, ST_NO_MEMORY);
+        (void)first->check(first, ST_NO_MEMORY);
         return;
     }
     *wait = *first;
-    loop_timer_set(wait->timer, LOOK_MS);
+    loop_timer_set(wait->timer, POLL_MS);
 }
 
 /* --- for the volumes to accept the index --- */
 
-static bool look_for_trust(const struct wait *wait, enum status failure)
+static bool check_trust(const struct wait *wait, enum status failure)
 {
     bool trusted = shards_doubt(wait->worker->master->shards) < DOUBT_ASKING;
     if (trusted || failure)
@@ -91,12 +91,12 @@ void shards_await_trust(struct worker *worker, void (*done)(void *arg, enum stat
         done(arg, ST_OK);
     else
         wait_start(
-            &(struct wait){.worker = worker, .look = look_for_trust, .trusted = done, .arg = arg});
+            &(struct wait){.worker = worker, .check = check_trust, .trusted = done, .arg = arg});
 }
 
 /* --- for a key --- */
 
-static bool look_for_key(const struct wait *wait, enum status failure)
+static bool check_key(const struct wait *wait, enum status failure)
 {
     unsigned other;
     bool found = shards_find(wait->worker->master->shards, &wait->key, &other);
@@ -112,7 +112,7 @@ void shards_locate(struct worker *worker, const struct key *key, shards_located 
         located(arg, ST_OK, other);
     else
         wait_start(&(struct wait){
-            .worker = worker, .look = look_for_key, .key = *key, .located = located, .arg = arg});
+            .worker = worker, .check = check_key, .key = *key, .located = located, .arg = arg});
 }
 
 /* --- for a list --- */
@@ -152,7 +152,7 @@ static void submit(struct worker *worker, struct pool_job *job, shards_refused *
         refuse(worker, refused, job->arg, ST_BUSY, NULL);
 }
 
-static bool is_alone(struct shards *shards)
+static bool is_unsharded(struct shards *shards)
 {
     return !shards_active(shards) && !shards_are_unknown(shards);
 }
@@ -164,36 +164,36 @@ static bool is_incomplete(const struct master *master)
 }
 
 /* Later batches are not waited for: their records were right when the list was asked for. */
-static bool look_for_batch(const struct wait *wait, enum status failure)
+static bool check_batch(const struct wait *wait, enum status failure)
 {
     char why[SHARDS_WHY];
     struct shards *shards = wait->worker->master->shards;
     const struct shard_map *map = shards_hold(shards);
-    bool landed = shards_serves(shards) &&
-                  (map->number != wait->number || strcmp(map->given, wait->sent) >= 0);
+    bool ready = shards_serves(shards) &&
+                 (map->number != wait->number || strcmp(map->given, wait->sent) >= 0);
     shards_release(shards);
-    landed = (landed || is_alone(shards)) && shards_doubt(shards) < DOUBT_ASKING;
-    if (landed && wait->complete && is_incomplete(wait->worker->master))
+    ready = (ready || is_unsharded(shards)) && shards_doubt(shards) < DOUBT_ASKING;
+    if (ready && wait->complete && is_incomplete(wait->worker->master))
         refuse(wait->worker, wait->refused, wait->job->arg, ST_LAGGING,
                shards_why_untrusted(shards, why));
-    else if (landed)
+    else if (ready)
         submit(wait->worker, wait->job, wait->refused);
     else if (failure)
         refuse(wait->worker, wait->refused, wait->job->arg, failure, shards_why(shards, 0, why));
-    return landed || failure;
+    return ready || failure;
 }
 
 static void submit_when_ready(struct worker *worker, struct pool_job *job, shards_refused *refused,
                               bool complete)
 {
     struct shards *shards = worker->master->shards;
-    if (is_alone(shards) && !shards_doubt(shards) && !index_outdated(worker->master->index)) {
+    if (is_unsharded(shards) && !shards_doubt(shards) && !index_outdated(worker->master->index)) {
         submit(worker, job, refused);
         return;
     }
     const struct shard_map *map = shards_hold(shards);
     struct wait wait = {.worker = worker,
-                        .look = look_for_batch,
+                        .check = check_batch,
                         .job = job,
                         .refused = refused,
                         .complete = complete,
