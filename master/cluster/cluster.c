@@ -89,7 +89,8 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     cluster->etcd = etcd_new(endpoints->items, endpoints->count);
     enum status st = cluster->etcd ? ST_OK : ST_NO_MEMORY;
     if (!st && !oplog_keys_init(&cluster->keys, config->cluster_prefix)) {
-        log_event(LOG_ERROR, "cluster", "event=bad-prefix advice=\"a shorter --cluster-prefix\"");
+        log_event(LOG_ERROR, "cluster",
+                  "event=bad-prefix advice=\"use a shorter --cluster-prefix\"");
         st = ST_BAD_REQUEST;
     }
     if (st)
@@ -277,11 +278,12 @@ void cluster_metrics(struct cluster *cluster, struct buf *out)
         const char *name, *help;
         uint64_t value;
     } gauges[] = {
-        {"writer", "1 where this master writes.", cluster_may_write(cluster)},
-        {"head", "Sequence of the last change in the log.", head},
-        {"applied", "Sequence up to which it is in the index here.", applied},
-        {"lag", "Changes that are not applied here yet.", head - applied},
-        {"synced", "Sequence up to which the index is on the disk.", cluster->synced},
+        {"writer", "1 if this master is the leader, otherwise 0.", cluster_may_write(cluster)},
+        {"head", "Sequence number of the last change in the log.", head},
+        {"applied", "Sequence number of the last change applied to this index.", applied},
+        {"lag", "Number of changes in the log that this master has not applied yet.",
+         head - applied},
+        {"synced", "Sequence number up to which the index is synced to disk.", cluster->synced},
     };
     for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++)
         buf_addf(out,

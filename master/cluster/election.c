@@ -100,7 +100,7 @@ static void renew_lease(struct election *election)
     if (!st)
         set_lease(election, cluster->lease, now, response->ttl);
     else if (st == ST_NOT_FOUND)
-        drop_lease(election, "etcd has let the lease expire");
+        drop_lease(election, "the lease expired in etcd");
 }
 
 /* --- who writes --- */
@@ -116,7 +116,7 @@ static void campaign(struct election *election)
     };
     enum status st = etcd_txn(election->etcd, &txn, election->ttl_ms);
     if (st == ST_NOT_FOUND)
-        drop_lease(election, "etcd has let the lease expire");
+        drop_lease(election, "the lease expired in etcd");
     /* What came of it is seen at the next look: at once, but where it was certainly not done, and
      * asked for again and again it would be a load. */
     if (!st || st == ST_OUTCOME_UNKNOWN)
@@ -152,7 +152,7 @@ static void poll_leader(struct election *election)
         follower_note_rollback(cluster, view.head);
         /* Not even our lease means anything there: it may be one of then. */
         if (election->begun)
-            drop_lease(election, "etcd was set back");
+            drop_lease(election, "etcd was rolled back");
         return;
     }
     (void)pthread_mutex_lock(&cluster->lock);
@@ -167,9 +167,9 @@ static void poll_leader(struct election *election)
      * them. Nobody writes meanwhile, so whoever has all of them is there sooner. */
     bool up_to_date = index_sequence(index) == view.head;
     if (election->begun && election->begun != election->term)
-        drop_lease(election, "the key of the writer is gone");
+        drop_lease(election, "the leader key is gone");
     else if (election->begun && index_term(index) != (uint64_t)election->begun)
-        drop_lease(election, "the term was given up");
+        drop_lease(election, "the index ended the term");
     else if (election->term && !election->begun && up_to_date)
         begin_term(election, view.head);
     else if (!view.writer[0] && up_to_date && cluster->lease && cluster->state == FOLLOWER_ACTIVE)
@@ -192,6 +192,6 @@ void *election_run(void *arg)
     }
     etcd_resume(election.etcd); /* others need not wait for the lease to expire */
     if (cluster->lease)
-        drop_lease(&election, "this master stops");
+        drop_lease(&election, "this master is stopping");
     return NULL;
 }

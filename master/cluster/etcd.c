@@ -72,7 +72,7 @@ const struct etcd_answer *etcd_last(const struct etcd *etcd)
 /* Two, since etcd at its quota goes on answering reads. "": nothing. */
 static pthread_mutex_t trouble_lock = PTHREAD_MUTEX_INITIALIZER;
 static char outage[ETCD_TROUBLE_MAX]; /* it does not answer, or not as etcd does */
-static char full[ETCD_TROUBLE_MAX];   /* it takes no changes for want of space */
+static char full[ETCD_TROUBLE_MAX];   /* it rejects writes for want of space */
 static bool emptied;                  /* it responds, but it has lost the log */
 
 void etcd_note_emptied(bool is_emptied)
@@ -125,27 +125,27 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
     if (!failed)
         *outage = 0;
     else if (response->code)
-        (void)snprintf(outage, sizeof outage, "etcd at %.100s refuses: %s", endpoint,
+        (void)snprintf(outage, sizeof outage, "etcd at %.100s refused the request: %s", endpoint,
                        response->message);
     else
         (void)snprintf(outage, sizeof outage, "%s", response->message);
     if (st == ST_NO_SPACE)
-        (void)snprintf(full, sizeof full, "etcd at %.100s takes no changes: %s", endpoint,
+        (void)snprintf(full, sizeof full, "etcd at %.100s rejects writes: %s", endpoint,
                        response->message);
     else if (!st && kind == GROWTH)
         *full = 0;
     if (trouble > logged)
         log_event(LOG_WARN, "etcd",
-                  "event=etcd-does-not-answer error=\"%s\" doing=\"stale reads only, until it "
-                  "does\"",
+                  "event=etcd-does-not-answer error=\"%s\" doing=\"serving only stale reads until "
+                  "etcd responds\"",
                   outage);
     else if (!trouble && logged)
         log_event(LOG_INFO, "etcd", "event=etcd-answers");
     logged = trouble && trouble < logged ? logged : trouble;
     if (*full && !was_full)
         log_event(LOG_WARN, "etcd",
-                  "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"make room with "
-                  "etcdctl compact, defrag and alarm disarm\"",
+                  "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"free space "
+                  "with etcdctl compact, defrag and alarm disarm\"",
                   full);
     (void)pthread_mutex_unlock(&trouble_lock);
 }
@@ -158,19 +158,19 @@ static void explain(struct etcd_answer *response, const char *endpoint, enum sta
     if (st == ST_UNAVAILABLE)
         (void)snprintf(to, size, "no connection to etcd at %.100s", endpoint);
     else if (st == ST_PEER_TIMEOUT)
-        (void)snprintf(to, size, "etcd at %.100s does not answer in time", endpoint);
+        (void)snprintf(to, size, "etcd at %.100s did not respond in time", endpoint);
     else if (st)
-        (void)snprintf(to, size, "etcd at %.100s broke off its answer", endpoint);
+        (void)snprintf(to, size, "etcd at %.100s sent an incomplete response", endpoint);
     else if (http == 404)
         (void)snprintf(
             to, size,
             "%.100s has no JSON gateway (404): set 'enable-grpc-gateway: true' in etcd's "
-            "config file, and give its client port",
+            "config file, and use its client port",
             endpoint);
     else
         (void)snprintf(to, size,
-                       "%.100s does not answer as etcd does (status %d): give etcd's client port, "
-                       "with https:// if it has TLS",
+                       "%.100s does not respond like etcd (status %d): use etcd's client port, "
+                       "with https:// if it uses TLS",
                        endpoint, http);
 }
 

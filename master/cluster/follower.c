@@ -96,14 +96,14 @@ static void log_rollback(struct index *index, uint64_t head)
     uint64_t ours = index_sequence(index);
     if (ours < index_recorded(index))
         ours = index_recorded(index);
-    log_event(LOG_ERROR, "cluster",
-              "event=index-refused error=\"the index is ahead of the log in etcd\" index=%" PRIu64
-              " log=%" PRIu64
-              " advice=\"was etcd restored from an old backup? Keep this directory: it has changes "
-              "that etcd has not. Stop all masters; start the one with the highest index= first, "
-              "with another --cluster-prefix, which makes it the store again, then the others with "
-              "empty directories\"",
-              ours, head);
+    log_event(
+        LOG_ERROR, "cluster",
+        "event=index-refused error=\"the index is ahead of the log in etcd\" index=%" PRIu64
+        " log=%" PRIu64
+        " advice=\"was etcd restored from an old backup? Keep this directory: it has changes that "
+        "etcd lacks. Stop all masters. Start the one with the highest index= value with a new "
+        "--cluster-prefix, which starts a new log. Then start the others with empty directories\"",
+        ours, head);
 }
 
 /* Seen at each look, and said once. */
@@ -169,12 +169,12 @@ static enum follower_state check_index(struct index *index, const struct json *s
         return adopted ? FOLLOWER_ACTIVE : FOLLOWER_EMPTY;
     }
     if (!same)
-        return refuse("the index is of another store than the one in etcd",
-                      "give the right --db, another --cluster-prefix, or an empty directory, which "
-                      "is filled from another master");
+        return refuse("the index belongs to another store, not the one in etcd",
+                      "correct --db or --cluster-prefix, or use an empty directory, which will be "
+                      "filled from another master");
     if (!index_follows_log(index))
-        return refuse("the index was used without --cluster since it followed the log",
-                      "move the directory away: an empty one is filled from another master");
+        return refuse("the index was used without --cluster after it last followed the log",
+                      "move the directory away; an empty one will be filled from another master");
     if (index_recorded(index) <= head)
         return FOLLOWER_ACTIVE;
     log_rollback(index, head);
@@ -294,7 +294,8 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
             checkpoint_load_fetch(sources.urls, index_path(index), throttle, follower, &head, &why);
     /* Whose index is older than ours is catching up himself. */
     if (!st && head.sequence < index_sequence(index)) {
-        buf_addf(&why, "the checkpoint is of %" PRIu64 ", and the index here of %" PRIu64,
+        buf_addf(&why,
+                 "the checkpoint is at sequence %" PRIu64 ", but this index is already at %" PRIu64,
                  head.sequence, index_sequence(index));
         st = ST_LAGGING;
     }
@@ -309,8 +310,8 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
         (void)change_state(cluster, state, FOLLOWER_ACTIVE);
     } else if (!is_ending(follower)) {
         log_event(LOG_ERROR, "catchup",
-                  "event=no-checkpoint status=\"%s\" error=\"%s\" advice=\"trying again; another "
-                  "master has to be up\"",
+                  "event=no-checkpoint status=\"%s\" error=\"%s\" advice=\"retrying; make sure "
+                  "that another master is running\"",
                   status_text(st), buf_text(&why));
         back_off(follower);
     }

@@ -155,7 +155,8 @@ static void poll_reply(void *arg)
     }
     unsigned outdated = shards_unaware(reply->shards, true);
     if (outdated)
-        buf_addf(&reply->text, "\nShard %u does not know yet; it is told when it answers",
+        buf_addf(&reply->text,
+                 "\nShard %u does not have this change yet; it will get it when it responds",
                  outdated);
     http_reply_status(reply->req, ST_OK, buf_text(&reply->text));
     loop_timer_free(reply->timer);

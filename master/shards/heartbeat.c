@@ -157,7 +157,7 @@ static void on_report(void *arg, bool trusted)
     struct worker *worker = exchange->heartbeat->worker;
     const struct json *volumes = json_member(exchange->response, "volumes");
     if (exchange->shard && (!trusted || exchange->incoming.report.map->self != exchange->shard))
-        try_next_address(exchange, "the master there has not the index of this shard");
+        try_next_address(exchange, "the master at that address does not have this shard's index");
     else if (!exchange->shard || !volumes || !master_may_write(worker->master) ||
              !volume_list_adopt(worker, volumes, volume_list_adopted, exchange))
         finish(exchange, false);
@@ -180,7 +180,7 @@ static void on_response(void *arg, struct http_call *call, enum status st)
     exchange->call = NULL;
     if (st) {
         try_next_address(exchange,
-                         *http_call_why(call) ? http_call_why(call) : "it does not answer");
+                         *http_call_why(call) ? http_call_why(call) : "it does not respond");
         return;
     }
     int status = http_call_status(call);
@@ -197,7 +197,8 @@ static void on_response(void *arg, struct http_call *call, enum status st)
     else if (status == 409 && !exchange->shard && !shards_self(exchange->heartbeat->shards))
         give_up(exchange, body);
     else
-        try_next_address(exchange, status == 200 || !len ? "what answers there is no shard" : body);
+        try_next_address(
+            exchange, status == 200 || !len ? "the server at that address is not a shard" : body);
 }
 
 static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchange)
@@ -218,7 +219,7 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
         !shards_self(shards))
         give_up(
             exchange,
-            "the log in etcd is that of a store: give each shard a --cluster-prefix of its own");
+            "the log in etcd already belongs to a store: give each shard its own --cluster-prefix");
     else
         send_to(exchange, exchange->first);
 }

@@ -105,10 +105,10 @@ static enum status begin_move(struct shards_request *request, struct shard_map *
     char why[SHARDS_WHY];
     if (shard_map_moves(map) || shard_map_first(map) != map->self)
         return refuse(request, ST_SHARD_UNAVAILABLE,
-                      "keys are moving, and shards come and go one at a time");
+                      "keys are moving, and only one shard can join or leave at a time");
     unsigned awaited = shards_awaited(shards);
     if (awaited || (awaited = shards_unaware(shards, true)))
-        return refuse(request, ST_SHARD_UNAVAILABLE, "all shards must be up for that, and %s",
+        return refuse(request, ST_SHARD_UNAVAILABLE, "all shards must be up, but %s",
                       shards_why(shards, awaited, why));
     next_list(shards, map, joins, leaves);
     return ST_OK;
@@ -123,25 +123,25 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
         if (same && shard->name == map->joins)
             return ST_OK; /* our answer was lost */
         if (same || shard_has_master(shard, report->address))
-            return refuse(request, ST_CONFLICT,
-                          "%s is shard %u of the store, but has not its index: is --db right? If "
-                          "that is lost, "
-                          "'larder rebuild --join URL --shard %u' makes it anew",
-                          report->address, shard->name, shard->name);
+            return refuse(
+                request, ST_CONFLICT,
+                "%s is shard %u of the store, but does not have that shard's index: is --db right? "
+                "If the index is lost, run 'larder rebuild --join URL --shard %u'",
+                report->address, shard->name, shard->name);
     }
     if (strcmp(report->settings, request->shards->settings) != 0)
         return refuse(request, ST_CONFLICT,
-                      "the store runs with '%s', this master with '%s': they must be the same",
+                      "the store runs with '%s', but this master with '%s': they must be the same",
                       request->shards->settings, report->settings);
     char volume[VOLUME_NAME_MAX + 1];
     if (volumes_lack_shards(request->worker->master->volumes, volume))
         return refuse(request, ST_CONFLICT,
-                      "the volume %s cannot serve shards: upgrade it if it is a larder-volume; "
-                      "else allow GET, PUT and DELETE of all files in /.larder/ there, and "
-                      "start the store's master again",
+                      "the volume %s cannot serve shards: upgrade it if it is a larder-volume. "
+                      "Otherwise, allow GET, PUT and DELETE of all files in /.larder/ there, and "
+                      "restart the store's master",
                       volume);
     if (map->count == SHARDS_MAX)
-        return refuse(request, ST_CONFLICT, "a store has %d shards at most", SHARDS_MAX);
+        return refuse(request, ST_CONFLICT, "a store can have at most %d shards", SHARDS_MAX);
     unsigned last =
         request->worker->master->last_shard; /* of before a rebuild of the whole store */
     map->last = last > map->last ? last : map->last;
@@ -169,12 +169,11 @@ static void on_probe(void *arg, struct http_call *call, enum status st)
         return;
     }
     if (!st && http_call_status(call) == 200)
-        body = "another server answers there";
-    respond(request,
-            refuse(request, ST_SHARD_UNAVAILABLE,
-                   "the store does not reach the new master at %s (%.*s): are --listen and "
-                   "--advertise right?",
-                   report->address, (int)strcspn(body, "\r\n"), body));
+        body = "a different server responds there";
+    respond(request, refuse(request, ST_SHARD_UNAVAILABLE,
+                            "the store cannot reach the new master at %s (%.*s): are --listen and "
+                            "--advertise right?",
+                            report->address, (int)strcspn(body, "\r\n"), body));
 }
 
 /* A shard that nobody reaches would keep the store's lists from being answered. */
@@ -214,14 +213,15 @@ static enum status decide_removal(void *arg, struct shard_map *map,
             continue;
         if (map->count == 1)
             return refuse(request, ST_CONFLICT,
-                          "that is the only shard: its keys have nowhere to go");
+                          "cannot remove the only shard: its keys have nowhere to go");
         if (shard->name == map->joins && may_cancel_join(request->shards, map)) {
             end_move(request->shards, map, map->joins);
             return ST_OK;
         }
         return shard->name == map->leaves ? ST_OK : begin_move(request, map, 0, shard->name);
     }
-    return refuse(request, ST_NOT_FOUND, "the store has no such shard; 'larder status' names them");
+    return refuse(request, ST_NOT_FOUND,
+                  "the store has no such shard; 'larder status' lists the shards");
 }
 
 static void begin_removal(struct shards_request *request, const struct buf *body)
@@ -243,7 +243,7 @@ static enum status read_report(struct shards_request *request, const struct buf 
     if (!valid)
         return refuse(
             request, ST_BAD_REQUEST,
-            "that is no report of a master; a shard is added by 'larder-master --join URL'");
+            "the body is not a master's report; to add a shard, run 'larder-master --join URL'");
     if (http_request_has(request->req, "join"))
         return probe_joiner(request);
     report_receive(request->worker, &request->incoming);

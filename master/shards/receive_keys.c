@@ -65,7 +65,7 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     const struct shard *self = shard_map_find(map, map->self);
     if (!source || !self || batch->self != map->self || batch->number != map->number ||
         !shard_map_gives(map, batch->source, map->self))
-        batch->why = "the batch is of another move than this master knows";
+        batch->why = "the batch does not belong to this shard's current move";
     else if (source->life != batch->source_incarnation || self->life != batch->dest_incarnation ||
              map->standing != SHARD_WHOLE)
         batch->why = "the index of one of the two shards is out of date; see 'larder status'";

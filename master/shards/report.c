@@ -154,20 +154,22 @@ static const char *stale_reason(const struct shard_map *map, const struct shard_
         (map->joins == map->self || theirs->number == map->number + 1))
         return NULL; /* the join was taken back */
     if (us && us->life > self->life)
-        return "another index has taken its place";
+        return "another index has replaced this one";
     if (theirs->number > map->number + 1)
-        return "shards have come or gone since";
+        return "shards have joined or left since this index was current";
     if (!sender || !is_trusted(map, report) || theirs->number < map->number)
         return NULL;
     if (theirs->number > map->number && !shard_map_moves(map))
-        return shard_map_first(map) == map->self ? "it has let a shard come or go since" : NULL;
+        return shard_map_first(map) == map->self
+                   ? "this shard has added or removed a shard since this index was current"
+                   : NULL;
     bool behind = !shard_map_has_given(map) || !shard_map_has_taken(map);
     if (theirs->number == map->number)
         behind =
             us && us->life == self->life && !report->astray &&
             (strcmp(us->taken, map->sent) > 0 || (shard_map_gives(map, sender->name, map->self) &&
                                                   strcmp(theirs->given, sender->taken) > 0));
-    return behind ? "keys have moved since" : NULL;
+    return behind ? "keys have moved since this index was current" : NULL;
 }
 
 /* The first list that names this index makes it a shard. */

@@ -360,7 +360,7 @@ static void on_response(void *arg, struct http_call *call, enum status st)
     delivery->call = NULL;
     if (!stored)
         warn(delivery->sender, delivery->dest,
-             st ? "it does not answer" : http_call_body(call, &len));
+             st ? "it does not respond" : http_call_body(call, &len));
     count_response(delivery->sender, stored ? ST_OK : ST_SHARD_UNAVAILABLE);
 }
 

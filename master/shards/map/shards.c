@@ -94,7 +94,7 @@ const char *shards_explain_doubt(enum index_doubt doubt, const char **advice)
     case DOUBT_UNHEARD:
         *advice = "Start or add the volumes. If this is a new store, writing any object also ends "
                   "this state";
-        return "the index is empty and has not heard from most of its volumes, so it cannot tell "
+        return "the index is empty and most of its volumes have not responded, so it cannot tell "
                "which keys exist";
     case DOUBT_SUPERSEDED:
         *advice = "Stop this master, and use the one that has the newer index";
@@ -308,19 +308,19 @@ const char *shards_why_untrusted(struct shards *shards, char text[SHARDS_WHY])
 const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY])
 {
     char address[SHARD_ADDRESS];
-    const char *why = "does not answer: start its master; 'larder status' tells more";
+    const char *why = "does not respond: start its master, or see 'larder status'";
     bool unknown = shards_are_unknown(shards);
     if (!shard && shards_doubt(shards) >= DOUBT_ASKING && shards_why_untrusted(shards, text))
         return text;
     if (shards_address(shards, shard, address))
-        why = "does not serve now; try again, or see 'larder status'";
+        why = "is not serving requests now; try again, or see 'larder status'";
     const struct shard_map *map = shards_hold(shards);
     if (!shard) {
         memcpy(address, shards->address, SHARD_ADDRESS);
         why = shards->unread ? "cannot read its index: see its log"
               : !shards_serves(shards)
                   ? "has an index that is out of date: run 'larder verify --repair'"
-                  : "is handing these keys to another; try again, or see 'larder status'";
+                  : "is moving these keys to another shard; try again, or see 'larder status'";
     }
     if (unknown)
         (void)snprintf(text, SHARDS_WHY, SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE);

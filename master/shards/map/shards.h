@@ -41,10 +41,10 @@ uint64_t shards_since_ms(struct shards *shards);
  * it is from before the first join, and serves no key until it has met them. */
 void shards_note_unknown(struct shards *shards);
 bool shards_are_unknown(struct shards *shards) MUST_CHECK;
-#define SHARDS_UNKNOWN "the store has shards, of which this index knows nothing"
+#define SHARDS_UNKNOWN "the store has shards, but this index has no record of them"
 #define SHARDS_UNKNOWN_ADVICE                                                                      \
-    "Start this master with --join URL of one of them; if all their indexes are lost, 'larder "    \
-    "rebuild'"
+    "Start this master with --join and the URL of a shard. If all their indexes are lost, run "    \
+    "'larder rebuild'"
 
 /* Returns whether this is the first shard, which keeps the list of volumes for all of them. */
 bool shards_keep_volumes(struct shards *shards) MUST_CHECK;
