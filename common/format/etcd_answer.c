@@ -1,3 +1,4 @@
+/* Parses the responses of etcd's JSON gateway. etcd_answer.h describes the format. */
 #include "common/format/etcd_answer.h"
 
 #include <errno.h>
@@ -8,7 +9,7 @@
 #include "common/base/json.h"
 #include "common/base/text.h"
 
-/* A 64-bit number, which etcd writes as a string (and leaves out where it is 0). */
+/* Parses a 64-bit number, which etcd writes as a string and omits if it is 0. */
 static bool parse_number(const struct json *object, const char *name, int64_t *to)
 {
     const struct json *value = json_member(object, name);
@@ -23,7 +24,8 @@ static bool parse_number(const struct json *object, const char *name, int64_t *t
     return *text && !*end && errno == 0;
 }
 
-/* Bytes, and a NUL behind them. *to is the caller's to free, also where it fails. */
+/* Decodes a base64 member into a new NUL-terminated buffer. The caller must free *to, even after a
+ * failure. */
 static enum status parse_bytes(const struct json *object, const char *name, char **to, size_t *len)
 {
     const struct json *value = json_member(object, name);
@@ -41,7 +43,8 @@ static enum status parse_bytes(const struct json *object, const char *name, char
     return text_len && !*len ? ST_PEER : ST_OK;
 }
 
-/* What could be read stays in *kv also where it fails, for etcd_answer_free(). */
+/* Parses a key-value pair. After a failure, *kv keeps what was parsed, so that etcd_answer_free()
+ * can free it. */
 static enum status parse_kv(struct etcd_kv *kv, const struct json *json)
 {
     enum status st = parse_bytes(json, "key", &kv->key, &kv->key_len);
@@ -55,7 +58,7 @@ static enum status parse_kv(struct etcd_kv *kv, const struct json *json)
     return valid ? ST_OK : ST_PEER;
 }
 
-/* Adds the pairs of a range. */
+/* Appends the key-value pairs of a range to the response. */
 static enum status parse_range(struct etcd_answer *response, const struct json *range)
 {
     const struct json *kvs = json_member(range, "kvs");
@@ -77,9 +80,10 @@ static enum status parse_range(struct etcd_answer *response, const struct json *
     return ST_OK;
 }
 
-/* The gateway's forms of an error: {"error":TEXT,"code":N} (3.4), {"code":N,"message":TEXT} (since
- * 3.5), and of streams {"error":{"grpc_code":N,"message":TEXT}}, or with "code". All have gRPC's
- * codes. */
+/* Returns true if the JSON is an error. The gateway has three forms, all with gRPC status codes:
+ *   {"error":TEXT,"code":N}                    etcd 3.4
+ *   {"code":N,"message":TEXT}                  etcd 3.5 and later
+ *   {"error":{"grpc_code":N,"message":TEXT}}   streams; may have "code" instead */
 static bool is_error(const struct json *json)
 {
     return json_member(json, "error") ||
@@ -99,7 +103,8 @@ static void parse_error(struct etcd_answer *response, const struct json *json)
                    text && *text ? text : "no reason given");
 }
 
-/* The header is what every true answer has: it tells an answer from any other JSON. */
+/* Parses a successful response. Every such response has a "header" member, so JSON without one is
+ * rejected as not coming from etcd. */
 static enum status parse_result(struct etcd_answer *response, const struct json *json)
 {
     const struct json *header = json_member(json, "header");
@@ -120,7 +125,8 @@ enum status etcd_answer_parse(struct etcd_answer *response, const char *text, si
 {
     memset(response, 0, sizeof *response);
     struct json *json = json_parse(text, len, NULL);
-    const struct json *inner = json_member(json, "result"); /* of what is a stream in gRPC */
+    /* The gateway wraps the responses of gRPC streams in "result". */
+    const struct json *inner = json_member(json, "result");
     enum status st = ST_OK;
     if (is_error(json))
         parse_error(response, json);

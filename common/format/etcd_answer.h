@@ -1,6 +1,7 @@
 /*
- * What etcd's JSON gateway (3.4 and later) answers to ranges, transactions and leases, as a struct.
- * Its numbers come as strings, its bytes as base64, and what is zero or empty is left out. Pure.
+ * Parses the responses that etcd's JSON gateway (3.4 and later) sends for ranges, transactions and
+ * leases. The gateway encodes numbers as strings and bytes as base64, and omits members that are
+ * zero or empty. These functions do no I/O.
  */
 #ifndef LARDER_COMMON_ETCD_ANSWER_H
 #define LARDER_COMMON_ETCD_ANSWER_H
@@ -13,43 +14,44 @@
 #include "common/base/status.h"
 
 struct etcd_kv {
-    char *key; /* with a NUL behind it, which is not of key_len; so has the value */
+    char *key; /* The key and the value each end with a NUL, which their lengths do not count. */
     size_t key_len;
     char *value;
     size_t value_len;
     int64_t create_revision, mod_revision, lease;
 };
 
-/* gRPC's codes, as far as they matter here. */
+/* The gRPC status codes that larder distinguishes. */
 enum etcd_code {
-    ETCD_UNSAID = 2, /* gRPC's 'unknown' */
+    ETCD_UNSAID = 2, /* gRPC's UNKNOWN; also used if the code is missing or invalid */
     ETCD_INVALID = 3,
     ETCD_NOT_FOUND = 5,
-    ETCD_EXHAUSTED = 8, /* no space, or too many requests */
+    ETCD_EXHAUSTED = 8, /* out of space, or too many requests */
     ETCD_OUT_OF_RANGE = 11,
     ETCD_CODE_MAX = 16
 };
 
 struct etcd_answer {
-    int64_t revision;    /* of the store, when it was answered */
-    bool succeeded;      /* of a transaction: its compares were all true */
-    struct etcd_kv *kvs; /* of the range; of a transaction, of all its ranges */
+    int64_t revision;    /* etcd's revision at the time of the response */
+    bool succeeded;      /* true if all comparisons of a transaction held */
+    struct etcd_kv *kvs; /* the pairs of the range, or of all ranges in a transaction */
     size_t count;
-    bool more;         /* the range has more than were asked for */
-    int64_t lease;     /* granted, or kept alive */
-    int64_t ttl;       /* of the lease in seconds; 0: it is not there any more */
-    int code;          /* of an error; 0: none */
-    char message[240]; /* of an error, else "" */
+    bool more;         /* true if the range has more keys than the limit */
+    int64_t lease;     /* the ID of the lease that was granted or renewed */
+    int64_t ttl;       /* the lease's time to live in seconds; 0 if the lease is gone */
+    int code;          /* the gRPC status code of an error; 0 on success */
+    char message[240]; /* the text of an error; "" on success */
 };
 
-/* Fills *answer; free it with etcd_answer_free() in any case. ST_PEER: this is not what etcd
- * answers. ST_NO_MEMORY. */
+/* Parses `text` into *response, which the caller must free with etcd_answer_free() even after a
+ * failure. Returns ST_PEER if the text is not a response from etcd, or ST_NO_MEMORY. An error that
+ * etcd reports is returned as ST_OK with `code` set. */
 enum status etcd_answer_parse(struct etcd_answer *response, const char *text,
                               size_t len) MUST_CHECK;
-/* It is empty then, and may be freed again. */
+/* Frees the contents of the response and leaves it empty, so that freeing it again is safe. */
 void etcd_answer_free(struct etcd_answer *response);
 
-/* The pair of this key; NULL without it. */
+/* Returns the pair that has this key, or NULL if there is none. */
 const struct etcd_kv *etcd_answer_find(const struct etcd_answer *response, const char *key);
 
 #endif

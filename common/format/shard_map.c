@@ -1,3 +1,7 @@
+/*
+ * Operations on the shard map: finding the owner of a key, tracking the addresses of masters, and
+ * recovering the positions of a lost index. shard_map.h defines the terms.
+ */
 #include "common/format/shard_map.h"
 
 #include <stdio.h>
@@ -6,7 +10,7 @@
 
 #include "common/base/md5.h"
 
-enum { GROUP_MAX = 7 }; /* masters of a shard whose addresses are kept */
+enum { GROUP_MAX = 7 }; /* the most master addresses that are kept for one shard */
 
 struct shard_map *shard_map_new(size_t capacity)
 {
@@ -62,7 +66,8 @@ void shard_map_begin(struct shard_map *map, uint64_t number, unsigned joins, uns
         map->shards[i].taken[0] = 0;
 }
 
-/* What is known here of those who stay is kept: each tells that of itself. */
+/* Shards that are in both lists keep their current entries, because only a shard's own reports may
+ * update its entry. */
 void shard_map_follow(struct shard_map *map, const struct shard_map *newer)
 {
     size_t kept = 0;
@@ -116,7 +121,8 @@ struct shard_way shard_map_way(const struct shard_map *map, const char *key, siz
     return route;
 }
 
-/* Most keys stay when a shard joins, and two scores tell that, however many shards there are. */
+/* Most keys stay when a shard joins. Comparing two scores detects that case without computing a
+ * score for every shard. */
 unsigned shard_map_destination(const struct shard_map *map, const char *key, size_t len)
 {
     if (map->joins) {
@@ -176,7 +182,7 @@ void shard_add_master(struct shard *shard, const char *address, bool group)
     memcpy(shard->masters, masters, sizeof masters);
 }
 
-/* --- an index that was lost --- */
+/* --- recovering a lost index --- */
 
 void shard_news_of(struct shard_news *news, const struct shard_report *report, unsigned self)
 {
@@ -195,9 +201,10 @@ void shard_news_of(struct shard_news *news, const struct shard_report *report, u
         memcpy(news->taken, us->taken, SHARD_POSITION);
 }
 
-/* A taker counts the batch in flight as taken: the lost index may have changed its keys. A giver
- * has in flight what some takers have and others lack. Of two that are both lost the giver is
- * placed first, where its own index stood: so each keeps the records that it has. */
+/* A destination counts the batch in flight as received, because its lost index may already have
+ * changed those keys. For a source, the keys in flight are those that only some destinations have
+ * received. If both a source and its destination lost their indexes, the source recovers first and
+ * keeps the position in its own index, so that each shard keeps the records that it has. */
 unsigned shard_map_place(struct shard_map *map, const struct shard_news *news)
 {
     const struct shard *self = shard_map_find(map, map->self);

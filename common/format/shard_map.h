@@ -1,6 +1,16 @@
 /*
- * Which shard has which key, as one of them knows it (larder-shard-protocol(7)). Its index
- * keeps the map as JSON, and shards greet each other with it. Pure functions, any thread.
+ * The shard map records which shard owns which key, as one shard sees it. Each shard stores its map
+ * in its index as JSON, and includes it in its heartbeats. larder-shard-protocol(7) describes the
+ * protocol.
+ *
+ * - The shard list is the part of the map that all shards share. Each change gives it a new version
+ *   number.
+ * - A move transfers keys from source shards to destination shards when a shard joins or leaves.
+ *   Keys move in batches, in key order.
+ * - A position is a key that represents all keys that sort before it.
+ * - A shard's incarnation is a number that increases whenever its index is replaced.
+ *
+ * These functions do no I/O and may be called from any thread.
  */
 #ifndef LARDER_COMMON_SHARD_MAP_H
 #define LARDER_COMMON_SHARD_MAP_H
@@ -18,62 +28,73 @@ struct json;
 
 enum {
     SHARDS_MAX = 256,
-    SHARD_ADDRESS = 280, /* "host:port" */
+    SHARD_ADDRESS = 280, /* the buffer size for "host:port" */
     SHARD_MASTERS = 1024,
     SHARD_SETTINGS = 512,
     SHARD_POSITION = KEY_CAPACITY + 2
 };
 
-#define SHARD_MAP_ENTRY "!shards" /* of the index */
+#define SHARD_MAP_ENTRY "!shards" /* the index entry that stores the map */
 
-/* Keys move in their order. A position stands for all keys before it: "" for none, this for all. */
+/* The position that covers all keys, because every key starts with '/'. The position "" covers
+ * none. */
 #define SHARD_END "0"
 
 struct shard {
-    unsigned name;               /* from 1, and never given again */
-    char id[IDENTITY_SIZE + 1];  /* of its index */
-    uint64_t life;               /* rises where another index takes the place of its last one */
-    char masters[SHARD_MASTERS]; /* their addresses, with commas between */
-    char taken[SHARD_POSITION];  /* what has come from there in this move */
+    unsigned name;               /* the shard's number, which starts at 1 and is never reused */
+    char id[IDENTITY_SIZE + 1];  /* the ID of the shard's index */
+    uint64_t life;               /* increases when the shard's index is replaced */
+    char masters[SHARD_MASTERS]; /* comma-separated addresses of the shard's masters */
+    /* The position up to which keys have arrived from that shard in the current move. */
+    char taken[SHARD_POSITION];
 };
 
-/* An index that was restored goes through these in turn, and back to the first. */
+/* The recovery state of a shard. A restored index goes through the last three states in order, and
+ * then returns to the first. */
 enum shard_standing {
     SHARD_WHOLE,
-    SHARD_STALE,   /* its positions mean nothing */
-    SHARD_SEEKING, /* it has a new life, and asks the others for them */
-    SHARD_PLACED   /* they hold; its records do not yet */
+    SHARD_STALE,   /* the positions in the map cannot be trusted */
+    SHARD_SEEKING, /* the shard has a new incarnation and is recovering its positions */
+    SHARD_PLACED   /* the positions are correct, but the records are not reconciled yet */
 };
 
 struct shard_map {
-    /* The list, with the names of `shards`: the same for all who have its number. */
-    uint64_t number;        /* 0: there has never been a second shard */
-    unsigned last;          /* name that was given */
-    unsigned joins, leaves; /* one of them while keys move; else 0 */
-    uint64_t since_ms;      /* older files are no orphans: see index_owning_ms() */
+    /* These four members and the names in `shards` form the shard list. Shards that have the same
+     * `number` have the same list. */
+    uint64_t number; /* the list's version; 0 if there has never been a second shard */
+    unsigned last;   /* the highest shard name assigned so far */
+    /* The shard that is joining or leaving. One is set during a move; otherwise both are 0. */
+    unsigned joins, leaves;
+    /* Files older than this time are never removed as orphans; see index_owning_ms(). */
+    uint64_t since_ms;
 
-    unsigned self; /* 0: it has not joined yet. Not among `shards`: it has left */
+    /* The name of this shard. It is 0 before the shard has joined, and is missing from `shards`
+     * after the shard has left. */
+    unsigned self;
     enum shard_standing standing;
-    char given[SHARD_POSITION];    /* what has left in this move */
-    char sent[SHARD_POSITION];     /* … and with it the batch in flight */
-    uint64_t passed, moved;        /* keys before `given`; those of them that have left */
-    char settings[SHARD_SETTINGS]; /* options of the first shard that all are to share */
+    char given[SHARD_POSITION]; /* the position up to which keys have left in this move */
+    char sent[SHARD_POSITION];  /* like `given`, but including the batch in flight */
+    uint64_t passed, moved;     /* the number of keys before `given`, and how many of them left */
+    char settings[SHARD_SETTINGS]; /* the first shard's options that all shards must share */
 
     size_t count;
-    struct shard shards[]; /* by rising names, with who joins or leaves */
+    struct shard shards[]; /* sorted by name; includes a shard that is joining or leaving */
 };
 
-/* Without shards, and with room for so many. Maps are freed by free(); NULL: no memory. */
+/* These functions allocate an empty map, or a copy of `map`, with space for `capacity` shards. They
+ * return NULL if memory runs out. Free a map with free(). */
 struct shard_map *shard_map_new(size_t capacity) MUST_CHECK;
 struct shard_map *shard_map_copy(const struct shard_map *map, size_t capacity) MUST_CHECK;
 
 void shard_map_write(const struct shard_map *map, struct buf *out);
-/* NULL also where it is no sound map. */
+/* Parses a map. Returns NULL if the JSON is not a valid map or memory runs out. */
 struct shard_map *shard_map_read(const struct json *json) MUST_CHECK;
 
-/* NULL: there is none of that name. As with strchr(), it is constant where the map is. */
+/* Returns the shard with this name, or NULL if there is none. As with strchr(), the caller must not
+ * modify the result if the map is constant. */
 struct shard *shard_map_find(const struct shard_map *map, unsigned name);
-/* The one that decides the next list, and keeps the volumes. */
+/* Returns the name of the first shard, which creates new shard lists and maintains the volume list.
+ * A shard that is leaving does not count. */
 unsigned shard_map_first(const struct shard_map *map);
 
 static inline bool shard_map_moves(const struct shard_map *map)
@@ -81,7 +102,8 @@ static inline bool shard_map_moves(const struct shard_map *map)
     return map->joins || map->leaves;
 }
 
-/* Who leaves gives to all, and who joins takes from all. */
+/* Returns true if `source` sends keys to `dest` in the current move. A leaving shard sends keys to
+ * all others, and a joining shard receives keys from all others. */
 static inline bool shard_map_gives(const struct shard_map *map, unsigned source, unsigned dest)
 {
     return source != dest && shard_map_moves(map) &&
@@ -93,32 +115,37 @@ static inline bool shard_map_takes(const struct shard_map *map, unsigned shard)
     return shard_map_moves(map) && (map->joins ? shard == map->joins : shard != map->leaves);
 }
 
-/* Nothing is left for this shard to give; to take. */
+/* These functions return true if this shard has no more keys to send, or to receive, in the current
+ * move. */
 bool shard_map_has_given(const struct shard_map *map) MUST_CHECK;
 bool shard_map_has_taken(const struct shard_map *map) MUST_CHECK;
 
-/* Makes it the list of that number, in which no key has moved yet. */
+/* Starts version `number` of the shard list, and resets all positions because no key has moved
+ * under it yet. */
 void shard_map_begin(struct shard_map *map, uint64_t number, unsigned joins, unsigned leaves);
-/* Takes the list of `later` over; `map` has room for it. */
+/* Adopts the shard list of `newer`. `map` must have space for all of its shards. */
 void shard_map_follow(struct shard_map *map, const struct shard_map *newer);
 
 /* --- keys --- */
 
 bool shard_is_before(const char *key, size_t len, const char *position) MUST_CHECK;
 
-/* Whose a key is before the move, and after it: the shard with the highest MD5(key + name). */
+/* The owners of a key before and after the current move. The owner is the shard with the highest
+ * score, which is MD5(key + name). */
 struct shard_way {
     unsigned from, to;
 };
 struct shard_way shard_map_way(const struct shard_map *map, const char *key, size_t len);
 
-/* To whom this shard gives a key in this move; 0: to nobody. */
+/* Returns the shard to which this shard sends the key in the current move, or 0 if it does not send
+ * the key. */
 unsigned shard_map_destination(const struct shard_map *map, const char *key, size_t len);
 
-/* Who answers for a key: `self`, or the one to ask next. 0: it is in flight from here. */
+/* Returns `self` if this shard serves the key, and otherwise the shard to ask next. Returns 0 if
+ * the key is in flight from this shard. */
 unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t len);
 
-/* Whether its entries belong in this shard's index. */
+/* Returns true if the key's entries belong in this shard's index. */
 static inline bool shard_map_holds(const struct shard_map *map, const char *key, size_t len)
 {
     unsigned owner = shard_map_owner(map, key, len);
@@ -128,45 +155,51 @@ static inline bool shard_map_holds(const struct shard_map *map, const char *key,
 /* --- addresses --- */
 
 bool shard_has_master(const struct shard *shard, const char *address) MUST_CHECK;
-/* False: it has no i-th one. */
+/* Copies the address of the shard's i-th master. Returns false if the shard has no such master. */
 bool shard_master(const struct shard *shard, size_t i, char address[SHARD_ADDRESS]) MUST_CHECK;
-/* As the first, where it is new; the oldest of many is dropped. Without `group` it is the only one.
- */
+/* Records the address of one of the shard's masters. If `group` is false, the address replaces all
+ * others. Otherwise a new address goes first, and the oldest is dropped if the list is full. */
 void shard_add_master(struct shard *shard, const char *address, bool group);
 
-/* --- greetings --- */
+/* --- heartbeats --- */
 
-/* What a master says of itself at /admin/shards, as request and as answer. */
+/* A master's description of itself. It is the body of both a heartbeat to /admin/shards and the
+ * response. */
 struct shard_report {
     struct shard_map *map;
     char store[IDENTITY_SIZE + 1];
-    char id[IDENTITY_SIZE + 1];    /* of its index */
-    char address[SHARD_ADDRESS];   /* "": it is a tool */
-    char settings[SHARD_SETTINGS]; /* that it runs with */
-    bool group;                    /* it is one of several masters of its shard */
-    bool writes;                   /* else its map may be behind, and only its address counts */
-    bool astray;                   /* the positions in its map mean nothing */
-    bool ready;                    /* to give and take keys */
-    uint64_t roll; /* digest of the first shard's volumes, as it has them; 0: none */
+    char id[IDENTITY_SIZE + 1];    /* the ID of the sender's index */
+    char address[SHARD_ADDRESS];   /* the sender's address; "" if the sender is the CLI */
+    char settings[SHARD_SETTINGS]; /* the shared options that the sender runs with */
+    bool group;                    /* true if the sender's shard is a master cluster */
+    /* False for a follower. A follower's map may be outdated, so only its address is used. */
+    bool writes;
+    bool astray; /* true if the positions in the map cannot be trusted */
+    bool ready;  /* true if the sender can send and receive keys */
+    /* The digest of the sender's copy of the first shard's volume list, or 0 if it has no copy. */
+    uint64_t roll;
     uint64_t owning_ms;
 };
 
-/* Appends the members of a JSON object, without its braces. */
+/* Appends the report as the members of a JSON object, without the braces. */
 void shard_report_write(const struct shard_report *report, struct buf *out);
-/* The map is the caller's, and NULL where this is false. */
+/* Parses a report. The caller must free report->map. Returns false, with a NULL map, if the report
+ * is invalid or memory runs out. */
 bool shard_report_read(struct shard_report *report, const struct json *json) MUST_CHECK;
 
-/* What of a report concerns one other shard. */
+/* The parts of a peer's report that concern this shard. */
 struct shard_news {
     uint64_t number, roll, owning_ms;
-    uint64_t our_incarnation; /* as it is known there */
+    uint64_t our_incarnation; /* this shard's incarnation according to the peer */
     bool astray, ready, has_given;
-    char sent[SHARD_POSITION], taken[SHARD_POSITION]; /* to us; from us */
+    /* The positions up to which the peer has sent its keys, and has received this shard's keys. */
+    char sent[SHARD_POSITION], taken[SHARD_POSITION];
 };
 void shard_news_of(struct shard_news *news, const struct shard_report *report, unsigned self);
 
-/* Finds the positions of a shard whose index was lost; news[i] is of map->shards[i]. Returns 0, or
- * the name of one that is to be heard first, with this list and this shard's new life. */
+/* Recovers the positions of a shard whose index was lost. news[i] is the status of map->shards[i].
+ * Returns 0 on success. Otherwise returns the name of a shard whose report is still needed; that
+ * report must show the current list and this shard's new incarnation. */
 unsigned shard_map_place(struct shard_map *map, const struct shard_news *news) MUST_CHECK;
 
 #endif

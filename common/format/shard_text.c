@@ -1,4 +1,4 @@
-/* Maps and reports of shard_map.h as JSON. Positions are percent-encoded. */
+/* Converts the maps and reports of shard_map.h to and from JSON. Positions are percent-encoded. */
 #include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -73,7 +73,7 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
 
 struct parser {
     const struct json *object;
-    bool bad; /* a member is missing, or is not what it must be */
+    bool bad; /* true if a member was missing or invalid */
 };
 
 static uint64_t read_number(struct parser *parser, const char *name, int64_t max)
@@ -83,7 +83,8 @@ static uint64_t read_number(struct parser *parser, const char *name, int64_t max
     return parser->bad ? 0 : (uint64_t)number;
 }
 
-/* `letters`: all that it may have; NULL: any. */
+/* Copies a string member that must fit in `size` bytes. Unless `allowed` is NULL, the string may
+ * contain only those characters. */
 static void read_text(struct parser *parser, const char *name, const char *allowed, char *to,
                       size_t size)
 {

@@ -1,3 +1,7 @@
+/*
+ * Starts and stops this master's part in a master cluster, appends the index's commits to the log
+ * in etcd, and reports the state of the cluster. member.h describes the threads.
+ */
 #include "master/cluster/cluster.h"
 
 #include <inttypes.h>
@@ -16,19 +20,19 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    RETRY_MS = 20,       /* between two tries of an append: etcd may have no leader */
-    POLL_STALE_MS = 3000 /* who writes is not known any more after that */
+    RETRY_MS = 20,       /* the delay before an append is retried; etcd may be electing a leader */
+    POLL_STALE_MS = 3000 /* the age at which the last poll no longer identifies the leader */
 };
 
-/* --- the log, for the index --- */
+/* --- the log, as the index uses it --- */
 
 struct append_claim {
     struct cluster *cluster;
     uint64_t term;
 };
 
-/* Asked before each try, so an append outlives its lease by one try at most, and that one is
- * fenced by etcd. */
+/* Returns true if this master still holds the lease and the term. It is called before each attempt,
+ * so at most one attempt outlives the lease, and etcd rejects that attempt. */
 static bool may_try(void *arg, bool again)
 {
     const struct append_claim *claim = arg;
@@ -39,7 +43,8 @@ static bool may_try(void *arg, bool again)
            index_term(claim->cluster->master->index) == claim->term;
 }
 
-/* On the committer's thread, which waits here: one append is under way at a time. */
+/* Appends a commit to the log. It blocks the index's committer thread, so only one append is in
+ * progress at a time. */
 static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t count,
                           const struct buf *ops)
 {
@@ -55,7 +60,7 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     if (!st)
         log_gc_count(cluster, entry_last(&entry), ENTRY_HEAD + ops->len);
     if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER)
-        thread_wake(&cluster->threads[ELECTION]); /* the index ends the term */
+        thread_wake(&cluster->threads[ELECTION]); /* the index ends the term after these errors */
     return st;
 }
 
@@ -64,7 +69,7 @@ static void apply_volume(void *arg, const char *name, const char *value)
     struct cluster *cluster = arg;
     struct volume_facts facts;
     volumes_read(&facts, value);
-    facts.forgets_id = true; /* the log says all that is lasting of it */
+    facts.forgets_id = true; /* the log entry replaces all persistent facts about the volume */
     if (volumes_set(cluster->master->volumes, name, &facts))
         log_event(LOG_ERROR, "cluster", "volume=%s event=not-taken error=\"out of memory\"", name);
 }
@@ -74,7 +79,7 @@ const struct index_log *cluster_log(struct cluster *cluster)
     return cluster ? &cluster->log : NULL;
 }
 
-/* --- start, stop --- */
+/* --- starting and stopping --- */
 
 enum status cluster_new(struct cluster **to, const struct config *config, struct master *master)
 {
@@ -100,7 +105,7 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     return st;
 }
 
-/* From the last, which the others wake. */
+/* Starts the threads in reverse order, because the other threads wake the last one. */
 static enum status start_threads(struct cluster *cluster)
 {
     static void *(*const runs[])(void *) = {[ELECTION] = election_run,
@@ -122,16 +127,16 @@ static enum status start_threads(struct cluster *cluster)
 
 enum status cluster_start(struct cluster *cluster, uint16_t port)
 {
-    /* Where it listens on all addresses that is no address to send clients to, so then --advertise
-     * is needed; it is not checked here, since nobody but the network knows. */
+    /* A master that listens on all addresses needs --advertise, because clients cannot be
+     * redirected to a wildcard address. Whether the address is reachable cannot be checked here. */
     const struct config *config = cluster->config;
     size_t size = sizeof cluster->address;
     int len = config->advertise ? snprintf(cluster->address, size, "%s", config->advertise)
                                 : address_format(cluster->address, size, config->listen, port);
     if (len <= 0 || (size_t)len >= size)
         return ST_BAD_REQUEST;
-    /* An index that does not belong here is refused at the start where etcd answers; else its
-     * thread finds out later, and the master serves nothing. */
+    /* If etcd responds, an index that does not belong to this store makes the start fail. Otherwise
+     * the follower thread detects the problem later, and the master serves nothing. */
     enum follower_state state;
     if (!follower_attach(cluster, cluster->etcd, &state) && state == FOLLOWER_REFUSED)
         return ST_FOREIGN;
@@ -146,8 +151,9 @@ void cluster_stop(struct cluster *cluster)
         struct thread *thread = &cluster->threads[i];
         if (!cluster->etcds[i])
             continue;
-        /* Both at once: a thread that finds its request given up is to find that it is to end, too,
-         * and one that has found that must not be interrupted later, in its last word. */
+        /* Set `ending` and interrupt the client under one lock. A thread whose request is
+         * interrupted must also see `ending`, and a thread that has seen `ending` must not be
+         * interrupted during its final request. */
         (void)pthread_mutex_lock(&thread->lock);
         thread->ending = true;
         etcd_interrupt(cluster->etcds[i]);
@@ -173,9 +179,10 @@ void cluster_free(struct cluster *cluster)
     free(cluster);
 }
 
-/* --- what others ask --- */
+/* --- queries --- */
 
-/* By the clock, too: index_term() alone may be of a term that has run out while we were frozen. */
+/* The lease is checked against the clock, because index_term() may still return a term that expired
+ * while this process was frozen. */
 uint64_t cluster_term(struct cluster *cluster)
 {
     return election_lease(cluster) ? index_term(cluster->master->index) : 0;
@@ -186,23 +193,24 @@ bool cluster_may_write(struct cluster *cluster)
     return cluster_term(cluster) != 0;
 }
 
-/* What changes before its turn has begun would be nobody's on the volumes. */
+/* A change made before the epoch has begun would have no owner on the volume servers. */
 bool cluster_has_epoch(struct cluster *cluster)
 {
     struct epoch epoch;
     return cluster_may_write(cluster) && index_epoch(cluster->master->index, &epoch);
 }
 
-/* What was seen long ago may lead clients to a master that is gone: better they wait and ask again.
- */
+/* An old poll could send clients to a master that is gone. It is better that they wait and
+ * retry. */
 bool cluster_hears_etcd(struct cluster *cluster)
 {
     return cluster->polled_ms && loop_now_ms() - cluster->polled_ms < POLL_STALE_MS;
 }
 
-/* Not ourselves: who asks is not the writer at this moment, so to name us would send a client
- * in a circle. That is so while our own term is about to begin, and while the key is there that we
- * had before a restart, or under a lease that could not be given back. */
+/* Never returns this master's own address. The caller has found that this master is not the leader,
+ * so that address would cause a redirect loop. The leader key has that address just before this
+ * master's term begins, and also if the key is left over from before a restart or from a lease that
+ * could not be revoked. */
 bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 {
     (void)pthread_mutex_lock(&cluster->lock);
@@ -226,7 +234,7 @@ bool cluster_is_attaching(struct cluster *cluster)
     return cluster->state == FOLLOWER_ATTACHING;
 }
 
-/* Where the writer is not known, this master could answer stale reads only. */
+/* A master that has no known leader is not ready, because it could serve only stale reads. */
 enum status cluster_ready(struct cluster *cluster)
 {
     char other[CLUSTER_ADDRESS_MAX];

@@ -1,7 +1,10 @@
 /*
- * Several masters as a whole: this master's share of a store whose changes are ordered by a log in
- * etcd (larder-design(7), 'Several masters'). Where there is one master only there is no struct
- * cluster: functions that take NULL say what holds then.
+ * A master cluster is a group of masters that keep copies of one index. A log in etcd orders all
+ * changes. One master, the leader, appends to the log, and the followers apply it
+ * (larder-design(7), 'Several masters').
+ *
+ * A store with a single master has no struct cluster. cluster_log(), cluster_stop(),
+ * cluster_free(), cluster_ready(), cluster_json() and cluster_metrics() accept NULL for that case.
  */
 #ifndef LARDER_MASTER_CLUSTER_H
 #define LARDER_MASTER_CLUSTER_H
@@ -21,62 +24,69 @@ struct index;
 struct index_log;
 struct master;
 
-/* From the options; nothing is started. What is wrong with them is logged. */
+/* Creates a cluster from the options, without starting anything. Invalid options are logged. */
 enum status cluster_new(struct cluster **to, const struct config *config,
                         struct master *master) MUST_CHECK;
-/* For the index: it must be opened with this, and after it cluster_start() be called. */
+/* Returns the log with which the index must be opened. Call cluster_start() once the index is
+ * open. */
 const struct index_log *cluster_log(struct cluster *cluster);
-/* Attaches the index to the store, and takes part from now on; `port` is where this master listens.
- * ST_FOREIGN: the index is refused (logged). etcd need not answer. */
+/* Attaches the index to the log and starts the cluster's threads. `port` is the port on which this
+ * master listens. Returns ST_FOREIGN, and logs the reason, if the index is refused. It succeeds
+ * even if etcd does not respond. */
 enum status cluster_start(struct cluster *cluster, uint16_t port) MUST_CHECK;
-/* Ends the threads, in a few seconds whatever etcd does; who waits is told so, on loops that still
- * run. The index' committer must have ended before. What is below may still be asked. */
+/* Stops the threads within a few seconds, even if etcd hangs, and fails all waiting reads. The
+ * event loops must still be running, and the index's committer must have stopped. The query
+ * functions below remain usable. */
 void cluster_stop(struct cluster *cluster);
-/* When the loops have ended. */
+/* Frees the cluster. The event loops must have stopped. */
 void cluster_free(struct cluster *cluster);
 
-/* --- any thread --- */
+/* --- queries, from any thread --- */
 
-enum { CLUSTER_ADDRESS_MAX = 280 }; /* "host:port" of a master */
+enum { CLUSTER_ADDRESS_MAX = 280 }; /* the buffer size for a master's "host:port" */
 
-/* True where this master may change the index and volumes at this moment (context.h has the
- * question for who does not know whether there are several). */
+/* Returns true if this master is the leader, and so may change the index and the volumes. Code that
+ * also runs without a cluster uses master_may_write() instead. */
 bool cluster_may_write(struct cluster *cluster);
-/* … and volumes may be told to change something: its turn has begun (health.c). */
+/* Returns true if this master is the leader and its epoch has begun, so that it may send changes to
+ * volume servers. */
 bool cluster_has_epoch(struct cluster *cluster);
-/* The term in which it writes; 0: it does not. */
+/* Returns this master's term as the leader, or 0 if it is not the leader. */
 uint64_t cluster_term(struct cluster *cluster);
-/* Another master that may; false where none is known. */
+/* Copies the leader's address. Returns false if the leader is unknown or is this master. */
 bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
-/* Why it has no index that could be read, not even an old one; NULL where it has. */
+/* Returns the reason why this master has no readable index, not even an outdated one. Returns NULL
+ * if it has one. */
 const char *cluster_why_void(struct cluster *cluster);
-/* True as long as it is not known whether its index belongs to the log: not for linearizable reads.
- */
+/* Returns true until the index has been compared with the log. Linearizable reads must not be
+ * served before that. */
 bool cluster_is_attaching(struct cluster *cluster);
-/* ST_OK where this master can serve: it knows a writer, and has followed the log. */
+/* Returns ST_OK if this master can serve requests. Returns ST_LAGGING if it has not caught up with
+ * the log, or ST_NOT_LEADER if no leader is known. */
 enum status cluster_ready(struct cluster *cluster) MUST_CHECK;
-/* True where etcd has answered within the last seconds; else only stale reads are served. */
+/* Returns true if etcd has responded in the last few seconds. If it has not, only stale reads are
+ * served. */
 bool cluster_hears_etcd(struct cluster *cluster);
 
-/* A read that waits. The struct is the caller's, and stays untouched by it until `through` runs, on
- * `loop`, never before the call returned: ST_OK, or ST_LAGGING after 5 s at most. */
+/* A read that waits for the index to catch up. The caller owns the struct, and must not touch it
+ * until `done` runs on `loop`. The status is ST_OK, or ST_LAGGING after at most 5 seconds. */
 struct read_index_wait {
     struct loop *loop;
     void (*through)(void *arg, enum status st);
     void *arg;
-    /* read_index.c's own: */
+    /* Private to read_index.c: */
     uint64_t sequence, until_ms;
     enum status st;
     struct loop_message message;
     struct read_index_wait *next;
 };
-/* Until the index has everything that was in the log when this was called, and what belongs to
- * sequence `least`, whichever is more. */
+/* Waits until the index has applied everything that was in the log at the time of the call, and has
+ * also reached `sequence`. */
 void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence);
-/* Until the index has come to `least`. */
+/* Waits until the index has reached `sequence`. */
 void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence);
 
-/* Appends "cluster":{…} as a member of a JSON object, with a comma behind it; nothing for NULL. */
+/* Appends the JSON member "cluster":{…} and a comma. Appends nothing if `cluster` is NULL. */
 void cluster_json(struct cluster *cluster, struct buf *out);
 void cluster_metrics(struct cluster *cluster, struct buf *out);
 

@@ -1,9 +1,15 @@
 /*
- * Who of several masters writes: a thread with a lease in etcd, which takes PREFIX/writer where
- * nobody has it (larder-design(7), 'Several masters').
+ * Elects the leader of a master cluster. Each master has a thread that holds a lease in etcd, and
+ * the master that creates the key PREFIX/writer under its lease is the leader (larder-design(7),
+ * 'Several masters').
  *
- * Grant or keep alive the lease → look who writes → campaign where nobody does and our index has
- * the whole log → begin the term. Whatever goes wrong in a term ends with a new lease.
+ * The thread repeats these steps:
+ * 1. Obtain or renew the lease.
+ * 2. Read the leader key and the head of the log.
+ * 3. If there is no leader and the index has the complete log, try to create the key.
+ * 4. If this master holds the key, begin the term.
+ *
+ * After any failure during a term, the thread drops its lease and obtains a new one.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -15,26 +21,27 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    POLL_MS = 250,        /* between two looks */
-    SOON_MS = 20,         /* … while our own term is about to begin */
-    REVOKE_MS = 500,      /* patience for giving a lease back, */
-    EXIT_REVOKE_MS = 1500 /* and when nobody waits for the next one */
+    POLL_MS = 250,        /* the interval between polls of the leader key */
+    SOON_MS = 20,         /* the interval while this master's term is about to begin */
+    REVOKE_MS = 500,      /* the timeout for revoking a lease */
+    EXIT_REVOKE_MS = 1500 /* the timeout for revoking a lease at shutdown */
 };
 
-/* The thread's own. It alone writes what it shares of the election. */
+/* The private state of the election thread. Only this thread writes the lease and the leader in
+ * struct cluster. */
 struct election {
     struct cluster *cluster;
     struct etcd *etcd;
-    unsigned ttl_ms;     /* of the lease, as it is asked for: etcd may grant more, but never less */
+    unsigned ttl_ms;     /* the requested lease time; etcd may grant more, but never less */
     uint64_t renewed_ms; /* when the last keepalive was sent */
-    int64_t term;        /* the create revision of our key at the last look; 0: we do not hold it */
-    int64_t begun;       /* the term that has begun, and was not ended by us; 0: none */
+    int64_t term;        /* the leader key's create revision if this master holds it; otherwise 0 */
+    int64_t begun;       /* the term that this thread has begun and not yet ended, or 0 */
 };
 
-/* By the clock, not by what the thread has come to do: it may hang in a request, or this process
- * may have been frozen a moment ago. */
-/* An old lease with the time of the next one does no harm: etcd refuses what is appended under it.
- */
+/* Expiry is checked against the clock, because the election thread may be stuck in a request, or
+ * the process may just have been frozen. */
+/* A race can pair an old lease with the next lease's expiry time. That is harmless, because etcd
+ * rejects appends under the old lease. */
 int64_t election_lease(struct cluster *cluster)
 {
     int64_t lease = cluster->lease;
@@ -43,7 +50,8 @@ int64_t election_lease(struct cluster *cluster)
 
 /* --- the lease --- */
 
-/* etcd's clock and ours may run at slightly different speeds, so a tenth is left off. */
+/* Records a lease. Only 90% of its time to live is used, because etcd's clock may run at a slightly
+ * different speed. */
 static void set_lease(struct election *election, int64_t lease, uint64_t sent_ms, int64_t ttl_s)
 {
     election->cluster->lease_until_ms = sent_ms + (uint64_t)ttl_s * 900;
@@ -51,7 +59,7 @@ static void set_lease(struct election *election, int64_t lease, uint64_t sent_ms
     election->renewed_ms = sent_ms;
 }
 
-/* Everything that rests on the lease is over. */
+/* Gives up the lease, and ends the term if there is one. */
 static void drop_lease(struct election *election, const char *why)
 {
     struct cluster *cluster = election->cluster;
@@ -69,14 +77,14 @@ static void drop_lease(struct election *election, const char *why)
     }
     election->begun = 0;
     election->term = 0;
-    /* Not done in time is fine, too: it expires. */
+    /* If the revocation fails, the lease simply expires. */
     if (etcd_command(election->etcd, ETCD_REVOKE, lease, ending ? EXIT_REVOKE_MS : REVOKE_MS) ==
         ST_OK)
         log_event(LOG_DEBUG, "lead", "event=lease-revoked");
 }
 
-/* A grant whose answer is lost leaves a lease that nobody uses, and that expires. An answer after
- * the end of the lease would be of no use, so that is the deadline of all that is sent. */
+/* Obtains a lease, or renews the current one. If the response to a grant is lost, the unused lease
+ * expires. A renewal times out when the lease ends, because a later response would be useless. */
 static void renew_lease(struct election *election)
 {
     struct cluster *cluster = election->cluster;
@@ -92,7 +100,7 @@ static void renew_lease(struct election *election)
         drop_lease(election, "the lease may have expired");
         return;
     }
-    /* Often enough that three in a row may be lost. */
+    /* Renew often enough that several keepalives in a row can be lost. */
     if (now - election->renewed_ms < election->ttl_ms / 4)
         return;
     enum status st = etcd_command(election->etcd, ETCD_KEEP_ALIVE, cluster->lease,
@@ -103,9 +111,10 @@ static void renew_lease(struct election *election)
         drop_lease(election, "the lease expired in etcd");
 }
 
-/* --- who writes --- */
+/* --- the leader --- */
 
-/* Nobody writes, so the head stands still: whoever has all of the log may become the writer. */
+/* Tries to create the leader key. The log cannot grow while there is no leader, so any master that
+ * has the complete log may become the leader. */
 static void campaign(struct election *election)
 {
     struct cluster *cluster = election->cluster;
@@ -117,13 +126,13 @@ static void campaign(struct election *election)
     enum status st = etcd_txn(election->etcd, &txn, election->ttl_ms);
     if (st == ST_NOT_FOUND)
         drop_lease(election, "the lease expired in etcd");
-    /* What came of it is seen at the next look: at once, but where it was certainly not done, and
-     * asked for again and again it would be a load. */
+    /* The next poll shows the outcome, so poll at once. If the request certainly failed, wait for
+     * the regular poll, so that retries do not overload etcd. */
     if (!st || st == ST_OUTCOME_UNKNOWN)
         thread_wake(&cluster->threads[ELECTION]);
 }
 
-/* The key is ours, nobody else can append, and all of the log is applied. */
+/* Begins the term. This master must hold the leader key and must have applied the complete log. */
 static void begin_term(struct election *election, uint64_t head)
 {
     struct master *master = election->cluster->master;
@@ -134,13 +143,15 @@ static void begin_term(struct election *election, uint64_t head)
               head);
 }
 
-/* Also without a lease: clients want to know who writes, and readers how far the log is. */
+/* Reads the leader key and the head of the log, and acts on them. It runs even without a lease,
+ * because redirects need the leader's address and reads need the head. */
 static void poll_leader(struct election *election)
 {
     struct cluster *cluster = election->cluster;
     struct index *index = cluster->master->index;
     struct oplog_view view;
-    /* What is applied was in the log before, so a head that is read now cannot be lower. */
+    /* Everything that is applied was in the log first, so a head read after this point cannot be
+     * lower. */
     uint64_t applied = index_sequence(index);
     bool following = cluster->state == FOLLOWER_ACTIVE;
     enum status st = oplog_look(&cluster->keys, election->etcd, election->ttl_ms / 2, &view);
@@ -150,7 +161,7 @@ static void poll_leader(struct election *election)
         return;
     if (view.head < applied) {
         follower_note_rollback(cluster, view.head);
-        /* Not even our lease means anything there: it may be one of then. */
+        /* The lease cannot be trusted either: etcd may have restored it from the backup. */
         if (election->begun)
             drop_lease(election, "etcd was rolled back");
         return;
@@ -160,11 +171,12 @@ static void poll_leader(struct election *election)
     (void)pthread_mutex_unlock(&cluster->lock);
     cluster->polled_ms = loop_now_ms();
     follower_note_head(cluster, view.head);
-    /* The key is ours by its lease, not by its value: a campaign whose answer was lost is seen
-     * here, and so is a master that has taken our address. */
+    /* Ownership of the key is decided by its lease, not by its value. This detects a successful
+     * campaign whose response was lost, and is not misled by another master that uses the same
+     * address. */
     election->term = cluster->lease && view.lease == cluster->lease ? view.term : 0;
-    /* An index that lacks entries would keep everybody waiting, if it got the key, until it has
-     * them. Nobody writes meanwhile, so whoever has all of them is there sooner. */
+    /* A master that lacks entries does not campaign. If it won, all writes would wait until it had
+     * caught up, whereas a master with the complete log can start at once. */
     bool up_to_date = index_sequence(index) == view.head;
     if (election->begun && election->begun != election->term)
         drop_lease(election, "the leader key is gone");
@@ -176,8 +188,8 @@ static void poll_leader(struct election *election)
         campaign(election);
 }
 
-/* The lease comes before the look, so that what the look finds is judged by one that is known to be
- * alive. */
+/* The lease is renewed before each poll, so that the leader key is compared with a lease that is
+ * known to be valid. */
 void *election_run(void *arg)
 {
     struct cluster *cluster = arg;
@@ -190,7 +202,8 @@ void *election_run(void *arg)
         poll_leader(&election);
         soon = election.term && !election.begun;
     }
-    etcd_resume(election.etcd); /* others need not wait for the lease to expire */
+    /* revoke the lease, so that other masters need not wait for it to expire */
+    etcd_resume(election.etcd);
     if (cluster->lease)
         drop_lease(&election, "this master is stopping");
     return NULL;

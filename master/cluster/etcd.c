@@ -1,3 +1,7 @@
+/*
+ * A blocking client for etcd's JSON gateway. It encodes requests, tries the endpoints in order, and
+ * records outages for the log and the status page.
+ */
 #include "master/cluster/etcd.h"
 
 #include <inttypes.h>
@@ -15,17 +19,18 @@
 
 enum {
     CONNECT_MS = 500,
-    ATTEMPT_MS = 1500, /* at most for one endpoint, where there are others */
+    ATTEMPT_MS = 1500, /* the timeout for one endpoint if others remain to be tried */
     BODY_MAX = 64 * 1024 * 1024
 };
 
-/* One request at a time, so its text and its answer are kept here. */
+/* A client sends one request at a time, so it holds the buffers for that request and its
+ * response. */
 struct etcd {
     char *const *endpoints;
     size_t count, current;
     struct http_fetcher *fetcher;
     struct buf request;
-    struct buf body; /* of the answer */
+    struct buf body; /* the response body */
     struct etcd_answer response;
 };
 
@@ -67,13 +72,15 @@ const struct etcd_answer *etcd_last(const struct etcd *etcd)
     return &etcd->response;
 }
 
-/* --- what is wrong with etcd --- */
+/* --- problems with etcd --- */
 
-/* Two, since etcd at its quota goes on answering reads. "": nothing. */
+/* The problems seen by all clients in this process. `outage` and `full` are separate because etcd
+ * still serves reads when it has reached its quota. An empty string means that there is no
+ * problem. */
 static pthread_mutex_t trouble_lock = PTHREAD_MUTEX_INITIALIZER;
-static char outage[ETCD_TROUBLE_MAX]; /* it does not answer, or not as etcd does */
-static char full[ETCD_TROUBLE_MAX];   /* it rejects writes for want of space */
-static bool emptied;                  /* it responds, but it has lost the log */
+static char outage[ETCD_TROUBLE_MAX]; /* set if etcd gives no valid response */
+static char full[ETCD_TROUBLE_MAX];   /* set if etcd rejects writes for lack of space */
+static bool emptied;                  /* true if etcd responds but has lost the log */
 
 void etcd_note_emptied(bool is_emptied)
 {
@@ -101,20 +108,21 @@ bool etcd_trouble(char text[ETCD_TROUBLE_MAX])
     return *text != 0;
 }
 
-/* What is sent: the first two may be sent again where there was no answer. */
+/* The kinds of request. The first two are safe to send again if there was no response. */
 enum request {
-    READ_LOCAL, /* one etcd answers it alone, so it says nothing of the others */
+    READ_LOCAL, /* served by one etcd member, so it says nothing about the others */
     READ,
     CHANGE,
-    GROWTH /* a change that etcd refuses at its quota */
+    GROWTH /* a change that etcd rejects when it has reached its quota */
 };
 
-/* By how a request has ended, after all endpoints that were asked. In the log an outage has two
- * lines at most: that there is no answer, and what is wrong with the one (`http`) that comes. */
+/* Updates the recorded problems with the final result of a request. `http` is the HTTP status, or 0
+ * if there was no response. An outage is logged at most twice: once for a missing response, and
+ * once for an invalid one. */
 static void note_result(const char *endpoint, enum request kind, enum status st, int http,
                         const struct etcd_answer *response)
 {
-    static int logged; /* 0: nothing, 1, 2 */
+    static int logged; /* 0 for nothing, 1 for a missing response, 2 for an invalid one */
     bool failed =
         st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN || response->code == ETCD_INVALID;
     if (kind == READ_LOCAL)
@@ -150,7 +158,8 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
     (void)pthread_mutex_unlock(&trouble_lock);
 }
 
-/* Of an endpoint that gave no answer, or none of etcd's. */
+/* Sets the error message for an endpoint that did not respond, or whose response did not come from
+ * etcd. */
 static void explain(struct etcd_answer *response, const char *endpoint, enum status st, int http)
 {
     char *to = response->message;
@@ -176,7 +185,7 @@ static void explain(struct etcd_answer *response, const char *endpoint, enum sta
 
 /* --- sending --- */
 
-/* The limit keeps whoever answers in the place of etcd from filling the memory. */
+/* Collects the response body. The limit keeps a server that is not etcd from exhausting memory. */
 static bool write_body(void *arg, const char *data, size_t len)
 {
     struct etcd *etcd = arg;
@@ -184,7 +193,7 @@ static bool write_body(void *arg, const char *data, size_t len)
     return buf_ok(&etcd->body) && etcd->body.len <= BODY_MAX;
 }
 
-/* What etcd's refusal means; see the list in the header. */
+/* Converts an error from etcd to one of the statuses listed in etcd.h. */
 static enum status error_status(const struct etcd_answer *response)
 {
     switch (response->code) {
@@ -195,12 +204,12 @@ static enum status error_status(const struct etcd_answer *response)
     case ETCD_INVALID:
     case ETCD_OUT_OF_RANGE:
         return ST_PEER;
-    default: /* no leader, timed out, leader changed: a proposal may be under way */
+    default: /* after a timeout or a change of etcd's leader, the request may still take effect */
         return ST_OUTCOME_UNKNOWN;
     }
 }
 
-/* One try at one endpoint. ST_CLOSED: interrupted. */
+/* Sends the request once to the current endpoint. Returns ST_CLOSED if it was interrupted. */
 static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t timeout_ms)
 {
     static const char *const headers[] = {"Content-Type: application/json", NULL};
@@ -222,13 +231,13 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
         .timeout_ms = (unsigned)timeout_ms,
     };
     buf_clear(&etcd->body);
-    enum status st = ST_UNAVAILABLE; /* where memory is short, nothing was sent */
+    enum status st = ST_UNAVAILABLE; /* without memory, nothing is sent */
     if (buf_ok(&url) && buf_ok(&etcd->request))
         st = http_fetch(etcd->fetcher, &spec);
     buf_free(&url);
     etcd_answer_free(response);
-    /* Nothing was sent only where there was no connection. One that broke off may have carried
-     * all of it. */
+    /* The request certainly had no effect only if no connection was made. A connection that broke
+     * may have delivered all of it. */
     if (st) {
         const char *why = http_fetch_why(etcd->fetcher);
         if (strstr(why, HTTP_TLS_FAULT))
@@ -246,11 +255,13 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     int http = http_fetch_status(etcd->fetcher);
     explain(response, endpoint, ST_OK, http);
     return http == 404 ? ST_UNAVAILABLE
-                       : ST_OUTCOME_UNKNOWN; /* nobody is there who could have done it */
+                       /* A 404 means that there is no gateway that could have executed the
+                        * request. */
+                       : ST_OUTCOME_UNKNOWN;
 }
 
-/* Sends etcd->request to one endpoint after the other, each at most once. A change that may have
- * been made is not sent again here: only its caller knows whether that does harm. */
+/* Sends etcd->request to the endpoints in order, to each at most once. A change that may have taken
+ * effect is not sent again, because only the caller can decide whether that is safe. */
 static enum status send(struct etcd *etcd, const char *path, enum request kind, unsigned ms)
 {
     bool reads = kind <= READ;
@@ -262,7 +273,7 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
         uint64_t now = loop_now_ms();
         if (now >= deadline_ms)
             break;
-        /* The later ones must have their turn. */
+        /* Leave time for the remaining endpoints. */
         uint64_t share = (deadline_ms - now) / (etcd->count - i);
         if (i + 1 < etcd->count && share > ATTEMPT_MS)
             share = ATTEMPT_MS;
@@ -276,14 +287,15 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
             break;
     }
     if (st && !etcd->response.message[0])
-        explain(&etcd->response, endpoint, ST_PEER_TIMEOUT, 0); /* there was no time to ask it */
+        /* The deadline passed before any attempt was made. */
+        explain(&etcd->response, endpoint, ST_PEER_TIMEOUT, 0);
     note_result(endpoint, kind, st, http_fetch_status(etcd->fetcher), &etcd->response);
     return reads && st == ST_OUTCOME_UNKNOWN ? ST_UNAVAILABLE : st;
 }
 
 /* --- requests as JSON --- */
 
-/* The gateway takes and gives all bytes as base64. */
+/* Appends a JSON member in base64, which the gateway uses for all bytes. */
 static void add_bytes(struct buf *out, const char *name, const void *bytes, size_t len)
 {
     buf_addf(out, "\"%s\":\"", name);
@@ -296,7 +308,7 @@ static void add_text(struct buf *out, const char *name, const char *text)
     add_bytes(out, name, text, strlen(text));
 }
 
-/* Begins the request with its keys. */
+/* Starts a new request that names a key or a range of keys. */
 static void begin_range(struct buf *out, const char *key, const char *end)
 {
     buf_clear(out);
@@ -329,7 +341,7 @@ enum status etcd_delete(struct etcd *etcd, const char *key, const char *end, uns
     return send(etcd, "kv/deleterange", CHANGE, ms);
 }
 
-/* The fields as etcd's rpc.proto names them; what is compared is always equality. */
+/* Appends a test for equality. The member names are those in etcd's rpc.proto. */
 static void add_compare(struct buf *out, const struct etcd_compare *compare)
 {
     buf_adds(out, "{\"result\":\"EQUAL\",");
@@ -381,8 +393,9 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms)
     return send(etcd, "kv/txn", GROWTH, ms);
 }
 
-/* Leases may be kept and revoked any number of times, and a compaction is refused the second time;
- * but a second grant would make a second lease. */
+/* All commands except a grant count as reads, because they are safe to repeat. Renewing and
+ * revoking are idempotent, and etcd rejects a repeated compaction. A repeated grant would create a
+ * second lease. */
 enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t number, unsigned ms)
 {
     static const struct {

@@ -1,6 +1,7 @@
 /*
- * A blocking client of etcd's JSON gateway. One client a thread. Every request has a deadline;
- * where an endpoint does not answer, the next one is asked from then on.
+ * A blocking client for etcd's JSON gateway. Each thread needs its own client. Every request has a
+ * deadline. If an endpoint does not respond, the client switches to the next one and keeps using
+ * it.
  */
 #ifndef LARDER_MASTER_ETCD_H
 #define LARDER_MASTER_ETCD_H
@@ -15,19 +16,20 @@
 
 struct etcd;
 
-/* Each endpoint is a URL without a trailing slash. The strings must outlive the client.
- * NULL: no memory. */
+/* Creates a client. Each endpoint is a URL without a trailing slash, and the strings must outlive
+ * the client. Returns NULL if memory runs out. */
 struct etcd *etcd_new(char *const *endpoints, size_t count) MUST_CHECK;
 void etcd_free(struct etcd *etcd);
-/* From any thread: what is asked at the moment, and from now on, is given up at once
- * (ST_OUTCOME_UNKNOWN; a read is ST_UNAVAILABLE), until the client's own thread resumes, for a last
- * word. */
+/* Makes the current request and all later ones fail at once: reads with ST_UNAVAILABLE, and changes
+ * with ST_OUTCOME_UNKNOWN. Any thread may call it. The client's own thread can then call
+ * etcd_resume() to send a final request. */
 void etcd_interrupt(struct etcd *etcd);
 void etcd_resume(struct etcd *etcd);
 
-/* What keeps the masters from their etcd at the moment, as a sentence for people: which address
- * does not answer, why, and what to do where that is known. False, and "": nothing. Of all clients
- * of this process, for any thread. It is logged when it begins and when it ends. */
+/* etcd_trouble() describes the current problem with etcd for an operator: which address fails, why,
+ * and what to do if that is known. It returns false, with an empty text, if there is no problem. It
+ * covers all clients in this process, and any thread may call it. The start and end of an outage
+ * are also logged. */
 enum { ETCD_TROUBLE_MAX = 480 };
 bool etcd_trouble(char text[ETCD_TROUBLE_MAX]);
 
@@ -41,52 +43,59 @@ void etcd_note_emptied(bool emptied);
 bool etcd_is_emptied(void);
 
 /*
- * All requests take `ms` milliseconds at most, and return
- *   ST_OK           it was done
- *   ST_UNAVAILABLE  it was not done: nobody took it
- *   ST_OUTCOME_UNKNOWN      it may have been done, now or later: no answer, or one that does not
- * tell ST_NO_SPACE     it was not done: etcd is out of space ST_NOT_FOUND    it was not done: there
- * is no such lease ST_PEER         it was not done: refused for another reason A change is sent
- * once, but for endpoints that do not take it.
+ * Each request below takes at most `ms` milliseconds, and returns one of these statuses:
+ *   ST_OK               The request was executed.
+ *   ST_OUTCOME_UNKNOWN  It may have been executed, or may still be.
+ *   ST_UNAVAILABLE      It was not executed: no endpoint accepted it.
+ *   ST_NO_SPACE         It was not executed: etcd is out of space.
+ *   ST_NOT_FOUND        It was not executed: the lease does not exist.
+ *   ST_PEER             It was not executed: etcd rejected it for another reason.
+ *
+ * A change is sent to another endpoint only if the previous one certainly did not execute it.
  */
 
-/* The answer to the last request, valid until the next one; where that was not ST_OK `message` has
- * the reason. */
+/* Returns the response to the last request. It is valid until the next request. If the request
+ * failed, `message` has the reason. */
 const struct etcd_answer *etcd_last(const struct etcd *etcd);
 
 struct etcd_range {
     const char *key;
-    const char *end;  /* behind the last key; NULL: this key only */
-    unsigned limit;   /* 0: all */
-    bool local;       /* from what the asked etcd has itself ("serializable"): may be old */
-    int64_t revision; /* as it was at this one; 0: as it is */
+    const char *end;  /* the exclusive end of the range; NULL to read only `key` */
+    unsigned limit;   /* the most keys to return; 0 for no limit */
+    bool local;       /* allows a stale ("serializable") read from a single etcd member */
+    int64_t revision; /* the revision to read; 0 for the current one */
 };
 
-/* etcd above its quota answers this and etcd_delete(), but refuses every transaction (3.4 before
- * 3.4.20, 3.5 before 3.5.7; later ones those that write). The answer's revision is the one that was
- * read, if the range named none. Never ST_OUTCOME_UNKNOWN: a read is simply sent to the next
- * endpoint. */
+/*
+ * Reads a range of keys. If the range names no revision, the response has the revision that was
+ * read. Never returns ST_OUTCOME_UNKNOWN, because a read can be sent to the next endpoint.
+ *
+ * This request and etcd_delete() work even when etcd is over its quota. In that state, versions
+ * before 3.4.20 and 3.5.7 reject all transactions, and later versions reject those that write.
+ */
 enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsigned ms) MUST_CHECK;
-/* Deletes a key, or with `end` all from `key` up to it. */
+/* Deletes `key`. If `end` is not NULL, deletes all keys from `key` up to, but not including,
+ * `end`. */
 enum status etcd_delete(struct etcd *etcd, const char *key, const char *end,
                         unsigned ms) MUST_CHECK;
 
 struct etcd_compare {
     const char *key;
     enum { ETCD_VALUE, ETCD_CREATED, ETCD_LEASE } test;
-    const char *value; /* ETCD_VALUE */
-    int64_t number;    /* the create revision (0: the key is not there), or the lease */
+    const char *value; /* the expected value, for ETCD_VALUE */
+    int64_t number;    /* the expected lease or create revision (0 for a missing key) */
 };
 
 struct etcd_put {
     const char *key;
     const void *value;
-    size_t value_len; /* 0: the value is a text */
-    int64_t lease;    /* 0: none */
+    size_t value_len; /* 0 if the value is a NUL-terminated string */
+    int64_t lease;    /* 0 for no lease */
 };
 
-/* Where all compares are true the puts are done; else `otherwise` is a key to read at the same
- * moment, or NULL. The answer's `succeeded` tells. A list ends with a NULL key, or is full. */
+/* A transaction. If all comparisons hold, the puts are executed and the response has `succeeded`
+ * set. If not, the key `otherwise` is read in the same transaction, unless it is NULL. An array
+ * that is not full ends at the first NULL key. */
 enum { ETCD_COMPARES = 3, ETCD_PUTS = 2 };
 struct etcd_txn {
     struct etcd_compare compares[ETCD_COMPARES];
@@ -95,12 +104,12 @@ struct etcd_txn {
 };
 enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms) MUST_CHECK;
 
-/* What takes a number. */
+/* The requests whose only argument is a number. */
 enum etcd_command {
-    ETCD_GRANT,      /* a lease for so many seconds: the answer's `lease` and `ttl` */
-    ETCD_KEEP_ALIVE, /* a lease; ST_NOT_FOUND where it is gone */
-    ETCD_REVOKE,     /* a lease */
-    ETCD_COMPACT     /* forgets what was before a revision */
+    ETCD_GRANT, /* creates a lease for `number` seconds; sets `lease` and `ttl` in the response */
+    ETCD_KEEP_ALIVE, /* renews a lease; returns ST_NOT_FOUND if the lease is gone */
+    ETCD_REVOKE,     /* revokes a lease */
+    ETCD_COMPACT     /* discards the history before a revision */
 };
 enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t number,
                          unsigned ms) MUST_CHECK;

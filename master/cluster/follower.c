@@ -1,10 +1,11 @@
 /*
- * Keeps the index of one of several masters up to date, by a thread: attach it to the store →
- * fetch, apply, fetch, … → pause where there was nothing, until somebody wants more. Where entries
- * that it needs are gone a checkpoint of another master takes its place.
+ * The follower thread keeps this master's index up to date with the log in etcd. It first attaches
+ * the index, which means checking that the index belongs to the log. It then fetches and applies
+ * entries, and pauses when there are none. If entries that it needs have been deleted from the log,
+ * it replaces the index with a checkpoint from another master.
  *
- * etcd's watch is not used: one that hangs looks like one that has nothing to tell, so a poll would
- * be needed beside it, and the poll alone costs less than either.
+ * The thread polls instead of using etcd's watch. A watch that hangs looks the same as one that has
+ * no events, so polling would be needed anyway, and polling alone is cheaper.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,11 +20,11 @@
 #include "master/cluster/member.h"
 
 enum {
-    IDLE_MS = 50,      /* between two looks where there was nothing */
-    FAILED_MS = 500,   /* after etcd or the disk failed */
-    PAUSE_MAX_MS = 50, /* between two pieces of work */
-    REQUEST_MS = 3000, /* for an answer of etcd */
-    TRIES = 5,         /* to publish the store, against others who do */
+    IDLE_MS = 50,      /* the pause after a poll that found nothing */
+    FAILED_MS = 500,   /* the pause after a failure of etcd or the disk */
+    PAUSE_MAX_MS = 50, /* the longest pause while catching up */
+    REQUEST_MS = 3000, /* the timeout for a request to etcd */
+    TRIES = 5,         /* attempts to attach while other masters race to create the log */
     MASTERS_MAX = 16,
     URL_MAX = 300
 };
@@ -31,7 +32,7 @@ enum {
 struct follower {
     struct cluster *cluster;
     struct etcd *etcd;
-    uint64_t began_ms; /* the present piece of work */
+    uint64_t began_ms; /* when the current piece of work began */
 };
 
 static bool is_ending(const struct follower *follower)
@@ -44,7 +45,7 @@ static void pause_for(const struct follower *follower, unsigned ms)
     (void)thread_pause(&follower->cluster->threads[FOLLOWER], ms);
 }
 
-/* Not ended by a wake-up, which is no reason to fail again. */
+/* Pauses after a failure. Wake-ups are ignored, because an early retry would only fail again. */
 static void back_off(const struct follower *follower)
 {
     uint64_t until_ms = loop_now_ms() + FAILED_MS;
@@ -52,9 +53,9 @@ static void back_off(const struct follower *follower)
         pause_for(follower, (unsigned)(until_ms - now));
 }
 
-/* While an index that was away catches up, whoever writes shall notice little of it, on a machine
- * that they share, and at etcd: so it rests as long as it works. Also what a checkpoint asks
- * between its pieces; true where it is to end. */
+/* Pauses for as long as the last piece of work took, up to PAUSE_MAX_MS. This keeps a follower that
+ * is catching up from slowing down etcd, or a leader on the same machine. It is also called between
+ * the pieces of a checkpoint. Returns true if the thread must stop. */
 static bool throttle(void *arg)
 {
     struct follower *follower = arg;
@@ -66,9 +67,10 @@ static bool throttle(void *arg)
     return is_ending(follower);
 }
 
-/* --- what others see, and say --- */
+/* --- state shared with other threads --- */
 
-/* From the state that the caller has found: REPLICA_REFUSED may have come in between. */
+/* Changes the state only if it is still `from`, because another thread may have set
+ * FOLLOWER_REFUSED. Returns true if the state was changed. */
 static bool change_state(struct cluster *cluster, enum follower_state from, enum follower_state to)
 {
     cluster->caught_up = false;
@@ -106,7 +108,7 @@ static void log_rollback(struct index *index, uint64_t head)
         ours, head);
 }
 
-/* Seen at each look, and said once. */
+/* Every poll detects the rollback again, but it is logged only once. */
 void follower_note_rollback(struct cluster *cluster, uint64_t head)
 {
     if (change_state(cluster, FOLLOWER_ACTIVE, FOLLOWER_REFUSED))
@@ -115,15 +117,17 @@ void follower_note_rollback(struct cluster *cluster, uint64_t head)
 
 /* --- attaching --- */
 
-/* The first master publishes its index: what it holds now is the base of the log. ST_CONFLICT:
- * another was faster, or perhaps we were. */
+/* Creates the log, with the current contents of the index as its base. Only the first master of a
+ * store does this. Returns ST_CONFLICT if another master was faster, or if the outcome is
+ * unknown. */
 static enum status publish(struct index *index, const struct oplog_keys *keys, struct etcd *etcd)
 {
     char id[IDENTITY_SIZE + 1];
     char store[160];
     char head[24];
     bool blank = index_is_blank(index);
-    /* Noted first: after a crash between the two it would look like one that went its own way. */
+    /* Mark the index as following the log first. In the other order, a crash between the two steps
+     * would leave an index that seems to have been used without the cluster. */
     enum status st = index_note_log(index);
     if (st)
         return st;
@@ -137,7 +141,8 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
         .puts = {{keys->store, store, 0, 0}, {keys->head, head, 0, 0}},
     };
     st = etcd_txn(etcd, &txn, REQUEST_MS);
-    /* Who was it? The next look at PREFIX/store tells: with our own identity, we were. */
+    /* The caller reads PREFIX/store again. If it has this index's ID, this master created the
+     * log. */
     if (st == ST_OUTCOME_UNKNOWN || (!st && !etcd_last(etcd)->succeeded))
         return ST_CONFLICT;
     if (!st)
@@ -145,23 +150,24 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
     return st;
 }
 
-/* The one place that says no; the caller decides whether the process ends. */
+/* Logs why the index is refused. The caller decides whether the process exits. */
 static enum follower_state refuse(const char *why, const char *advice)
 {
     log_event(LOG_ERROR, "cluster", "event=index-refused error=\"%s\" advice=\"%s\"", why, advice);
     return FOLLOWER_REFUSED;
 }
 
-/* From what is certain to what is doubtful: whose it is, whether it has followed without a
- * break, whether etcd has all that it has. */
+/* Compares the index with the log, and returns the follower's new state. The index must belong to
+ * this store, must have followed the log without interruption, and must not be ahead of the log. */
 static enum follower_state check_index(struct index *index, const struct json *store, uint64_t head)
 {
     const char *id = json_text(json_member(store, "id"));
     char ours[IDENTITY_SIZE + 1];
     index_id(index, ours);
     bool same = id && strcmp(id, ours) == 0;
-    /* Nothing can be lost with an index that holds nothing. If the store began with nothing as
-     * well, all there ever was is in the log, or was. */
+    /* An empty index can be replaced without loss. If the store also began with an empty index, the
+     * log describes its entire history, so this index can adopt the store's ID and follow the log
+     * from the start. */
     if (!same && index_is_blank(index)) {
         int64_t born = json_int(json_member(store, "born"), 0);
         bool blank = json_bool(json_member(store, "blank"), false);
@@ -181,7 +187,7 @@ static enum follower_state check_index(struct index *index, const struct json *s
     return FOLLOWER_REFUSED;
 }
 
-/* Once more after a conflict, which settles who the store is. */
+/* After a conflict, the next attempt reads the store that the winner has published. */
 enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum follower_state *state)
 {
     struct index *index = cluster->master->index;
@@ -207,7 +213,7 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
     return st == ST_CONFLICT ? ST_UNAVAILABLE : st;
 }
 
-/* Also where it was done at the start already: it changes nothing the second time. */
+/* Attaches the index. cluster_start() may already have done so, but attaching twice is harmless. */
 static void attach(struct follower *follower)
 {
     struct cluster *cluster = follower->cluster;
@@ -221,16 +227,16 @@ static void attach(struct follower *follower)
               index_sequence(cluster->master->index));
 }
 
-/* --- a checkpoint in place of an index that has missed entries --- */
+/* --- replacing an index that has missed entries --- */
 
-/* Where one can be had; urls[count] is NULL. */
+/* The masters from which a checkpoint can be fetched. urls[count] is NULL. */
 struct sources {
     char text[MASTERS_MAX][URL_MAX];
     const char *urls[MASTERS_MAX + 1];
     size_t count;
 };
 
-/* Members of this role, but ourselves. */
+/* Adds the other masters that have this role. */
 static void add_sources(struct sources *sources, const struct cluster *cluster,
                         const struct etcd_answer *members, const char *role)
 {
@@ -249,8 +255,8 @@ static void add_sources(struct sources *sources, const struct cluster *cluster,
     }
 }
 
-/* One that waits for a checkpoint itself has none to give. Followers first: who writes has enough
- * to do. */
+/* Lists the masters that can provide a checkpoint, which excludes those that are waiting for one
+ * themselves. Followers come first, to spare the leader. */
 static enum status find_sources(struct sources *sources, const struct follower *follower)
 {
     const struct cluster *cluster = follower->cluster;
@@ -277,9 +283,9 @@ static bool load_volume(void *arg, const char *name, const char *value)
     return true;
 }
 
-/* The old index is served to stale readers until the swap, which is one step: a crash before it
- * leaves the old one, and the next start begins anew; a crash after it leaves the new one. A
- * failure is tried again for as long as this process lives. */
+/* Replaces the index with a checkpoint from another master. Stale reads use the old index until the
+ * swap, which is atomic. A crash before the swap leaves the old index, and the next run starts
+ * over. After a failure, the thread retries indefinitely. */
 static void load_checkpoint(struct follower *follower, enum follower_state state)
 {
     struct cluster *cluster = follower->cluster;
@@ -292,7 +298,7 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
     if (!st)
         st =
             checkpoint_load_fetch(sources.urls, index_path(index), throttle, follower, &head, &why);
-    /* Whose index is older than ours is catching up himself. */
+    /* A master whose index is older than this one is still catching up itself. */
     if (!st && head.sequence < index_sequence(index)) {
         buf_addf(&why,
                  "the checkpoint is at sequence %" PRIu64 ", but this index is already at %" PRIu64,
@@ -303,8 +309,8 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
         st = index_replace(index, swap, &why);
     if (!st) {
         log_event(LOG_INFO, "catchup", "event=checkpoint-loaded sequence=%" PRIu64, head.sequence);
-        /* Only what the new index has is looked at. A volume that it does not have any more cannot
-         * be: volumes are marked as removed, and stay. */
+        /* Load the volumes of the new index. None has to be dropped, because a removed volume keeps
+         * its entry and is only marked as removed. */
         if (index_scan_volumes(index, load_volume, &cluster->log))
             log_event(LOG_ERROR, "cluster", "event=volumes-not-read");
         (void)change_state(cluster, state, FOLLOWER_ACTIVE);
@@ -320,15 +326,15 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
 
 /* --- following --- */
 
-/* At the end, as far as that is known. */
+/* Records that the follower has caught up, if the index has reached the last known head. */
 static void note_caught_up(struct cluster *cluster)
 {
     if (index_sequence(cluster->master->index) >= cluster->head)
         cluster->caught_up = true;
 }
 
-/* An entry that our own committer has put into the log, and not applied (its answer was lost,
- * or our disk was full), comes back this way. */
+/* Applies an entry. It may be one that this master appended but did not apply, because etcd's
+ * response was lost or the disk was full. */
 static enum status apply(void *arg, const struct entry *entry, size_t size)
 {
     struct cluster *cluster = arg;
@@ -338,8 +344,9 @@ static enum status apply(void *arg, const struct entry *entry, size_t size)
     return st;
 }
 
-/* Nothing came where the log has gone on: entries that we need were deleted, unless etcd was set
- * back, and it has not gone on any more. */
+/* Finds out why no entries arrived although the known head is ahead of the index. Returns
+ * ST_CONFLICT if the entries have been deleted. Otherwise etcd was rolled back, and the known head
+ * is corrected. */
 static enum status check_for_gap(struct follower *follower, uint64_t sequence, int64_t revision)
 {
     struct cluster *cluster = follower->cluster;
@@ -351,7 +358,7 @@ static enum status check_for_gap(struct follower *follower, uint64_t sequence, i
     return ST_OK;
 }
 
-/* One round trip, and what follows from it. */
+/* Fetches and applies one batch of entries, then pauses if that is appropriate. */
 static void fetch(struct follower *follower)
 {
     struct cluster *cluster = follower->cluster;
@@ -359,7 +366,7 @@ static void fetch(struct follower *follower)
     size_t count;
     int64_t revision;
     uint64_t sequence = index_sequence(index);
-    /* What the nearest etcd has is cheap to ask for, and may be old. */
+    /* Unless more entries are known to exist, use a local read, which is cheap but may be stale. */
     bool local = cluster->head <= sequence;
     follower->began_ms = loop_now_ms();
     enum status st = oplog_fetch(&cluster->keys, follower->etcd, sequence + 1, local, apply,
@@ -368,7 +375,7 @@ static void fetch(struct follower *follower)
         st = check_for_gap(follower, sequence, revision);
     if (!st)
         note_caught_up(cluster);
-    if (st == ST_CONFLICT) { /* what we have stays for stale reads meanwhile */
+    if (st == ST_CONFLICT) { /* the current index still serves stale reads */
         (void)change_state(cluster, FOLLOWER_ACTIVE,
                            index_is_blank(index) ? FOLLOWER_EMPTY : FOLLOWER_JOINING);
         log_event(LOG_WARN, "follow",
@@ -383,8 +390,8 @@ static void fetch(struct follower *follower)
     }
 }
 
-/* One thing after the other, until the end. While this master has a term nobody else appends, and
- * the committer applies what it appends itself: there is nothing to fetch. */
+/* The leader has nothing to fetch: no other master appends during its term, and its committer
+ * applies its own entries. */
 void *follower_run(void *arg)
 {
     struct cluster *cluster = arg;

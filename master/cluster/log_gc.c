@@ -1,7 +1,8 @@
 /*
- * Syncs the index of one of several masters now and then, tells the others how far it is, and
- * deletes entries of the log that nobody needs any more: at the writer, and where there is none
- * (larder-design(7), 'Several masters').
+ * Garbage collection for the log in etcd. On every master, a thread periodically syncs the index
+ * and publishes its position, which is the sequence number up to which the index is on disk. The
+ * leader deletes the entries that no master needs any more. If there is no leader, the followers do
+ * so (larder-design(7), 'Several masters').
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,21 +16,22 @@
 
 enum {
     TICK_MS = 1000,
-    FIRST_MS = 100,                /* until the others know of this one */
-    SYNC_TICKS = 5,                /* ticks between two syncs, and between two collections */
-    SYNC_BYTES = 64 * 1024 * 1024, /* of entries: sooner after so many */
-    REQUEST_MS = 3000,             /* for an answer of etcd */
-    COMPACT_REVISIONS = 1000       /* of etcd, that are worth a compaction, while it has room */
+    FIRST_MS = 100,                /* the tick until the position has first been published */
+    SYNC_TICKS = 5,                /* the number of ticks between syncs, and between collections */
+    SYNC_BYTES = 64 * 1024 * 1024, /* sync early after applying this many bytes */
+    REQUEST_MS = 3000,             /* the timeout for a request to etcd */
+    COMPACT_REVISIONS = 1000       /* revisions between compactions, unless etcd is full */
 };
 
 struct log_gc {
     struct cluster *cluster;
     struct etcd *etcd;
     int64_t compacted;
-    bool full; /* etcd has refused our position for want of space */
+    bool full; /* true if etcd rejected the last position for lack of space */
 };
 
-/* As entries are applied, so every master has its own marks and can take over as the writer. */
+/* Every master keeps its own marks as it applies entries, so that it can take over collection when
+ * it becomes the leader. */
 void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes)
 {
     (void)pthread_mutex_lock(&cluster->lock);
@@ -43,22 +45,22 @@ void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
-/* --- syncing, telling --- */
+/* --- syncing and publishing --- */
 
-/* Rarely, since each sync makes a table of its own on the disk; but not so rarely that a restart
- * has much to apply again. Entries go on being applied meanwhile. */
+/* Syncs the index, while entries continue to be applied. Each sync creates a table file, so syncs
+ * are infrequent, but frequent enough that a restart has little to apply again. */
 static void sync_index(struct cluster *cluster)
 {
     uint64_t synced;
     enum status st = index_flush(cluster->master->index, &synced);
     cluster->synced = synced;
     cluster->unsynced_bytes = 0;
-    if (st) /* a failed write was logged */
+    if (st) /* the index has already logged the details of a failed write */
         log_event(LOG_WARN, "trim", "event=not-synced error=\"%s\"", status_text(st));
 }
 
-/* The member's key lives as long as the lease; the position stays. True where etcd has both. A
- * failure needs no word: the next tick tries again. */
+/* Writes this master's member key, which expires with the lease, and its position key, which does
+ * not. Returns true on success. A failure is not logged, because the next tick retries. */
 static bool publish_position(struct log_gc *gc)
 {
     struct cluster *cluster = gc->cluster;
@@ -82,8 +84,8 @@ static bool publish_position(struct log_gc *gc)
     return !st;
 }
 
-/* From the nearest etcd, since this is for people and for verify, whose page must not wait; what is
- * deleted goes by the positions. */
+/* Refreshes the cached list of members, so that status requests need not wait for etcd. A stale
+ * read is good enough, because collection uses the positions instead. */
 static void read_members(struct log_gc *gc)
 {
     struct cluster *cluster = gc->cluster;
@@ -99,7 +101,7 @@ static void read_members(struct log_gc *gc)
         const struct etcd_kv *kv = &response->kvs[i];
         buf_addf(&cluster->members, "%s{\"address\":", i ? "," : "");
         json_add_string(&cluster->members, kv->key + skip, kv->key_len - skip);
-        /* without its brace */
+        /* Append the member's JSON object without its opening brace. */
         buf_addf(&cluster->members, ",%s", kv->value_len ? kv->value + 1 : "}");
     }
     (void)pthread_mutex_unlock(&cluster->lock);
@@ -107,9 +109,10 @@ static void read_members(struct log_gc *gc)
 
 /* --- collecting --- */
 
-/* Any number of masters could collect at a time (delete_entries() says why); one is enough, but
- * there must be one. At etcd's quota no lease is granted and no writer elected: if nobody collected
- * until there is one, a log that fills the quota would stay. */
+/* Returns true if this master should collect. Concurrent collections are safe (see
+ * delete_entries()), but normally only the leader collects. Followers collect if there is no
+ * leader: when etcd is at its quota it grants no leases, so no leader can be elected until the log
+ * has been trimmed. */
 static bool may_collect(struct cluster *cluster)
 {
     (void)pthread_mutex_lock(&cluster->lock);
@@ -118,31 +121,33 @@ static bool may_collect(struct cluster *cluster)
     return cluster_may_write(cluster) || (leaderless && cluster->state == FOLLOWER_ACTIVE);
 }
 
-/* Without it etcd keeps every version of every key that ever was, deleted entries as well. A
- * thousand of them may be a gibibyte: where etcd is full that is not waited for. (What it frees is
- * given back to etcd's quota by its defragmentation, which is the operator's.) */
+/* Compacts etcd, which otherwise keeps every version of every key, including deleted entries.
+ * COMPACT_REVISIONS revisions can take a gibibyte, so a full etcd is compacted at once. The freed
+ * space counts against etcd's quota until the operator defragments it. */
 static void compact(struct log_gc *gc, int64_t revision)
 {
     if (revision - gc->compacted < (gc->full ? 1 : COMPACT_REVISIONS))
         return;
-    /* Another writer may have done it before: that is an error to etcd, and fine. */
+    /* etcd returns an error if another master has already compacted this revision, which is
+     * fine. */
     enum status st = etcd_command(gc->etcd, ETCD_COMPACT, revision, REQUEST_MS);
     if (!st || st == ST_PEER)
         gc->compacted = revision;
 }
 
 /*
- * Deletes entries up to `last`, the end of one. Not fenced, and no transaction (etcd above its
- * quota refuses those, and that is when it matters): it may be done by a writer of old, and arrive
- * late. It does no harm then, either:
- * - no key that it names is ever written again, since sequences only rise, so what it deletes is
- *   what was to be deleted when it was sent;
- * - every master with a position had synced all of it, or was given up; positions only rise;
- * - one that comes without a position, or with less than that (new, or its disk restored), finds a
- *   gap before the next entry or none at all, and fetches a checkpoint: this master for one has all
- *   that it deletes on its own disk;
- * - who appends compares the head, which is another key; and who looks for an entry of his own, of
- *   which he has no answer yet, has not applied it, so his position holds it.
+ * Deletes the entries up to sequence number `last`, which must be the end of an entry.
+ *
+ * The deletion is not fenced by a transaction, because etcd rejects transactions when it is over
+ * its quota, which is when deleting matters most. A former leader's deletion can therefore arrive
+ * late. That is harmless for these reasons:
+ * - Sequence numbers only increase, so no key in the range is ever written again.
+ * - Every master that has a position had synced these entries, or was given up on. Positions only
+ *   increase.
+ * - A master that is new or was restored from a backup finds that entries are missing, and fetches
+ *   a checkpoint. At least this master has all the deleted entries on its disk.
+ * - An append compares the head, which is a different key. A master that is checking the outcome of
+ *   its own append has not applied that entry yet, so its position protects the entry.
  */
 static void delete_entries(struct log_gc *gc, uint64_t last)
 {
@@ -153,8 +158,9 @@ static void delete_entries(struct log_gc *gc, uint64_t last)
         compact(gc, etcd_last(gc->etcd)->revision);
 }
 
-/* Up to the lowest position of all members, but of those that are more than --log-retain behind,
- * which are given up, one a round. */
+/* Deletes the entries up to the lowest position of any master. If that master is more than
+ * --log-retain behind, its position is dropped and it will need a checkpoint. At most one position
+ * is dropped per call. */
 static void collect(struct log_gc *gc)
 {
     struct cluster *cluster = gc->cluster;
@@ -163,14 +169,15 @@ static void collect(struct log_gc *gc)
     if (etcd_range(gc->etcd, &range, REQUEST_MS))
         return;
     (void)pthread_mutex_lock(&cluster->lock);
-    uint64_t retain_from = cluster->marks[cluster->oldest_mark]; /* 0: there is not that much yet */
+    /* 0 if the log is still shorter than --log-retain */
+    uint64_t retain_from = cluster->marks[cluster->oldest_mark];
     (void)pthread_mutex_unlock(&cluster->lock);
     uint64_t synced = cluster->synced;
     const struct etcd_answer *positions = etcd_last(gc->etcd);
     const struct etcd_kv *last = NULL;
     uint64_t lowest = synced;
     if (!positions->count)
-        return; /* nothing is known of anyone */
+        return; /* no master has published a position */
     for (size_t i = 0; i < positions->count; i++) {
         uint64_t position = strtoull(positions->kvs[i].value, NULL, 10);
         if (position <= lowest) {
@@ -186,19 +193,20 @@ static void collect(struct log_gc *gc)
                   last->key + strlen(range.key), lowest);
         if (etcd_delete(gc->etcd, last->key, NULL, REQUEST_MS))
             log_event(LOG_DEBUG, "trim", "event=position-not-dropped");
-        lowest = retain_from < synced ? retain_from : synced; /* however little is to be retained */
+        /* never delete entries that this master has not synced */
+        lowest = retain_from < synced ? retain_from : synced;
     }
     if (lowest)
         delete_entries(gc, lowest);
 }
 
-/* Syncs before it tells, so that what is told of is on the disk. */
+/* The thread syncs before it publishes, so that a published position is always on disk. */
 void *log_gc_run(void *arg)
 {
     struct cluster *cluster = arg;
     struct log_gc gc = {.cluster = cluster, .etcd = cluster->etcds[LOG_GC]};
     bool published = false;
-    sync_index(cluster); /* or the first position that is told would be 0 */
+    sync_index(cluster); /* otherwise the first published position would be 0 */
     for (unsigned tick = 1;
          !thread_pause(&cluster->threads[LOG_GC], published ? TICK_MS : FIRST_MS); tick++) {
         if (tick % SYNC_TICKS == 0 || cluster->unsynced_bytes > SYNC_BYTES)
@@ -208,6 +216,6 @@ void *log_gc_run(void *arg)
         if (tick % SYNC_TICKS == 0 && may_collect(cluster))
             collect(&gc);
     }
-    sync_index(cluster); /* so that the next start has nothing to apply again */
+    sync_index(cluster); /* leave nothing for the next run to apply again */
     return NULL;
 }

@@ -1,6 +1,10 @@
 /*
- * What the threads of one of several masters share. All of them block on etcd, so each has a client
- * of its own; the index' committer is the fifth, which appends (cluster.c).
+ * The state shared by the threads that make this master a member of a cluster. This header is
+ * private to master/cluster.
+ *
+ * There are four threads: election.c, log_gc.c, read_index.c and follower.c each run one. In
+ * addition, the index's committer thread appends to the log (cluster.c). All five block on etcd, so
+ * each has its own client.
  */
 #ifndef LARDER_MASTER_MEMBER_H
 #define LARDER_MASTER_MEMBER_H
@@ -21,80 +25,84 @@
 #include "master/context.h"
 #include "master/index/index.h"
 
-/* In the order in which they end. The lease first: while this master has it nobody writes, and the
- * last sync may take its time. */
+/* The threads, in the order in which they are stopped. The election thread stops first, because no
+ * other master can become the leader while it holds the lease, and the final sync can be slow. */
 enum cluster_thread { ELECTION, LOG_GC, READ_INDEX, FOLLOWER, THREAD_COUNT };
 
 enum follower_state {
-    FOLLOWER_ATTACHING, /* etcd has not answered yet */
-    FOLLOWER_ACTIVE,    /* it has what a member has, or will have soon */
-    FOLLOWER_JOINING,   /* waits for a checkpoint: what it has is old */
-    FOLLOWER_EMPTY,     /* the same, and it has nothing at all */
-    FOLLOWER_REFUSED    /* the index does not belong to this store; for ever */
+    FOLLOWER_ATTACHING, /* the index has not been compared with the log yet */
+    FOLLOWER_ACTIVE,    /* the index follows the log, but may still be catching up */
+    FOLLOWER_JOINING,   /* the index is outdated and needs a checkpoint */
+    FOLLOWER_EMPTY,     /* the index is empty and needs a checkpoint */
+    FOLLOWER_REFUSED    /* the index does not belong to this log; this state is final */
 };
 
 enum { LOG_MARKS = 32 };
 
 struct cluster {
     const struct config *config;
-    struct master *master; /* which has the index */
+    struct master *master; /* the master, which owns the index */
     struct oplog_keys keys;
-    char address[CLUSTER_ADDRESS_MAX]; /* ours */
+    char address[CLUSTER_ADDRESS_MAX]; /* this master's address */
     struct index_log log;
-    struct etcd *etcd; /* the committer's */
+    struct etcd *etcd; /* the committer thread's client */
     struct thread threads[THREAD_COUNT];
-    struct etcd *etcds[THREAD_COUNT]; /* theirs; NULL: it was not started */
+    struct etcd *etcds[THREAD_COUNT]; /* each thread's client; NULL if it was not started */
 
-    /* For all to read at any time. */
-    _Atomic int64_t lease;           /* election.c's; 0: none */
-    _Atomic uint64_t lease_until_ms; /* it cannot have expired before */
-    _Atomic uint64_t polled_ms;      /* when it was seen who writes; 0: never */
-    _Atomic uint64_t head;           /* the log is known to have come so far */
+    /* Any thread may read these members without the lock. */
+    _Atomic int64_t lease;           /* the ID of this master's lease, or 0 */
+    _Atomic uint64_t lease_until_ms; /* the lease is certainly valid until this time */
+    _Atomic uint64_t polled_ms;      /* when the leader key was last read; 0 if never */
+    _Atomic uint64_t head;           /* the highest sequence number known to be in the log */
     _Atomic enum follower_state state;
-    _Atomic bool caught_up;  /* it was at the end of the log, since it is REPLICA_GOING */
-    _Atomic uint64_t synced; /* up to here the index is on the disk */
+    /* true if the index has reached the head since the last change of state */
+    _Atomic bool caught_up;
+    _Atomic uint64_t synced; /* the sequence number up to which the index is on disk */
     /* The size of the entries that were applied since the last sync. */
     _Atomic uint64_t unsynced_bytes;
 
-    pthread_mutex_t lock;                   /* guards what follows */
-    char leader[CLUSTER_ADDRESS_MAX];       /* "": nobody */
-    struct read_index_wait *awaiting_head;  /* for the head */
-    struct read_index_wait *awaiting_index; /* until the index has come so far */
+    pthread_mutex_t lock;                   /* protects the members below */
+    char leader[CLUSTER_ADDRESS_MAX];       /* the leader's address; "" if there is no leader */
+    struct read_index_wait *awaiting_head;  /* reads that wait for the head to be fetched */
+    struct read_index_wait *awaiting_index; /* reads that wait for the index to catch up */
 
-    /* log_gc.c: ends of entries, the last ones with --log-retain bytes between them. */
+    /* A ring of sequence numbers at which entries end. They are spaced so that about --log-retain
+     * bytes of the log follow the oldest one. */
     uint64_t marks[LOG_MARKS];
     size_t oldest_mark;
-    uint64_t unmarked_bytes; /* of entries behind the last mark, the last sync */
-    struct buf members;      /* as they last told of themselves: the inside of a JSON array */
+    uint64_t unmarked_bytes; /* the size of the entries after the newest mark */
+    struct buf members;      /* the masters' published status, as a JSON array without brackets */
 };
 
-/* What the threads do; `arg` is the cluster. */
+/* The main functions of the threads. `arg` is the cluster. */
 void *election_run(void *arg);
 void *follower_run(void *arg);
 void *read_index_run(void *arg);
 void *log_gc_run(void *arg);
 
-/* Our lease; 0 where there is none, or it may have expired. */
+/* Returns this master's lease, or 0 if there is none or it may have expired. */
 int64_t election_lease(struct cluster *cluster);
-/* Compares the index with PREFIX/store; where there is none yet, publishes the index as the store.
- * A blank index becomes one of the store, if that was blank itself when it was published. What it
- * finds is in *state, REPLICA_REFUSED is logged with what can be done. ST_UNAVAILABLE: etcd does
- * not answer, nothing is known. */
+/* Compares the index with PREFIX/store, and sets *state to the result. If that key does not exist,
+ * creates the log from this index. An empty index adopts the store's ID if the store also began
+ * empty. A refusal is logged with advice. Returns ST_UNAVAILABLE if etcd does not respond. */
 enum status follower_attach(struct cluster *cluster, struct etcd *etcd,
                             enum follower_state *state) MUST_CHECK;
-/* The log ends before what the index has: etcd was set back. Refuses the index from now on. */
+/* Refuses the index permanently, because etcd was rolled back and the log now ends at `head`,
+ * before the index does. */
 void follower_note_rollback(struct cluster *cluster, uint64_t head);
-/* The log has come to this sequence: fetch until there, without pause. */
+/* Records that the log has reached `head`, and wakes the follower thread if the index is behind. */
 void follower_note_head(struct cluster *cluster, uint64_t head);
-/* For people, and for who looks for a checkpoint. */
+/* Returns the name of this master's role. It appears in status output, and other masters use it to
+ * choose the source of a checkpoint. */
 const char *follower_role(struct cluster *cluster);
 
-/* The index has come to this sequence. */
+/* Releases the reads that were waiting for the index to reach `sequence`. */
 void read_index_applied(void *cluster, uint64_t sequence);
-/* Tells all who wait that it was in vain. */
+/* Fails all waiting reads with ST_LAGGING. */
 void read_index_end(struct cluster *cluster);
 
-/* An entry of so many bytes, with `last` the sequence of its last change, was applied. */
+/* Records that an entry of size `bytes` was applied. `last` is the sequence number of its last
+ * change. */
 void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes);
 
 #endif

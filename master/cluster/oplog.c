@@ -1,3 +1,4 @@
+/* Reads and appends to the log of a master cluster in etcd. oplog.h defines the terms. */
 #include "master/cluster/oplog.h"
 
 #include <inttypes.h>
@@ -13,9 +14,9 @@
 #include "master/cluster/etcd.h"
 
 enum {
-    TRY_MS = 1500,   /* for one try of an append */
-    DOUBT_MS = 5000, /* an etcd that elects a leader is back sooner */
-    FETCH_MS = 5000  /* 16 MiB at most */
+    TRY_MS = 1500,   /* the timeout for one attempt to append */
+    DOUBT_MS = 5000, /* how long to retry after an unknown outcome; covers an election in etcd */
+    FETCH_MS = 5000  /* the timeout for a fetch, which is at most 16 MiB */
 };
 
 /* --- keys --- */
@@ -28,7 +29,7 @@ static bool make_key(char key[OPLOG_KEY_MAX], const char *prefix, const char *na
 
 bool oplog_keys_init(struct oplog_keys *keys, const char *prefix)
 {
-    /* '0' is the character behind '/'. */
+    /* '0' is the character after '/', so "log0" ends the range of keys that start with "log/". */
     return strlen(prefix) <= OPLOG_PREFIX_MAX && make_key(keys->store, prefix, "store") &&
            make_key(keys->head, prefix, "head") && make_key(keys->writer, prefix, "writer") &&
            make_key(keys->log, prefix, "log/") && make_key(keys->log_end, prefix, "log0") &&
@@ -38,7 +39,7 @@ bool oplog_keys_init(struct oplog_keys *keys, const char *prefix)
            make_key(keys->positions_end, prefix, "positions0");
 }
 
-/* Twenty digits take every 64-bit number, so the order of keys is the order of sequences. */
+/* Twenty digits hold any 64-bit number, so the keys sort by sequence number. */
 void oplog_entry_key(const struct oplog_keys *keys, uint64_t first, char key[OPLOG_KEY_MAX])
 {
     (void)snprintf(key, OPLOG_KEY_MAX, "%.220s%020" PRIu64, keys->log, first);
@@ -46,8 +47,8 @@ void oplog_entry_key(const struct oplog_keys *keys, uint64_t first, char key[OPL
 
 /* --- the head --- */
 
-/* Strict: a head that is not a number means that somebody else writes below our prefix. Looks,
- * which give a revision, come all the time, also before there is a log: they are silent. */
+/* A head that is not a number means that another program writes under this prefix. Reads at a given
+ * revision log no error, because they come from polls, which also run before the log exists. */
 enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t revision,
                        unsigned ms, uint64_t *head)
 {
@@ -64,8 +65,8 @@ enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t
     return ST_CORRUPT;
 }
 
-/* Two plain ranges, the second at the revision of the first, and not a transaction, which etcd
- * above its quota refuses even where it only reads. */
+/* This uses two reads, the second at the revision of the first. A transaction would not do, because
+ * some versions of etcd reject even read-only transactions when they are over their quota. */
 enum status oplog_look(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
                        struct oplog_view *view)
 {
@@ -85,18 +86,18 @@ enum status oplog_look(const struct oplog_keys *keys, struct etcd *etcd, unsigne
 
 /* --- appending --- */
 
-/* What is sent again and again, unchanged. */
+/* An append, which is sent unchanged in every attempt. */
 struct append {
     const struct oplog_keys *keys;
     const struct oplog_claim *claim;
     const struct entry *entry;
     struct buf bytes;
     char key[OPLOG_KEY_MAX];
-    char before[24], after[24]; /* the head */
+    char before[24], after[24]; /* the head before and after the append */
 };
 
-/* The token is new for each append, also of the same changes: so what is found at our place
- * later is known to be ours or not. */
+/* Encodes the entry with a new random token. The token later shows whether the entry stored under
+ * this key came from this append. */
 static enum status prepare(struct append *append, struct entry *entry)
 {
     if (getrandom(entry->token, ENTRY_TOKEN, 0) != ENTRY_TOKEN)
@@ -109,8 +110,8 @@ static enum status prepare(struct append *append, struct entry *entry)
     return entry_encode(&append->bytes, entry);
 }
 
-/* What stands at our place, after a compare was false, for good, or etcd refused: it is there where
- * a try of ours has succeeded. */
+/* Returns true if the response contains the entry of this append, which means that an attempt has
+ * succeeded. */
 static bool is_ours(const struct append *append, const struct etcd_answer *response)
 {
     const struct etcd_kv *kv = etcd_answer_find(response, append->key);
@@ -119,8 +120,8 @@ static bool is_ours(const struct append *append, const struct etcd_answer *respo
            memcmp(stored.token, append->entry->token, ENTRY_TOKEN) == 0;
 }
 
-/* One try. All of what is compared was true when the term began, and only we make it untrue, or
- * it is untrue for ever. */
+/* Makes one attempt to append. All three comparisons held when the term began. If one fails, either
+ * an earlier attempt has succeeded, or the append can never succeed. */
 static enum status try_append(const struct append *append, struct etcd *etcd)
 {
     const struct oplog_keys *keys = append->keys;
@@ -130,7 +131,7 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
                      {keys->writer, ETCD_LEASE, .number = append->claim->lease}},
         .puts = {{append->key, append->bytes.data, append->bytes.len, 0},
                  {keys->head, append->after, 0, 0}},
-        .otherwise = append->key, /* read in the same transaction: no other can come between */
+        .otherwise = append->key, /* read in the same transaction, so no append can intervene */
     };
     const struct etcd_answer *response = etcd_last(etcd);
     enum status st = etcd_txn(etcd, &txn, TRY_MS);
@@ -141,9 +142,9 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
               st == ST_OUTCOME_UNKNOWN ? "unanswered" : "refused", response->message);
     if (st != ST_NO_SPACE)
         return st;
-    /* At its quota etcd may refuse a transaction that it has made all the same: it looks at the
-     * quota once before it orders a change, and once after it has applied it, and says 'no space'
-     * each time. With its answer here the change is settled, so what is there tells. */
+    /* At its quota, etcd may report "no space" for a transaction that it has executed, because it
+     * checks the quota both before and after applying a change. The outcome is final once etcd has
+     * responded, so reading the key reveals it. */
     const struct etcd_range range = {.key = append->key};
     if (etcd_range(etcd, &range, TRY_MS))
         return ST_OUTCOME_UNKNOWN;
@@ -154,24 +155,25 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
                          const struct oplog_claim *claim, struct entry *entry)
 {
     struct append append = {.keys = keys, .claim = claim, .bytes = BUF_INIT};
-    uint64_t in_doubt_ms =
-        0; /* since when a try may have been successful, or may be yet; 0: none */
+    uint64_t in_doubt_ms = 0; /* when an attempt first had an unknown outcome, or 0 */
     enum status st = prepare(&append, entry);
     for (bool again = false; !st; again = true) {
-        /* Also before the first try: a queue may have waited here for long. */
+        /* Check before the first attempt too, because the commit may have been queued for a long
+         * time. */
         if (!claim->may_try(claim->arg, again)) {
             st = in_doubt_ms ? ST_OUTCOME_UNKNOWN : ST_NOT_LEADER;
             break;
         }
         st = try_append(&append, etcd);
-        /* With a try in doubt, no other answer settles what becomes of that one. */
+        /* Only these two results also settle an earlier attempt whose outcome is unknown. */
         if (st == ST_OK || st == ST_NOT_LEADER)
             break;
         if (st == ST_OUTCOME_UNKNOWN && !in_doubt_ms)
             in_doubt_ms = loop_now_ms();
         if (st != ST_UNAVAILABLE && !in_doubt_ms)
             break;
-        /* Else everybody would wait as long as etcd keeps the lease alive. */
+        /* Without this limit, all writes could wait for as long as etcd keeps renewing the
+         * lease. */
         bool expired = in_doubt_ms && loop_now_ms() - in_doubt_ms >= DOUBT_MS;
         st = expired ? ST_OUTCOME_UNKNOWN : ST_OK;
     }
@@ -181,8 +183,8 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
 
 /* --- fetching --- */
 
-/* Entries never change once they are there, so an etcd that is behind has fewer of them, and
- * none that is wrong. */
+/* A local read is safe because entries never change. An etcd member that lags has fewer entries,
+ * but no wrong ones. */
 enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64_t from, bool local,
                         enum status (*fn)(void *arg, const struct entry *entry, size_t size),
                         void *arg, size_t *count, int64_t *revision)

@@ -1,8 +1,10 @@
 /*
- * The log of several masters in etcd: where its keys are, its head, appending and fetching entries
- * (larder-protocol(7), 'Log in etcd'). Everything here blocks, with deadlines.
+ * The log in etcd that orders the changes of a master cluster (larder-protocol(7), 'Log in etcd').
+ * Each change has a sequence number. An entry holds one or more consecutive changes, and the head
+ * is the sequence number of the last change in the log.
  *
- * One append at a time: two that are under way may come to etcd in the other order.
+ * Functions that take an etcd client block until it responds or times out. Only one append may be
+ * in progress at a time, because two could reach etcd in the wrong order.
  */
 #ifndef LARDER_MASTER_OPLOG_H
 #define LARDER_MASTER_OPLOG_H
@@ -20,7 +22,7 @@ struct etcd;
 
 enum { OPLOG_PREFIX_MAX = 200, OPLOG_KEY_MAX = OPLOG_PREFIX_MAX + 320 };
 
-/* The keys below the prefix; `…_end` ends the range behind them. */
+/* The etcd keys under the cluster's prefix. Each `…_end` member is the exclusive end of a range. */
 struct oplog_keys {
     char store[OPLOG_KEY_MAX], head[OPLOG_KEY_MAX], writer[OPLOG_KEY_MAX];
     char log[OPLOG_KEY_MAX], log_end[OPLOG_KEY_MAX];
@@ -28,20 +30,22 @@ struct oplog_keys {
     char positions[OPLOG_KEY_MAX], positions_end[OPLOG_KEY_MAX];
 };
 
-/* False where the prefix is too long. */
+/* Builds the keys. Returns false if the prefix is too long. */
 bool oplog_keys_init(struct oplog_keys *keys, const char *prefix) MUST_CHECK;
-/* The key of the entry that begins with this sequence. */
+/* Builds the key of the entry whose first change has sequence number `first`. */
 void oplog_entry_key(const struct oplog_keys *keys, uint64_t first, char key[OPLOG_KEY_MAX]);
 
-/* Reads the head, linearizably, or as it was at a revision of etcd (0: now). ST_UNAVAILABLE;
- * ST_CORRUPT where there is none; ST_PEER: etcd has forgotten that revision. */
+/* Reads the head as of an etcd revision, or linearizably if `revision` is 0. Returns ST_UNAVAILABLE
+ * if etcd does not respond, ST_CORRUPT if there is no valid head, or ST_PEER if the revision has
+ * been compacted. */
 enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t revision,
                        unsigned ms, uint64_t *head) MUST_CHECK;
 
-/* Who writes, and the head, both as they were at one moment, linearizably: so where the writer is
- * this master, the head can have moved only by it. Fails as oplog_head() does. */
+/* The leader and the head at a single moment. oplog_look() reads them linearizably, so if this
+ * master is the leader, no other master can have advanced the head since. It fails in the same ways
+ * as oplog_head(). */
 struct oplog_view {
-    char writer[CLUSTER_ADDRESS_MAX]; /* "": nobody */
+    char writer[CLUSTER_ADDRESS_MAX]; /* the leader's address; "" if there is no leader */
     int64_t term;                     /* the create revision of PREFIX/writer */
     int64_t lease;
     uint64_t head;
@@ -49,32 +53,31 @@ struct oplog_view {
 enum status oplog_look(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
                        struct oplog_view *view) MUST_CHECK;
 
-/* By what right a master appends. */
+/* The term and lease that entitle a master to append. */
 struct oplog_claim {
     int64_t term, lease;
-    /* Asked before each try; `again`: it is not the first, so wait a moment before. False: the
-     * lease may have expired, or we are to end. */
+    /* Called before each attempt. `again` is true for a retry, in which case the function should
+     * pause briefly. It returns false if the lease may have expired or the term has ended. */
     bool (*may_try)(void *arg, bool again);
     void *arg;
 };
 
-/*
- * Appends an entry behind the head `first - 1`; its token is made here. An answer that is lost is
- * asked for again, for as long as the claim holds.
- *   ST_OK          it is in the log
- *   ST_NOT_LEADER  it never will be: another master writes, or the log has gone on
- *   ST_NO_SPACE    it never will be: etcd is out of space
- *   ST_OUTCOME_UNKNOWN     the claim has run out before it could be told
- *   ST_TOO_LARGE, ST_NO_MEMORY, ST_INTERNAL  nothing was sent
- */
+/* Appends an entry after the head `entry->first - 1`, and sets the entry's token and term. If a
+ * response is lost, retries for a few seconds while the claim holds. Returns:
+ *   ST_OK               The entry is in the log.
+ *   ST_NOT_LEADER       It never will be: the claim has ended, or the head has moved.
+ *   ST_NO_SPACE         It never will be: etcd is out of space.
+ *   ST_OUTCOME_UNKNOWN  The retries ended before the outcome was known.
+ *   ST_TOO_LARGE, ST_NO_MEMORY, ST_INTERNAL  Nothing was sent. */
 enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
                          const struct oplog_claim *claim, struct entry *entry) MUST_CHECK;
 
-enum { OPLOG_FETCH = 16 }; /* entries, of 1 MiB at most, that are fetched at once */
+enum { OPLOG_FETCH = 16 }; /* the most entries in one fetch; each is at most 1 MiB */
 
-/* Fetches some entries from sequence `from` on, and calls fn with each until it returns other than
- * ST_OK, which is returned then. `local`: what the nearest etcd has already. *count: how many came;
- * *revision: of etcd, at that moment. ST_UNAVAILABLE; ST_CORRUPT (logged). */
+/* Fetches entries starting at sequence number `from`, and calls `fn` for each. If `fn` fails, stops
+ * and returns its status. `local` allows a stale read from a single etcd member. Sets *count to the
+ * number of entries fetched, and *revision to etcd's revision. Returns ST_UNAVAILABLE if etcd does
+ * not respond, or ST_CORRUPT, which is logged, for an invalid entry. */
 enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64_t from, bool local,
                         enum status (*fn)(void *arg, const struct entry *entry, size_t size),
                         void *arg, size_t *count, int64_t *revision) MUST_CHECK;

@@ -1,32 +1,33 @@
 /*
- * What stands before a read that must be linearizable: a thread reads the head of the log once for
- * all that wait, and lets each through when the index has come that far.
+ * Makes reads linearizable in a master cluster. A thread fetches the head of the log once for all
+ * waiting reads, and each read continues when the index has reached that head.
  *
- * read_index_pass → `asking` (with all that came while the last read of the head was under way) →
- * head known → `waiting` → applied: through. Both lists are unordered and walked whole: they hold
- * one entry a request at most, and the limit of connections bounds those.
+ * read_index_pass() puts a read on the list `awaiting_head`. Once the head is known, the read moves
+ * to `awaiting_index`. Both lists are unordered and are scanned completely. They stay short,
+ * because a request has at most one entry and the number of connections is limited.
  *
- * The writer asks, too, though its lease says that nobody else writes: a change whose answer from
- * etcd is still on its way here may have been seen through another master already.
+ * Reads on the leader wait too, although no other master can write. A client may already have seen
+ * a change on a follower while the leader is still waiting for etcd's response to that change.
  */
 #include "common/base/loop.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 
 enum {
-    TIMEOUT_MS = 3000, /* of one that waits */
-    HEAD_MS = 2000,    /* for a read of the head */
-    POLL_MS = 100      /* between looks for those whose patience is over */
+    TIMEOUT_MS = 3000, /* how long a read waits */
+    HEAD_MS = 2000,    /* the timeout for fetching the head */
+    POLL_MS = 100      /* the interval between checks for reads that have timed out */
 };
 
-/* On the loop of who waits; the struct is its own again as soon as this runs. */
+/* Calls the read's callback on its event loop. From here on, the caller owns the struct again. */
 static void deliver(void *arg)
 {
     struct read_index_wait *wait = arg;
     wait->through(wait->arg, wait->st);
 }
 
-/* It must be off both lists: from here on the struct belongs to the message, then to its owner. */
+/* Posts the result to the read's event loop. The read must be on neither list, and must not be
+ * touched afterwards. */
 static void finish(struct read_index_wait *wait, enum status st)
 {
     wait->st = st;
@@ -43,8 +44,8 @@ static void fail_all(struct read_index_wait *list)
     }
 }
 
-/* Lets those through that the index has come up to, and those off whose patience is over. With the
- * lock held. */
+/* Finishes the reads whose sequence number the index has reached, and fails those that have timed
+ * out. The lock must be held. */
 static void finish_ready(struct cluster *cluster, uint64_t sequence)
 {
     uint64_t now = loop_now_ms();
@@ -59,7 +60,8 @@ static void finish_ready(struct cluster *cluster, uint64_t sequence)
     }
 }
 
-/* On the thread that has applied, for every entry: where nobody waits it costs a lock. */
+/* This runs for every entry, on the thread that applied it. If no read is waiting, it costs only a
+ * lock. */
 void read_index_applied(void *arg, uint64_t sequence)
 {
     struct cluster *cluster = arg;
@@ -69,8 +71,7 @@ void read_index_applied(void *arg, uint64_t sequence)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
-/* The thread is woken by the first only; those that follow are found in the list when it takes
- * it. */
+/* Only the first read on the list wakes the thread, which then takes the entire list. */
 void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence)
 {
     wait->sequence = sequence;
@@ -84,8 +85,9 @@ void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint
         thread_wake(&cluster->threads[READ_INDEX]);
 }
 
-/* Puts some to those who wait. They are in the list before the index is asked how far it is, so an
- * entry that is applied in between is noticed by one of the two. */
+/* Makes the reads in `list` wait until the index has reached `head`. They are added before the
+ * index's sequence number is read, so an entry that is applied concurrently is noticed either here
+ * or in read_index_applied(). */
 static void await_index(struct cluster *cluster, struct read_index_wait *list, uint64_t head)
 {
     (void)pthread_mutex_lock(&cluster->lock);
@@ -101,8 +103,9 @@ static void await_index(struct cluster *cluster, struct read_index_wait *list, u
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
-/* Without a read of the head: who asks knows what it wants to see. But clients may be wrong, so the
- * log is only looked at sooner. */
+/* The head is not fetched, because the client has named the sequence number that it needs. That
+ * number may be wrong, so it is not recorded as the head. The follower thread is only woken
+ * early. */
 void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence)
 {
     wait->sequence = sequence;
@@ -121,8 +124,8 @@ void read_index_end(struct cluster *cluster)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
-/* One read at a time. Whoever comes while it is under way may not use its result, which may be
- * older than the request; it waits for the next. */
+/* The thread fetches one head at a time. A read that arrives during a fetch waits for the next one,
+ * because the current result may be older than the read. */
 void *read_index_run(void *arg)
 {
     struct cluster *cluster = arg;

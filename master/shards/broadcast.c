@@ -1,5 +1,10 @@
-/* The path: shards_broadcast → (ask → answered) for each shard that takes no keys → go_on → the
- * same for the others → go_on. */
+/*
+ * Sends an operator's request to all shards and collects the responses. A broadcast has two rounds:
+ * first the shards that are not receiving keys, then the destinations of the current move.
+ * advance() starts each round when the previous one has ended.
+ *
+ * This file also delays the response to a volume change until the other shards have the change.
+ */
 #include "master/shards/broadcast.h"
 
 #include <stdio.h>
@@ -23,10 +28,11 @@ struct broadcast {
     struct loop_message start;
     shards_asked *done;
     void *arg;
-    unsigned rounds; /* that have begun, of two */
-    size_t pending;  /* calls */
+    unsigned rounds; /* the number of rounds that have begun, at most two */
+    size_t pending;  /* the number of requests in progress */
     struct shard_answers responses;
-    struct broadcast *slots[SHARDS_MAX]; /* the `arg` of a call: its place tells the shard */
+    /* Each request's `arg` points to one of these slots. The slot's index identifies the shard. */
+    struct broadcast *slots[SHARDS_MAX];
     char path[];
 };
 
@@ -136,7 +142,7 @@ bool shards_are_meant(struct worker *worker, const struct http_request *req)
     return shards_active(worker->master->shards) && !http_request_has(req, "own");
 }
 
-/* --- news of the volumes, which greetings spread --- */
+/* --- waiting for heartbeats to spread a volume change --- */
 
 struct reply {
     struct shards *shards;

@@ -1,4 +1,4 @@
-/* What an operator asks of one master, and all shards have to answer or know. */
+/* Support for administrative requests that reach one master but concern all shards. */
 #ifndef LARDER_MASTER_BROADCAST_H
 #define LARDER_MASTER_BROADCAST_H
 
@@ -7,32 +7,36 @@
 struct http_request;
 
 struct shard_answer {
-    char address[SHARD_ADDRESS]; /* that was asked */
-    uint64_t number;             /* of its list; 0: it gave no 2xx */
-    struct json *json;           /* NULL: neither that, nor any */
+    char address[SHARD_ADDRESS]; /* the address to which the request was sent */
+    uint64_t number;             /* the version of the shard's list; 0 without a 2xx response */
+    struct json *json; /* the body of a 2xx response; NULL if there is none, or it is not JSON */
 };
 
 struct shard_answers {
-    struct shard_map *map;     /* by which they were asked */
-    struct shard_answer *list; /* of map->shards */
-    bool agree;                /* all have answered by that list: no key was missed */
-    char why[SHARDS_WHY];      /* one has not answered; "": all have */
+    struct shard_map *map;     /* the map at the start of the broadcast */
+    struct shard_answer *list; /* one response for each of map->shards */
+    /* True if all shards responded and have the same list as `map`, so that no key was missed. */
+    bool agree;
+    char why[SHARDS_WHY]; /* why a shard failed; "" if all succeeded */
 };
 
-/* `answers` is gone afterwards; NULL: no memory. */
+/* Receives the result of a broadcast. `responses` is valid only during the call, and is NULL if
+ * memory ran out. */
 typedef void shards_asked(void *arg, const struct shard_answers *responses);
 
-/* Sends a request without a body to the writer of each shard, also of this one; to those that take
- * keys when those that give have answered. So a key that moves may be met twice, but is met.
- * `asked` is called once, perhaps before this returns. `method` must stay. */
+/* Sends a request without a body to the leader of every shard, including this one, and then calls
+ * `done` once. Destinations are asked after the sources have responded, so a moving key may be seen
+ * twice but is never missed. `path` is copied, but `method` must remain valid. If the broadcast
+ * cannot even be allocated, `done` is called at once. */
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
                       unsigned timeout_ms, shards_asked *done, void *arg);
 
-/* Whether a request is for all of them: there are shards, and it has no ?own. */
+/* Returns true if the request applies to all shards: the store has shards, and the request has no
+ * ?own parameter. */
 bool shards_are_meant(struct worker *worker, const struct http_request *req) MUST_CHECK;
 
-/* At the first shard, after a change of the volumes: 200 with this text, when the shards that are
- * up know of it, or after some seconds. */
+/* Responds with 200 and `text` once all shards that are up have the current volume list, or after a
+ * few seconds. The first shard calls this after it has changed the volumes. */
 void shards_reply_when_known(struct worker *worker, struct http_request *req, const char *text);
 
 #endif

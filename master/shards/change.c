@@ -1,8 +1,11 @@
 /*
- * The path: map_change → take_turn (decided on a copy of the map, and handed to the index, unless
- * nothing has changed) → committed: the index has told shards.c, and it is the next one's turn.
+ * Applies changes to the shard map, one at a time. map_change() queues a change. When the change
+ * reaches the front, its `decide` callback edits a copy of the map, and the result is committed to
+ * the index unless nothing changed. The index passes the new map to map/shards.c before the next
+ * change starts.
  *
- * What waits here is a batch and two greetings for each shard, and requests of operators.
+ * The queue stays short. It holds at most one batch and two heartbeats for each shard, plus
+ * requests from operators.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +29,7 @@ static void committed(void *arg, enum status st)
     finish(change);
 }
 
-/* What the map says of this shard follows what the index says of itself. */
+/* Updates this shard's entry and state in the map to match its index and options. */
 static void refresh(const struct shards *shards, struct shard_map *map, bool restored)
 {
     char id[IDENTITY_SIZE + 1];
@@ -44,8 +47,9 @@ static void refresh(const struct shards *shards, struct shard_map *map, bool res
         memcpy(map->settings, shards->settings, SHARD_SETTINGS);
 }
 
-/* Fills change->change. What a failed write has left may still come to light, so the map in memory
- * is nothing to build on until the index has written again. */
+/* Runs the change's `decide` callback and fills change->change. It fails while the index is
+ * unhealthy: a failed write may still become visible, so the map in memory cannot be trusted until
+ * the index has written successfully again. */
 static enum status decide(struct shards *shards, struct map_change *change)
 {
     struct index *index = shards->master->index;
@@ -72,7 +76,8 @@ static enum status decide(struct shards *shards, struct map_change *change)
     return st;
 }
 
-/* True where the index has it now. */
+/* Starts a change. Returns true if it was submitted to the index, or false if it failed or had
+ * nothing to write. */
 static bool start_change(struct shards *shards, struct map_change *change)
 {
     index_change_begin(&change->change, change->loop, committed, change);

@@ -1,10 +1,17 @@
 /*
- * Every master greets every other shard, again and again, and at once when it has news: it posts
- * its report, and gets the other's. That is all the talk there is, beside batches.
+ * Sends heartbeats to the other shards, periodically and whenever this master's state changes. A
+ * heartbeat is an exchange of reports: the request carries this master's report, and the response
+ * carries the peer's. A master that has no shard list yet sends its heartbeats to the --join
+ * address.
  *
- * The path: tick → greet → (send → answered → heard) for each address that the shard may have →
- * volume_list_adopted → finish. A master that has no list yet greets the one of --join in the same
- * way.
+ * An exchange goes through these steps:
+ * 1. tick() starts the exchange when it is due.
+ * 2. send_to() sends the request, and try_next_address() tries the shard's other addresses if it
+ *    fails.
+ * 3. on_response() passes the peer's report to report.c.
+ * 4. on_report() adopts the volume list, if the response has one.
+ *
+ * tick() also wakes the key sender, and checks whether a move or a recovery can advance.
  */
 #include <signal.h>
 #include <stdlib.h>
@@ -21,21 +28,23 @@
 
 enum {
     TICK_MS = 50,
-    PERIOD_MS = 500,   /* between two greetings of a shard, */
-    PER_SHARD_MS = 20, /* and so much more for each shard of the store */
+    PERIOD_MS = 500,   /* the base interval between heartbeats to a shard */
+    PER_SHARD_MS = 20, /* added to the interval for each shard in the store */
     RESPONSE_MS = 3000,
     REDIRECTS = 4,
     SPARE_MIB =
-        32 /* for a move, and one for each shard: a batch that finds no room stays in flight */
+        /* The free space that a move needs on the index disk, plus 1 MiB for each shard. A batch
+         * that does not fit would stay in flight. */
+    32
 };
 
 struct exchange {
     struct heartbeat *heartbeat;
-    unsigned shard; /* 0: whoever is at --join */
-    size_t tried;   /* addresses */
+    unsigned shard; /* the peer's name; 0 for the master at the --join address */
+    size_t tried;   /* the number of alternative addresses tried */
     unsigned redirects;
-    char first[SHARD_ADDRESS];          /* that was tried */
-    char why[2 * SHARD_SETTINGS + 256]; /* it has failed there */
+    char first[SHARD_ADDRESS];          /* the first address that was tried */
+    char why[2 * SHARD_SETTINGS + 256]; /* the reason for the first failure */
     struct buf body;
     struct http_call *call;
     struct json *response;
@@ -43,7 +52,7 @@ struct exchange {
     struct exchange *next;
 };
 
-/* What the others are to hear of at once. */
+/* The state whose changes are announced to the other shards immediately. */
 struct summary {
     uint64_t number, roll, standing, has_sent, has_given, ready;
 };
@@ -54,9 +63,9 @@ struct heartbeat {
     struct loop_timer *timer;
     struct exchange *exchanges;
     struct summary announced;
-    uint64_t contact_ms;      /* when --join is greeted next */
-    char refusal[SHARDS_WHY]; /* the last one from there that was logged */
-    uint64_t next_check_ms;   /* while nothing happens, disk and map are not looked at before */
+    uint64_t contact_ms;      /* when the next heartbeat to the --join address is due */
+    char refusal[SHARDS_WHY]; /* the last error from the --join address that was logged */
+    uint64_t next_check_ms;   /* when to check the disk and the map again if the shard is stable */
     struct map_change change;
     struct pool_job job;
     bool changing, stopped;
@@ -102,7 +111,7 @@ static void send_to(struct exchange *exchange, const char *address)
                  master_may_write(heartbeat->worker->master);
     (void)snprintf(url, sizeof url, "%s%.*s/admin/shards%s", url_scheme(),
                    (int)strcspn(address, "/"), address, joins ? "?join" : "");
-    /* PUT is sent again where a kept connection turns out to be closed. */
+    /* PUT is used because it is retried if a reused connection turns out to be closed. */
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = url,
                                         .has_body = true,
@@ -116,7 +125,8 @@ static void send_to(struct exchange *exchange, const char *address)
         finish(exchange, false);
 }
 
-/* Its masters, then where a third shard has it, then --join. False: there are no more. */
+/* Gets the next address to try: the shard's known masters, then the address that a third shard
+ * reported, then the --join address. Returns false if none is left. */
 static bool next_address(struct exchange *exchange, char address[SHARD_ADDRESS])
 {
     struct shards *shards = exchange->heartbeat->shards;
@@ -145,7 +155,7 @@ static void try_next_address(struct exchange *exchange, const char *why)
     finish(exchange, true);
 }
 
-/* After an error the next answer has the volumes again. */
+/* A failure needs no handling, because the next response will include the volume list again. */
 static void volume_list_adopted(void *exchange)
 {
     finish(exchange, false);
@@ -163,7 +173,7 @@ static void on_report(void *arg, bool trusted)
         finish(exchange, false);
 }
 
-/* Asking again would not help: the master ends. */
+/* Stops the master after a refusal to join that retrying cannot fix. */
 static void give_up(struct exchange *exchange, const char *why)
 {
     log_event(LOG_ERROR, "shards", "event=join-refused store=%s error=\"%.*s\"", exchange->first,
@@ -214,7 +224,8 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
         (void)!shards_address(shards, exchange->shard, exchange->first);
     else
         memcpy(exchange->first, shards->contact, SHARD_ADDRESS);
-    /* Volumes are learnt only as a shard: these have come through a log. */
+    /* A master learns of volumes only after it has joined. If it has some already, they came from
+     * an existing log in etcd. */
     if (!exchange->shard && shards->applies && volumes_count(shards->master->volumes) &&
         !shards_self(shards))
         give_up(
@@ -224,8 +235,8 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
         send_to(exchange, exchange->first);
 }
 
-/* NULL: nobody's time has come. Its own shard is greeted by one of several until it is known there.
- */
+/* Returns a new exchange for a shard whose heartbeat is due, or NULL if there is none. A master in
+ * a cluster also sends heartbeats to its own shard, until the map lists its address. */
 static struct exchange *next_due(struct heartbeat *heartbeat, uint64_t now)
 {
     struct shards *shards = heartbeat->shards;
@@ -262,7 +273,7 @@ static void announce_changes(struct heartbeat *heartbeat)
     shards_release(shards);
     if (is_first)
         shards->roll = volume_list_digest(shards->master->volumes);
-    else if (!master_may_write(shards->master)) /* another's writes may have changed them */
+    else if (!master_may_write(shards->master)) /* the leader may have changed the volumes */
         shards->roll = 0;
     now.roll = shards->roll;
     now.ready = report_is_ready(shards);
@@ -282,7 +293,7 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     return members_advance(heartbeat->shards, map);
 }
 
-/* What has failed is tried again by a later tick. */
+/* A later tick retries after a failure. */
 static void decided(void *arg, enum status st UNUSED)
 {
     struct heartbeat *heartbeat = arg;

@@ -1,11 +1,12 @@
 /*
- * PUT or POST /admin/shards, and the lists that the first shard decides.
- *   a greeting   shards_posted → greeted
- *   ?join        shards_posted → call_back: the new master is where it says → decide_join → decided
- *   ?remove      shards_posted → decide_removal → decided
- *   a move ends  members_go_on
+ * Handles PUT and POST /admin/shards, and creates new shard lists on the first shard.
+ * shards_posted() receives three kinds of request:
+ * - A heartbeat is passed to report.c.
+ * - For ?join, probe_joiner() checks that the new master is reachable, and decide_join() adds it.
+ * - For ?remove, decide_removal() starts to move the shard's keys away.
  *
- * A list is decided only when all shards have the one before. So nobody ever skips a number.
+ * members_advance() ends a move when all keys have arrived. A new move starts only when all shards
+ * have the current list, so that no shard skips a version.
  */
 #include "master/shards/members.h"
 
@@ -30,7 +31,7 @@ struct shards_request {
     struct shards *shards;
     struct http_request *req;
     struct incoming_report incoming;
-    char leaving[SHARD_ADDRESS]; /* its name, or the address of one of its masters */
+    char leaving[SHARD_ADDRESS]; /* the shard to remove: its name, or a master's address */
     struct map_change change;
     char why[2 * SHARD_SETTINGS + 256];
 };
@@ -62,7 +63,7 @@ static void on_report(void *request, bool trusted UNUSED)
     respond(request, ST_OK);
 }
 
-/* --- the next list --- */
+/* --- creating the next shard list --- */
 
 unsigned shards_awaited(struct shards *shards)
 {
@@ -75,7 +76,8 @@ unsigned shards_awaited(struct shards *shards)
     return laggard;
 }
 
-/* A file that one shard's audit would have spared is spared wherever its key goes. */
+/* Starts the next list. `since_ms` becomes the latest time of any shard, so that a file which one
+ * shard's audit would have kept is still kept after its key has moved. */
 static void next_list(struct shards *shards, struct shard_map *map, unsigned joins, unsigned leaves)
 {
     uint64_t since_ms = index_owning_ms(shards->master->index);
@@ -87,7 +89,7 @@ static void next_list(struct shards *shards, struct shard_map *map, unsigned joi
     shard_map_begin(map, map->number + 1, joins, leaves);
 }
 
-/* `gone`: who is not in the next list, or 0. */
+/* Ends the move. `gone` is the shard to drop from the list, or 0. */
 static void end_move(struct shards *shards, struct shard_map *map, unsigned gone)
 {
     size_t kept = 0;
@@ -121,7 +123,7 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
     for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
         bool same = !strcmp(shard->id, report->id);
         if (same && shard->name == map->joins)
-            return ST_OK; /* our answer was lost */
+            return ST_OK; /* a repeated request, whose first response was lost */
         if (same || shard_has_master(shard, report->address))
             return refuse(
                 request, ST_CONFLICT,
@@ -143,12 +145,13 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
     if (map->count == SHARDS_MAX)
         return refuse(request, ST_CONFLICT, "a store can have at most %d shards", SHARDS_MAX);
     unsigned last =
-        request->worker->master->last_shard; /* of before a rebuild of the whole store */
+        /* Do not reuse a name from before a rebuild of the whole store. */
+        request->worker->master->last_shard;
     map->last = last > map->last ? last : map->last;
     enum status st = begin_move(request, map, map->last + 1, 0);
     if (st)
         return st;
-    if (map->number == 1) /* later than any from before a rebuild of the whole store */
+    if (map->number == 1) /* exceed any incarnation from before a rebuild of the whole store */
         map->shards[0].life = loop_wall_ms();
     struct shard *shard = &map->shards[map->count++];
     *shard = (struct shard){.name = ++map->last, .life = loop_wall_ms()};
@@ -176,7 +179,8 @@ static void on_probe(void *arg, struct http_call *call, enum status st)
                             report->address, (int)strcspn(body, "\r\n"), body));
 }
 
-/* A shard that nobody reaches would keep the store's lists from being answered. */
+/* Checks that the joining master is reachable at the address in its report. An unreachable shard
+ * would make every listing of the store fail. */
 static enum status probe_joiner(struct shards_request *request)
 {
     char url[SHARD_ADDRESS + 32];
@@ -187,7 +191,8 @@ static enum status probe_joiner(struct shards_request *request)
     return http_call_start(request->worker->client, &spec) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* The others give to a new shard only after the first has begun to. */
+/* Returns true if no keys have been sent to the joining shard yet. That cannot change
+ * meanwhile, because the other sources start sending only after the first shard has. */
 static bool may_cancel_join(struct shards *shards, const struct shard_map *map)
 {
     bool allowed =
@@ -278,7 +283,7 @@ void shards_show(struct worker *worker, struct http_request *req)
     report_reply(worker->master->shards, req, NULL);
 }
 
-/* --- what follows from the news of the others --- */
+/* --- acting on the status of the other shards --- */
 
 static bool is_move_complete(const struct shard_map *map, const struct shard_news *news)
 {
@@ -313,7 +318,7 @@ enum status members_advance(struct shards *shards, struct shard_map *map)
     return ST_OK;
 }
 
-/* --- a restored index --- */
+/* --- recovering a restored index --- */
 
 struct seeking {
     struct map_change change;

@@ -1,4 +1,7 @@
-/* What shards ask of each other, and operators of them. */
+/*
+ * The request handlers with which shards exchange heartbeats and keys, and with which shards are
+ * added and removed.
+ */
 #ifndef LARDER_MASTER_MEMBERS_H
 #define LARDER_MASTER_MEMBERS_H
 
@@ -9,25 +12,27 @@ struct http_request;
 
 enum { SHARDS_BODY_MAX = 2 * 1024 * 1024 };
 
-/* GET /admin/shards. */
+/* Handles GET /admin/shards, which returns this master's report. */
 void shards_show(struct worker *worker, struct http_request *req);
 
-/* PUT or POST /admin/shards (also with ?join or ?remove) and /admin/take, for input_body(). */
+/* These input_body() callbacks handle PUT or POST /admin/shards (including ?join and ?remove) and
+ * /admin/take. */
 void shards_posted(struct worker *worker, struct http_request *req, enum status st,
                    const struct buf *body, int what);
 void shards_take(struct worker *worker, struct http_request *req, enum status st,
                  const struct buf *body, int what);
 
-/* At the first shard: one that does not know the volumes as they are now; 0: all do. Those that
- * are down count only with `all`. */
+/* Returns a shard whose volume list is outdated, or 0 if there is none. Shards that are down count
+ * only if `all` is true. Call this only on the first shard. */
 unsigned shards_unaware(struct shards *shards, bool all);
 
-/* A shard for which moves wait, perhaps this one; 0: none. */
+/* Returns a shard, possibly this one, that is not ready to move keys. Returns 0 if all are
+ * ready. */
 unsigned shards_awaited(struct shards *shards);
 
-/* A restored index that is astray takes the place of whichever its shard had: see enum
- * shard_standing. `done` is called once, with SHARD_SEEKING committed; the rest follows by itself.
- */
+/* Gives a stale index a new incarnation, so that it replaces the shard's previous index (see enum
+ * shard_standing). Calls `done` once, after SHARD_SEEKING has been committed. Heartbeats then
+ * recover the positions automatically. If memory runs out, `done` is called at once. */
 void shards_seek(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);
 
 #endif

@@ -1,23 +1,27 @@
-/* What the files of this folder call of each other; nobody else's business. */
+/*
+ * Declarations shared by the files in master/shards. Code outside this directory must not include
+ * this header.
+ */
 #ifndef LARDER_MASTER_PARTS_H
 #define LARDER_MASTER_PARTS_H
 
 #include "master/index/index.h"
 #include "master/shards/map/state.h"
 
-/* --- change.c: the one way in which the map changes, one change at a time --- */
+/* --- change.c: all changes to the map, one at a time --- */
 
-/* The struct is the caller's, and stays untouched by it until `done`. */
+/* A request to change the map. The caller owns the struct, and must not touch it until `done` is
+ * called. */
 struct map_change {
-    /* Its turn, on any loop: makes `map`, which has room for SHARDS_MAX, what it shall be, and adds
-     * to `change` what is to be written with it; or says why not. */
+    /* Edits `map`, a copy with space for SHARDS_MAX shards, and adds to `change` anything that must
+     * be written with it. Returning an error cancels the change. It may run on any event loop. */
     enum status (*decide)(void *arg, struct shard_map *map, struct index_change *change);
-    /* On `loop`, never before map_change() has returned. ST_OK: it is durable, and in use. */
+    /* Called on `loop`. ST_OK means that the change is durable and the new map is in use. */
     void (*done)(void *arg, enum status st);
     void *arg;
     struct loop *loop;
-    bool urgent; /* it overtakes those that wait */
-    /* change.c's own: */
+    bool urgent; /* true to overtake queued changes that are not urgent */
+    /* Private to change.c: */
     struct shards *shards;
     struct index_change change;
     struct loop_message message;
@@ -28,39 +32,47 @@ void map_change(struct shards *shards, struct map_change *change);
 
 /* --- report.c --- */
 
-/* Whether this master could give and take keys now. */
+/* Returns true if this master could send and receive keys now. */
 bool report_is_ready(struct shards *shards) MUST_CHECK;
-/* Appends this master's; as the answer to `asker`, with the volumes where he needs them. */
+/* Appends this master's report. If the report is a response, `requester` is the report in the
+ * request, and the volume list is included if the requester needs it. Otherwise `requester` is
+ * NULL. */
 void report_write(struct shards *shards, const struct shard_report *requester, struct buf *out);
 void report_reply(struct shards *shards, struct http_request *req,
                   const struct shard_report *requester);
 
-/* The report of another master, on its way into map and peers. */
+/* Another master's report, while report_receive() merges it into the map and the peer's state. */
 struct incoming_report {
     struct shard_report report;
-    bool is_response;                      /* a greeting of ours */
-    void (*done)(void *arg, bool trusted); /* `believed`: it speaks for the shard that it names */
+    bool is_response; /* true if the report is the response to a heartbeat from this master */
+    /* `trusted` is true if the report comes from the leader of the shard that it names. */
+    void (*done)(void *arg, bool trusted);
     void *arg;
-    /* report.c's own: */
+    /* Private to report.c: */
     struct map_change change;
 };
 void report_receive(struct worker *worker, struct incoming_report *incoming);
 
-/* --- volume_list.c: all shards have the volumes of the first --- */
+/* --- volume_list.c: copying the first shard's volume list --- */
 
 uint64_t volume_list_digest(struct volumes *volumes);
-/* Appends ,"volumes":[…] */
+/* Appends a comma and the JSON member "volumes":[…]. */
 void volume_list_write(struct volumes *volumes, struct buf *out);
-/* `list` stays until `taken`, which may be called before this returns. */
+/* Copies the volumes in `list` into this shard's registry, and then calls `done`. `list` must
+ * remain valid until then. Returns false, and does not call `done`, if memory runs out. */
 bool volume_list_adopt(struct worker *worker, const struct json *list, void (*done)(void *arg),
                        void *arg) MUST_CHECK;
 
 /* --- members.c --- */
 
-/* For a `decide`: what follows from the peers' news: a move ends, a restored index is placed. */
+/* Ends a completed move, or recovers the positions of a restored index, if the status of the peers
+ * allows it. Call it from a `decide` callback. */
 enum status members_advance(struct shards *shards, struct shard_map *map) MUST_CHECK;
 
-/* --- heartbeat.c and send_keys.c: at work on the first loop. Freed when the loops have ended. ---
+/*
+ * --- heartbeat.c and send_keys.c ---
+ *
+ * Both run on the first event loop, and must be freed only after the loops have stopped.
  */
 
 struct heartbeat *heartbeat_new(struct worker *worker) MUST_CHECK;
@@ -69,13 +81,14 @@ bool heartbeat_idle(const struct heartbeat *heartbeat) MUST_CHECK;
 void heartbeat_free(struct heartbeat *heartbeat);
 
 struct key_sender *key_sender_new(struct worker *worker) MUST_CHECK;
-/* There may be something to give. */
+/* Starts a batch if there are keys to send and the sender is neither busy nor pausing. */
 void key_sender_wake(struct key_sender *sender);
 void key_sender_stop(struct key_sender *sender);
 bool key_sender_idle(const struct key_sender *sender) MUST_CHECK;
 void key_sender_free(struct key_sender *sender);
 
-/* What stands before a key in the entries that move with it. */
+/* Returns the key within the name of an index entry, and changes *len from the name's length to the
+ * key's. Returns NULL if the entry is not of a kind that moves with its key. */
 const char *moved_key(const char *entry, size_t *len);
 
 #endif

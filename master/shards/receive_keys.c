@@ -1,6 +1,7 @@
 /*
- * PUT /admin/take: a batch of another shard's keys. Its entries and the position behind them are
- * one synced write, and that alone makes them ours. The path: shards_take → decide → taken.
+ * Handles PUT /admin/take, which delivers a batch of keys from a source shard. The entries and the
+ * position at the end of the batch are committed in one synced write. That write alone makes this
+ * shard the owner of the keys.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -16,11 +17,11 @@ struct batch {
     struct master *master;
     struct http_request *req;
     uint64_t number, source_incarnation, dest_incarnation;
-    uint64_t after; /* the giver's events of these keys have no higher numbers */
+    uint64_t after; /* the source's newest event number when it sent the batch */
     unsigned source, self;
     char begin[SHARD_POSITION], end[SHARD_POSITION];
     struct buf ops;
-    bool was_last; /* of all givers' */
+    bool was_last; /* true if no more batches will come from any source */
     const char *why;
     struct map_change change;
 };
@@ -57,7 +58,8 @@ static enum status parse(struct batch *batch, const struct buf *body)
     return buf_ok(&batch->ops) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* A batch that came twice or late would undo what clients have written since. */
+/* Accepts the batch only if it is the next one from its source. Applying a duplicate or late batch
+ * would undo what clients have written since. */
 static enum status decide(void *arg, struct shard_map *map, struct index_change *change)
 {
     struct batch *batch = arg;
@@ -88,7 +90,8 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
 static void respond(void *arg, enum status st)
 {
     struct batch *batch = arg;
-    /* Our sweep may have passed where keys have come that their giver's had not reached. */
+    /* Sweep again. Keys may have arrived after this shard's sweep passed their position, but before
+     * the source's sweep reached them. */
     if (!st && batch->was_last)
         janitor_demand_sweep(batch->master->janitor);
     if (st)

@@ -1,9 +1,11 @@
 /*
- * What this master says of itself, and what it makes of another's report:
- *   report_hear → learn: what is lasting goes into the map → learnt: the rest to the peer.
+ * Writes this master's report for heartbeats, and processes the reports of other masters.
+ * report_receive() works in two steps: merge_report() commits the persistent information to the
+ * map, and report_merged() stores the rest in the peer's state.
  *
- * Reports come late and out of order. So only what never goes back is concluded from them: the
- * number of a list, a life, and the positions within both.
+ * Reports can arrive late and out of order. Conclusions are therefore drawn only from numbers that
+ * never decrease: the version of the list, a shard's incarnation, and the positions within one
+ * version and incarnation.
  */
 #include <string.h>
 
@@ -15,8 +17,9 @@
 
 enum { VOUCH_MS = 5000 };
 
-/* Disks are claimed first: that ends what a killed run has left under way there. A new shard that
- * reaches too few volumes would take keys that it cannot serve. */
+/* A shard is not ready until it has claimed the disks, which cancels any writes that a killed run
+ * left in progress. A joining shard must also reach enough volume servers, or it would receive keys
+ * that it cannot serve. */
 bool report_is_ready(struct shards *shards)
 {
     struct master *master = shards->master;
@@ -35,8 +38,9 @@ bool report_is_ready(struct shards *shards)
            !volumes_settling(master->volumes, master->config->replicas);
 }
 
-/* An old copy of the first shard's index would set back the volumes of all: they get time to expose
- * it. */
+/* Returns true if the first shard may send its volume list. An outdated copy of its index would
+ * roll back the volume list of every shard, so after startup the volume servers get some time to
+ * detect such a copy. */
 static bool may_send_volumes(const struct master *master, const struct shard_map *requester)
 {
     return master->vouched || requester->joins == requester->self ||
@@ -66,7 +70,8 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
     buf_addc(out, '{');
     shard_report_write(&report, out);
     shards_release(shards);
-    /* A first shard whose index was lost has them from any other. */
+    /* Normally the first shard sends the volume list. If its index was lost, any other shard sends
+     * the list to it. */
     if (requester && !report.astray &&
         (is_first ? requester->roll != report.roll &&
                         (placed || may_send_volumes(master, requester->map))
@@ -84,7 +89,7 @@ void report_reply(struct shards *shards, struct http_request *req,
     buf_free(&text);
 }
 
-/* --- who speaks --- */
+/* --- identifying the sender --- */
 
 static bool is_same_store(const struct shards *shards, const struct shard_report *report)
 {
@@ -93,7 +98,8 @@ static bool is_same_store(const struct shards *shards, const struct shard_report
     return !strcmp(store, report->store);
 }
 
-/* Its list is from before `larder rebuild` made one index of all shards. */
+/* Returns true if the sender's list dates from before `larder rebuild` merged all shards into one
+ * index. */
 static bool predates_rebuild(const struct shards *shards, const struct shard_map *map,
                              const struct shard_map *theirs)
 {
@@ -111,8 +117,9 @@ static bool is_trusted(const struct shard_map *map, const struct shard_report *r
            shard_has_master(known, report->address);
 }
 
-/* A shard's writer says which masters it has, and knows them by their greetings. A copy of an index
- * that runs beside the original does not get its place. */
+/* Updates the sender's entry in the map. A shard's leader learns the addresses of its followers
+ * from their heartbeats, and reports them to the other shards. A master that runs on a copy of an
+ * index does not displace the original while the original is up. */
 static void merge_sender(struct shards *shards, struct shard_map *map,
                          const struct shard_report *report)
 {
@@ -139,9 +146,10 @@ static void merge_sender(struct shards *shards, struct shard_map *map,
     }
 }
 
-/* --- what follows --- */
+/* --- merging the report --- */
 
-/* How the report shows that this shard has done more than its index knows; NULL: it does not. */
+/* Returns the reason if the report shows that this shard has done more than its index records.
+ * Otherwise returns NULL. */
 static const char *stale_reason(const struct shard_map *map, const struct shard_report *report)
 {
     const struct shard_map *theirs = report->map;
@@ -152,7 +160,7 @@ static const char *stale_reason(const struct shard_map *map, const struct shard_
         return NULL;
     if (map->joins && !shard_map_find(theirs, map->joins) && !map->sent[0] &&
         (map->joins == map->self || theirs->number == map->number + 1))
-        return NULL; /* the join was taken back */
+        return NULL; /* the join was cancelled */
     if (us && us->life > self->life)
         return "another index has replaced this one";
     if (theirs->number > map->number + 1)
@@ -172,7 +180,7 @@ static const char *stale_reason(const struct shard_map *map, const struct shard_
     return behind ? "keys have moved since this index was current" : NULL;
 }
 
-/* The first list that names this index makes it a shard. */
+/* Makes this master a shard if the report's list names its index as the joining shard. */
 static void complete_join(struct shards *shards, struct shard_map *map,
                           const struct shard_report *report, struct index_change *change)
 {
@@ -213,7 +221,9 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
     }
     struct shard *self = shard_map_find(map, map->self);
     const struct shard *us = shard_map_find(report->map, map->self);
-    /* With an earlier life nobody would note its address. One that seeks has a slow clock. */
+    /* Catch up with the incarnation in the report, because other shards ignore the address of an
+     * earlier one. A shard that is already seeking got too low a number from a slow clock, and must
+     * exceed the reported one. */
     if (stale && self && us && us->life > self->life)
         self->life = us->life + (map->standing == SHARD_SEEKING);
     bool trusted = is_trusted(map, report);
@@ -229,7 +239,8 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
 {
     const struct shard_map *map = shards->map;
     const struct shard *us = shard_map_find(report->map, map->self);
-    /* Once only: it may reach us, and yet not be where it says. */
+    /* An incoming heartbeat marks a shard as up only once, because the shard may be able to send
+     * requests and still be unreachable at its address. */
     bool revives = peer->down &&
                    (is_response || !peer->revived || strcmp(peer->address, report->address) != 0);
     peer->revived = !is_response && (peer->revived || revives);
@@ -240,7 +251,7 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
     peer->knows_us = us && shard_has_master(us, shards->address);
     memcpy(peer->address, report->address, SHARD_ADDRESS);
     if (report->roll != peer->news.roll && report->map->self == shard_map_first(map))
-        peer->due_ms = 0; /* its answer will have the volumes */
+        peer->due_ms = 0; /* send a heartbeat now; the response will have the volume list */
     shard_news_of(&peer->news, report, map->self);
     for (size_t i = 0; i < map->count; i++) {
         const struct shard *third =
@@ -250,7 +261,8 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
     }
 }
 
-/* Also where the map could not be changed, as on a master that does not write. */
+/* Updates the peer's state. This also runs if the map could not be changed, for example on a
+ * follower. */
 static void report_merged(void *arg, enum status st UNUSED)
 {
     struct incoming_report *incoming = arg;

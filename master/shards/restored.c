@@ -1,8 +1,11 @@
 /*
- * The path of a batch: shards_purge → collect (on the pool) → decide → purged.
+ * Removes the entries of other shards' keys from a restored index. Each call to shards_purge()
+ * handles one batch: collect() finds the entries on the thread pool, and decide() commits their
+ * deletion.
  *
- * A placed shard holds the same keys until it is whole, and takes records of no others. So what was
- * purged stays so for that life; after a restart it is gone through again.
+ * In the state SHARD_PLACED, the set of keys that a shard owns does not change, and the shard
+ * accepts no records for other keys. A purged range therefore stays clean for that incarnation. The
+ * progress is kept only in memory, so the purge starts over after a restart.
  */
 #include "master/shards/restored.h"
 
@@ -18,7 +21,7 @@ enum { SCAN_MAX = 16000, BATCH_BYTES = 128 * 1024 };
 
 struct purge {
     struct shards *shards;
-    struct shard_map *map; /* as it was at the beginning */
+    struct shard_map *map; /* a copy of the map from the start of the batch */
     struct purged progress;
     bool more;
     struct buf ops;
@@ -29,7 +32,7 @@ struct purge {
     void *arg;
 };
 
-/* 0: it is not placed. */
+/* Returns this shard's incarnation, or 0 if its state is not SHARD_PLACED. */
 static uint64_t placed_incarnation(const struct shard_map *map)
 {
     const struct shard *self = shard_map_find(map, map->self);

@@ -1,15 +1,20 @@
-/* What a shard whose index counts as restored may take in, and must give up. */
+/*
+ * Decides which records a shard with a restored index may accept, and removes the records that
+ * belong to other shards.
+ */
 #ifndef LARDER_MASTER_RESTORED_H
 #define LARDER_MASTER_RESTORED_H
 
 #include "master/shards/map/shards.h"
 
-/* Whether it knows which keys it holds, and (unless NULL) this is one. True without shards. */
+/* Returns true if the shard has recovered its positions and, unless `key` is NULL, the key belongs
+ * in its index. Always returns true in a store without shards. */
 bool shards_is_placed(struct shards *shards, const struct key *key) MUST_CHECK;
 
-/* Drops a batch of the entries whose keys it does not hold; their files are left alone. `done` is
- * called once. ST_OK: none is left. ST_BUSY: call it again. ST_SHARD_UNAVAILABLE: it is not placed.
- */
+/* Deletes a batch of the index entries that belong to other shards, without touching their files.
+ * Calls `done` once: with ST_OK if no such entries remain, ST_BUSY if the caller must call again,
+ * or ST_SHARD_UNAVAILABLE if the shard has not recovered its positions. If memory runs out, `done`
+ * is called at once. */
 void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);
 
 #endif

@@ -1,3 +1,4 @@
+/* Redirects requests to the master or shard that can serve them. */
 #include "master/shards/route.h"
 
 #include <stdlib.h>
@@ -15,7 +16,8 @@ void route_to_master(struct worker *worker, struct http_request *req, const char
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s%s%.*s%s%.*s", url_scheme(), address, (int)path_len, path,
              query_len ? "?" : "", (int)query_len, query);
-    if (worker->master->credentials) /* which clients do not take along to another host */
+    /* clients drop their credentials on a redirect to another host */
+    if (worker->master->credentials)
         secret_add_ticket(&url, TICKET_FOR_MASTER, http_request_head(req));
     if (buf_ok(&url)) {
         http_reply_header(req, "Location", buf_text(&url));
@@ -58,7 +60,7 @@ void route_answering(struct shards *shards, struct http_request *req)
     shards_release(shards);
 }
 
-/* --- by the key --- */
+/* --- routing by key --- */
 
 /* A request whose key is in flight. */
 struct waiting_request {

@@ -1,4 +1,4 @@
-/* Sends clients to the master that has what they ask for. */
+/* Redirects clients to the master or shard that can serve their request. */
 #ifndef LARDER_MASTER_ROUTE_H
 #define LARDER_MASTER_ROUTE_H
 
@@ -6,26 +6,28 @@
 
 struct http_request;
 
-/* 307 to the same URI there. A client that waits for 100 Continue sends his body there only. */
+/* Responds with a 307 to the same URI at `address`. A client that waits for 100 Continue sends its
+ * body only to that master. */
 void route_to_master(struct worker *worker, struct http_request *req, const char *address);
 
-/* The same for a shard; 503 where it is down, or is 0. */
+/* Redirects to a shard's master. Responds with 503 if the shard is down or `shard` is 0. */
 void route_to_shard(struct worker *worker, struct http_request *req, unsigned shard);
 
-/* True where this is not the first shard, and the request was sent there. */
+/* Redirects to the first shard. Returns false, without responding, if this is the first shard. */
 bool route_to_first(struct worker *worker, struct http_request *req) MUST_CHECK;
 
-/* Calls `serve` where the key is this shard's; else the request is answered. */
+/* route_by_key() calls `serve` if this shard owns the key, and otherwise responds with a redirect
+ * or an error. If the key is in flight, it waits first. */
 typedef void route_server(struct worker *worker, struct http_request *req, const struct key *key);
 void route_by_key(struct worker *worker, struct http_request *req, const struct key *key,
                   route_server *serve);
 
-/* For `serve`, when it has read the index: true where the key has left meanwhile, and the client
- * was sent after it. */
+/* Checks whether the key has moved away while `serve` was reading the index. If so, takes over the
+ * request to redirect the client, and returns true. */
 bool route_if_gone(struct worker *worker, struct http_request *req,
                    const struct key *key) MUST_CHECK;
 
-/* Adds "Larder-Shard: NAME LIST" to an answer that begins, where there are shards. */
+/* Adds the header "Larder-Shard: NAME LIST" to a response if the store has shards. */
 void route_answering(struct shards *shards, struct http_request *req);
 
 #endif

@@ -1,17 +1,19 @@
 /*
- * Gives keys away, a batch at a time. Between `given` and `sent` of the map it is in flight.
- *   begin_batch    all shards have this list, so it cannot be lost with the one who decided it
- *   choose         on the pool: where the batch ends
- *   close_batch    its keys get no more locks
- *   await_locks    … and have none
- *   collect        on the pool: their entries, a part for each taker
- *   decide_sent    synced: they are not served here any more
- *   send_parts     every taker has synced his part, also an empty one
- *   decide_given   synced: they are deleted
+ * Sends keys to other shards during a move, one batch at a time. The keys between the map's
+ * positions `given` and `sent` are in flight. A batch goes through these steps:
+ * 1. begin_batch() checks that all shards have the current list, so that the list cannot be lost
+ *    with the shard that created it.
+ * 2. choose_end() picks the end of the batch, on the thread pool.
+ * 3. close_batch() stops new locks on the keys, and await_locks() waits for existing ones.
+ * 4. collect() reads the entries on the thread pool, and builds a delivery for each destination.
+ * 5. decide_sent() commits `sent`. This shard no longer serves the keys.
+ * 6. deliver_all() sends every destination its delivery, even an empty one, and waits until all
+ *    have synced it.
+ * 7. decide_given() deletes the entries and commits `given`.
  *
- * Whatever fails, it begins anew with what the map says: a batch in flight goes on at
- * `close_batch`: where the write of `sent` had failed, and has come to light since, its keys may
- * have got locks in between.
+ * After any failure, the sender starts over from what the map says. A batch that is already in
+ * flight resumes at step 3, because its keys may be locked: a write of `sent` that failed can
+ * become visible later.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -27,15 +29,15 @@
 
 enum {
     BATCH_KEYS = 2000,
-    BATCH_BUSY = 500,            /* while clients may have to wait for it */
-    SCAN_MAX = 128000,           /* keys that are gone through for one */
-    BATCH_BYTES = ENTRY_MAX / 2, /* it is one entry of a log, with the map */
+    BATCH_BUSY = 500,            /* the batch size while clients are busy */
+    SCAN_MAX = 128000,           /* the most keys that are scanned for one batch */
+    BATCH_BYTES = ENTRY_MAX / 2, /* a batch and the map must fit in one log entry */
     LOCK_MS = 2,
-    LONG_LOCK_MS = 50, /* then a key is left for a batch of its own */
+    LONG_LOCK_MS = 50, /* a key that stays locked this long gets its own batch */
     RESPONSE_MS = 30000,
     RETRY_MS = 200,
-    BUSY_RATE = 200, /* requests of clients a second: so many are busy, */
-    BUSY_SHARE = 5,  /* … and have all but one of so many parts of a taker's time */
+    BUSY_RATE = 200, /* clients count as busy above this many requests per second */
+    BUSY_SHARE = 5,  /* with busy clients, the sources together work 1/BUSY_SHARE of the time */
     PAUSE_MAX_MS = 2000
 };
 
@@ -58,8 +60,9 @@ const char *moved_key(const char *entry, size_t *len)
 struct delivery {
     struct key_sender *sender;
     unsigned dest;
-    bool already_stored; /* he gets no entries: a rebuilt index has all that he has written there
-                            since */
+    /* True if the destination has reported that it has this batch. The entries are then omitted,
+     * because they could overwrite newer records in a rebuilt index. */
+    bool already_stored;
     struct buf ops, body;
     struct http_call *call;
 };
@@ -69,17 +72,17 @@ struct key_sender {
     struct shards *shards;
     struct loop_timer *pause, *lock_timer;
     bool pausing, stopped;
-    bool busy;                   /* clients, during the last batch and its pause */
-    uint64_t requests, began_ms; /* theirs, when this batch began */
+    bool busy;                   /* true if clients were busy during the last batch and its pause */
+    uint64_t requests, began_ms; /* the request count and the time when this batch began */
     uint64_t warned_ms;
 
-    /* The batch: */
-    struct shard_map *map;       /* as it was at its beginning; NULL: there is none */
-    struct delivery *deliveries; /* for map->shards */
+    /* The current batch: */
+    struct shard_map *map; /* a copy of the map from the start of the batch; NULL between batches */
+    struct delivery *deliveries; /* one element for each of map->shards */
     char end[SHARD_POSITION];
-    char locked[SHARD_POSITION]; /* its first key that has a lock, or `end` */
+    char locked[SHARD_POSITION]; /* the first locked key in the batch, or `end` */
     uint64_t term, closed_ms;
-    uint64_t reopenings; /* index_reopenings() at its beginning */
+    uint64_t reopenings; /* index_reopenings() at the start of the batch */
     uint64_t passed, moved;
     size_t pending;
     enum status st;
@@ -92,7 +95,8 @@ static void set_position(char to[SHARD_POSITION], const char *key, size_t len)
     *(char *)mempcpy(to, key, len) = 0;
 }
 
-/* An index of minikeyvalue may have keys that are none; they move with those around them. */
+/* Returns true if the key can be used as a position. An index from minikeyvalue may contain invalid
+ * keys, which move in the same batch as their neighbors. */
 static bool is_position(const char *key, size_t len)
 {
     return len <= KEY_CAPACITY && !memchr(key, 0, len);
@@ -146,7 +150,7 @@ static void end_batch(void *arg, enum status st)
     loop_timer_set(sender->pause, st ? RETRY_MS : pause < PAUSE_MAX_MS ? pause : PAUSE_MAX_MS);
 }
 
-/* --- which keys --- */
+/* --- choosing the keys --- */
 
 static void begin_at(struct key_sender *sender, struct index_cursor *cursor, const char *kind)
 {
@@ -166,7 +170,8 @@ static void end_cursor(struct key_sender *sender, struct index_cursor *cursor)
     sender->st = sender->st ? sender->st : st;
 }
 
-/* A new shard takes an even share, so none of the keys has to be scored for this. */
+/* Picks the end of the batch. A joining shard receives an even share of the keys, so counting keys
+ * is enough and no scores need to be computed. */
 static void choose_end(void *arg)
 {
     struct key_sender *sender = arg;
@@ -195,8 +200,9 @@ static void note_lock(void *arg, const char *key, size_t len)
         set_position(sender->locked, key, len);
 }
 
-/* A long upload holds up the move, and nobody else: the batch ends before its key, and the next one
- * has that alone. */
+/* Waits until no key in the batch is locked. If a lock is held for long, for example by an upload,
+ * the batch is cut short before that key, and the next batch contains only that key. The lock then
+ * delays the move, but not requests for other keys. */
 static void await_locks(void *arg)
 {
     struct key_sender *sender = arg;
@@ -229,11 +235,11 @@ static void close_batch(void *arg)
     await_locks(sender);
 }
 
-/* --- their entries --- */
+/* --- collecting the entries --- */
 
-/* The client's key at which a cursor stands. */
+/* The object key at a cursor's position, without the prefix of the entry's kind. */
 struct cursor_key {
-    const char *key; /* NULL: at none */
+    const char *key; /* NULL if the cursor is at its end */
     size_t len;
 };
 
@@ -251,7 +257,8 @@ static int compare(struct cursor_key a, struct cursor_key b)
     return key_order(a.key, a.len, b.key, b.len);
 }
 
-/* The kinds are read side by side, so that a batch that grows too large can end at any key. */
+/* Reads the entries of the batch and encodes the deliveries. All kinds of entry are read in step,
+ * so that a batch that grows too large can end at any key. */
 static void collect(void *arg)
 {
     struct key_sender *sender = arg;
@@ -301,9 +308,10 @@ static void collect(void *arg)
     }
 }
 
-/* --- handing them over --- */
+/* --- handing over the batch --- */
 
-/* Nothing has come between: no other writer of this shard, and no repair of its index. */
+/* Returns true if the batch is still valid: since it began, this shard has had no other leader, no
+ * new list and no index recovery. */
 static bool is_current(const struct key_sender *sender, const struct shard_map *map,
                        const struct index_change *change)
 {
@@ -324,7 +332,8 @@ static enum status decide_given(void *arg, struct shard_map *map, struct index_c
         for (const char *at = buf_text(&delivery->ops), *end = at + delivery->ops.len;
              entry_next_op(&at, end, &op);)
             entry_add_op(&change->ops, "", op.key, op.key_len, NULL, 0);
-    /* Watches that stand at the takers' marks learn by this one how far we are. */
+    /* This marker shows the source's progress to watches that are waiting at a destination's
+     * marker. */
     index_change_event(change, CHANGES_MARK, NULL, 0, "");
     memcpy(map->given, sender->end, SHARD_POSITION);
     map->passed += sender->passed;
@@ -376,7 +385,8 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
     changes_range(sender->worker->master->changes, &oldest, &newest);
     buf_addf(&url, "&after=%" PRIu64, newest);
     buf_adds(&range, "Larder-Batch: begin=");
-    /* Without its entries the part must not advance a taker whose index has been set back. */
+    /* A delivery without entries has an empty range, so that it cannot advance a destination whose
+     * index has been rolled back. */
     const char *begin = delivery->already_stored ? sender->end : map->given;
     key_encode(&range, begin, strlen(begin));
     buf_adds(&range, "&end=");
@@ -413,14 +423,15 @@ static void deliver_all(void *arg, enum status st)
     count_response(sender, st);
 }
 
-/* A taker with a new life has been told `sent`: no later batch may reach its old index. */
+/* Commits `sent`, unless a shard has a new incarnation. Such a shard recovers its position from
+ * `sent`, so no later batch may go to its old index. */
 static enum status decide_sent(void *arg, struct shard_map *map, struct index_change *change)
 {
     const struct key_sender *sender = arg;
     if (!is_current(sender, map, change) || strcmp(map->sent, sender->map->sent) != 0)
         return ST_NOT_LEADER;
-    /* A client's failed write may have become visible since the entries were collected. Readers
-     * have then seen it here, and the destination must not go back to the older entry. */
+    /* A client's failed write may have become visible since the entries were collected. Readers may
+     * have seen that write, so the destination must not get the older entry. */
     if (index_reopenings(sender->worker->master->index) != sender->reopenings)
         return ST_IO;
     for (size_t i = 0; i < map->count; i++)
@@ -433,11 +444,11 @@ static enum status decide_sent(void *arg, struct shard_map *map, struct index_ch
 static void collected(void *arg)
 {
     struct key_sender *sender = arg;
-    deny_locks_before(sender->shards, sender->end); /* it may have ended early */
+    deny_locks_before(sender->shards, sender->end); /* collect() may have shortened the batch */
     commit_step(sender, decide_sent, deliver_all);
 }
 
-/* --- when --- */
+/* --- scheduling batches --- */
 
 static void measure_load(struct key_sender *sender)
 {
@@ -447,7 +458,8 @@ static void measure_load(struct key_sender *sender)
     sender->began_ms = now;
 }
 
-/* With the lock held. Until the first shard gives, it can take a join back. */
+/* Returns true if the move can no longer be cancelled. The first shard can cancel a join until it
+ * starts sending keys. The lock must be held. */
 static bool is_final(const struct shards *shards)
 {
     const struct shard_map *map = shards->map;
@@ -455,7 +467,8 @@ static bool is_final(const struct shards *shards)
     return !map->joins || first == map->self || shards_peer(shards, first)->news.sent[0];
 }
 
-/* A batch in flight keeps clients waiting, so it waits for nobody but its takers. */
+/* Starts the next batch if all shards are ready. A batch that is already in flight blocks clients,
+ * so it resumes without that check. */
 static void begin_batch(void *arg)
 {
     struct key_sender *sender = arg;

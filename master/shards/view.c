@@ -1,3 +1,4 @@
+/* Takes a snapshot of this shard's state for health checks, the status page and metrics. */
 #include "master/shards/view.h"
 
 #include <string.h>

@@ -1,25 +1,30 @@
-/* How this shard is, and how it finds the others: for verdict, status and metrics. Any thread. */
+/*
+ * A snapshot of this shard's state and of its view of the other shards, for health checks, the
+ * status page and metrics. Any thread may take one.
+ */
 #ifndef LARDER_MASTER_VIEW_H
 #define LARDER_MASTER_VIEW_H
 
 #include "master/shards/map/shards.h"
 
 struct shard_view {
-    unsigned name; /* 0: it has not joined yet */
+    unsigned name; /* this shard's name; 0 if it has not joined yet */
     bool removed, serves, cramped;
-    bool emptied; /* it only redirects, and volumes may refuse it by now */
+    /* True if the shard has no keys left and only redirects. Volume servers may already refuse
+     * it. */
+    bool emptied;
     size_t count;
-    size_t away;                 /* others that are down, or whose index is out of date, */
-    unsigned first_away;         /* and one of them */
-    bool gives;                  /* keys are still to leave from here, and this master sends them */
+    size_t away;                 /* the number of shards that are down or have a stale index */
+    unsigned first_away;         /* the name of the first such shard */
+    bool gives;                  /* true if this master is the leader and still has keys to send */
     uint64_t passed, moved;      /* see struct shard_map */
-    uint64_t still_ms;           /* with `gives`: since the last batch */
-    unsigned awaited;            /* while keys move: see shards_awaited() */
-    const char *settings;        /* that it runs with, */
-    char wanted[SHARD_SETTINGS]; /* and those of the first shard; "": the same */
+    uint64_t still_ms;           /* the time since the last batch, if `sending` is set */
+    unsigned awaited;            /* the result of shards_awaited() during a move; otherwise 0 */
+    const char *settings;        /* the shared options that this master runs with */
+    char wanted[SHARD_SETTINGS]; /* the first shard's options if they differ; otherwise "" */
 };
 
-/* False, with all zero, where the store has never had a second shard. */
+/* Fills *view. Returns false, with *view zeroed, if the store has never had a second shard. */
 bool shards_view(struct shards *shards, struct shard_view *view);
 
 #endif

@@ -1,8 +1,7 @@
 /*
- * The roll of volumes: the first shard's registry decides, and the others copy it into their own. A
- * digest in each report tells who is behind.
- *
- * The path: volume_list_adopt → (decide → noted) for each volume.
+ * Keeps the volume list the same on all shards. The first shard's registry is authoritative, and
+ * the other shards copy it into their own, one volume at a time. Each report carries a digest of
+ * the list, which shows whether a shard's copy is outdated.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +34,8 @@ void volume_list_write(struct volumes *volumes, struct buf *out)
     buf_free(&text);
 }
 
-/* A sum, since tables have no order; of 48 bits, which every reader of JSON keeps. */
+/* Adds a volume to the digest. XOR makes the result independent of the order of the volumes. The
+ * digest has only 48 bits, so that every JSON parser can represent it exactly. */
 static void add_digest(uint64_t *digest, const char *name, const char *facts)
 {
     unsigned char md5[MD5_SIZE];

@@ -1,3 +1,4 @@
+/* Sends HTTP requests to shards, and checks that a response came from the intended shard. */
 
 #include "common/base/buf.h"
 #include "common/base/text.h"

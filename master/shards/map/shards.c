@@ -1,6 +1,10 @@
 /*
- * The map in memory is a copy of the index's entry, which the index hands over after each write of
- * it, before the next write and before anybody is told: so also on masters that follow a log.
+ * Answers questions about the shard map: which shard serves a key, where that shard is, and why a
+ * request cannot be served.
+ *
+ * The map in memory is a copy of an index entry. The index passes the entry to shards_told() after
+ * each write to it, before the next write starts and before any callback runs. This also keeps the
+ * map current on the followers of a master cluster.
  */
 #include "master/shards/map/shards.h"
 
@@ -126,7 +130,7 @@ enum status shards_miss(struct shards *shards)
     return shards && (shards_doubt(shards) || shards->restored) ? ST_LAGGING : ST_NOT_FOUND;
 }
 
-/* --- the index tells --- */
+/* --- updates from the index --- */
 
 static struct shard_map *read_map(const struct shards *shards, const char *text)
 {
@@ -145,7 +149,8 @@ static struct shard_map *read_map(const struct shards *shards, const char *text)
     return map;
 }
 
-/* What was heard of a shard holds no longer than its life. */
+/* Installs a new map. The state of each peer is carried over, but its last reported status is
+ * discarded if its incarnation has changed. */
 static void replace(struct shards *shards, struct shard_map *map, struct peer *peers)
 {
     struct shard_map *old = shards->map;
@@ -225,7 +230,8 @@ bool shards_may_change(struct shards *shards, const struct key *key)
     return has;
 }
 
-/* Who is neither giver nor taker cannot tell which of them has the key: he names one that lives. */
+/* A shard that is neither the source nor the destination of a moving key cannot determine which of
+ * the two has it. It names the destination, or the source if the destination is down. */
 bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
 {
     *other = 0;
@@ -258,7 +264,7 @@ unsigned shards_other(struct shards *shards, const struct key *key)
     return shards_find(shards, key, &other) ? other : 0;
 }
 
-/* --- the others --- */
+/* --- other shards --- */
 
 bool shards_address(struct shards *shards, unsigned name, char address[SHARD_ADDRESS])
 {

@@ -1,6 +1,9 @@
 /*
- * The shards of the store: whose a key is, and how another shard is reached (larder-shards(7)).
- * Any thread, where no worker is taken.
+ * Finds the shard that owns a key, and sends requests to other shards (larder-shards(7)). This
+ * module also records whether the volume servers have confirmed this master's index.
+ *
+ * Functions that take a worker must be called on its event loop. The others may be called from any
+ * thread.
  */
 #ifndef LARDER_MASTER_SHARDS_H
 #define LARDER_MASTER_SHARDS_H
@@ -17,28 +20,34 @@ struct pool_job;
 struct shards;
 struct worker;
 
-/* The `shards` of struct index_options. */
+/* Loads the map from the index's entry. This is the `shards` callback of struct index_options.
+ * Returns false if the map could not be loaded. */
 bool shards_told(void *shards, const char *text, bool restored);
 
-/* False where the store has never had a second shard. Up to shards_hold() all take NULL for such a
- * store. */
+/* Returns false if the store has never had a second shard. The queries from here to shards_hold(),
+ * except shards_keep_volumes(), treat a NULL `shards` as such a store. */
 bool shards_active(struct shards *shards) MUST_CHECK;
-/* The name of this one; 0 where it has not joined yet, or has left. */
+/* Returns the name of this shard, or 0 if it has not joined yet or has left. */
 unsigned shards_self(struct shards *shards);
-/* Whether this index answers for the key now. Ask before it is read, and again where it was not
- * found. A key whose lock is held stays; other shards' keys cannot be locked. */
+/* Returns true if this index currently serves the key. Check before reading the key, and again if
+ * it was not found, because it may have moved in between. A locked key does not move, and keys of
+ * other shards cannot be locked. */
 bool shards_is_here(struct shards *shards, const struct key *key) MUST_CHECK;
-/* … and the key is not about to leave. */
+/* Returns true if the key belongs to this shard and is not about to move away. */
 bool shards_may_change(struct shards *shards, const struct key *key) MUST_CHECK;
-/* The shard to ask for a key. 0: this one, or none can be named now. */
+/* Returns the shard to ask for the key. Returns 0 if that is this shard, or if it cannot be
+ * determined now. */
 unsigned shards_other(struct shards *shards, const struct key *key);
-/* Both at one moment: true where the key is here (*other is 0), or another shard can be named. */
+/* Sets *other to the shard to ask for the key, or to 0 if this shard serves it. Returns false if
+ * neither is possible now, for example because the key is in flight. */
 bool shards_find(struct shards *shards, const struct key *key, unsigned *other) MUST_CHECK;
-/* Older files are no orphans; none is while keys move, as their giver may have been rebuilt. */
+/* Returns the time before which files must not be removed as orphans. During a move it returns
+ * UINT64_MAX, because the source's index may have been rebuilt. */
 uint64_t shards_since_ms(struct shards *shards);
 
-/* A volume has told of shards, and this index knows of none. Where it is a restored or older one,
- * it is from before the first join, and serves no key until it has met them. */
+/* Records that a volume server has reported shards of which this index has no record. If the index
+ * is restored or outdated, it predates the first join. shards_are_unknown() then returns true, and
+ * no key is served until this master has contacted the other shards. */
 void shards_note_unknown(struct shards *shards);
 bool shards_are_unknown(struct shards *shards) MUST_CHECK;
 #define SHARDS_UNKNOWN "the store has shards, but this index has no record of them"
@@ -46,18 +55,20 @@ bool shards_are_unknown(struct shards *shards) MUST_CHECK;
     "Start this master with --join and the URL of a shard. If all their indexes are lost, run "    \
     "'larder rebuild'"
 
-/* Returns whether this is the first shard, which keeps the list of volumes for all of them. */
+/* Returns true if this is the first shard, which maintains the volume list for all shards. */
 bool shards_keep_volumes(struct shards *shards) MUST_CHECK;
 
-/* Why the volumes do not confirm that this index is theirs; master/volumes/trust.c decides it. */
+/* The reasons why the volume servers have not confirmed this index. master/volumes/trust.c decides
+ * which one applies. */
 enum index_doubt {
     DOUBT_NONE,
-    /* With these three, keys that the index has are served, but it may lack others. */
+    /* In these three states, the keys in the index are served, but other keys may be missing from
+     * it. */
     DOUBT_NO_QUORUM,
-    DOUBT_UNHEARD, /* lists are refused too, until the first write */
-    DOUBT_MIXED,   /* lists are refused too */
+    DOUBT_UNHEARD, /* listings are refused until the first write */
+    DOUBT_MIXED,   /* listings are refused */
     DOUBT_ASKING,  /* reads wait for the first health checks */
-    /* From here on, all reads and writes are refused. */
+    /* In the remaining states, all reads and writes are refused. */
     DOUBT_NO_VOLUME,
     DOUBT_OTHER_STORE,
     DOUBT_SUPERSEDED,
@@ -65,65 +76,69 @@ enum index_doubt {
 };
 void shards_set_doubt(struct shards *shards, enum index_doubt doubt);
 enum index_doubt shards_doubt(struct shards *shards);
-/* Ends DOUBT_UNHEARD at once, so that a client can list what it has just written. */
+/* Ends DOUBT_UNHEARD immediately, so that a client can list what it has just written. */
 void shards_note_write(struct shards *shards);
-/* Returns the cause for operators and sets *advice, or returns NULL if there is nothing to report.
- */
+/* Returns a description of the doubt for operators, and sets *advice. Returns NULL if there is
+ * nothing to report. */
 const char *shards_explain_doubt(enum index_doubt doubt, const char **advice);
-/* Returns the status for a key that the index lacks: ST_NOT_FOUND, or ST_LAGGING if the index
- * may be outdated, so that the key may exist all the same. */
+/* Returns the status for a key that is not in the index: ST_NOT_FOUND, or ST_LAGGING if the index
+ * may be outdated and the key could exist anyway. */
 enum status shards_miss(struct shards *shards) MUST_CHECK;
 
-/* The map stands still between these two. Nothing may block there, nor call what else is here. */
+/* These functions lock and unlock the map for reading. While the lock is held, do not block or call
+ * other functions in this header. */
 const struct shard_map *shards_hold(struct shards *shards);
 void shards_release(struct shards *shards);
 
-/* Where its master is, of several the one that writes. False: it does not answer there. */
+/* Copies the address of the shard's master, or of its leader if it has several. Returns false if
+ * the shard is down or has no known address. */
 bool shards_address(struct shards *shards, unsigned shard, char address[SHARD_ADDRESS]) MUST_CHECK;
 
-/* What a client is told of ST_SHARD_UNAVAILABLE, in `text`: why that shard, or with 0 this one,
- * does not serve.
- */
+/* shards_why() explains to a client why a shard is unavailable. A `shard` of 0 means this one. It
+ * writes the message to `text` and returns `text`. */
 enum { SHARDS_WHY = 512 };
 const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_WHY]);
 /* Explains in `text` why the index is not trusted, and what to do. Returns NULL if it is trusted.
  */
 const char *shards_why_untrusted(struct shards *shards, char text[SHARDS_WHY]);
 
-/* --- waiting for a batch in flight (wait.c) --- */
+/* --- waiting until the index can be read (wait.c) --- */
 
 enum { SHARDS_WAIT_MS = 2000 };
 
-/* `shard`: the one to ask, which may know better; 0: this one. ST_SHARD_UNAVAILABLE, ST_NO_MEMORY.
- */
+/* Receives the shard to ask for a key, or 0 for this shard. The other shard may redirect again. On
+ * failure, `st` is ST_SHARD_UNAVAILABLE, ST_LAGGING or ST_NO_MEMORY. */
 typedef void shards_located(void *arg, enum status st, unsigned shard);
 
-/* Calls `located` once, as a rule before it returns. The key is copied. */
+/* Finds the shard for a key, waiting if the key is in flight. Calls `located` once, usually before
+ * it returns. The key is copied. */
 void shards_locate(struct worker *worker, const struct key *key, shards_located *located,
                    void *arg);
 
-/* Calls `done` once, as soon as the volumes no longer keep this index from being read, or with
- * ST_LAGGING if they still do after a short wait. It may do so before it returns. */
+/* Waits until the index is trusted enough to be read, and calls `done` once, usually before it
+ * returns. The status is ST_LAGGING if the index is still not trusted after a short wait. */
 void shards_await_trust(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);
 
-/* For lists: gives `job` to the pool as soon as this index has no record that another shard has
- * changed before now. Or calls `refused` with the job's `arg`, perhaps before it returns; `why` may
- * be NULL. */
+/* shards_submit() submits a job that scans the index to the thread pool. It first waits for the
+ * batch in flight, so that the scan sees no record that another shard has already changed. If the
+ * job cannot run, `refused` is called with the job's `arg`, and `why` may be NULL. If there is no
+ * memory to post the refusal, `refused` is called at once. */
 typedef void shards_refused(void *arg, enum status st, const char *why);
 void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused);
-/* The same for a list that a client may act on, which is refused if the index is known to be
- * incomplete. The recovery tools must still be able to read such an index. */
+/* Works like shards_submit(), but also refuses the job if the index is known to be incomplete. Use
+ * it for listings that a client may act on. The recovery tools use shards_submit(), because they
+ * must be able to read such an index. */
 void shards_submit_list(struct worker *worker, struct pool_job *job, shards_refused *refused);
 
-/* --- requests to a shard, also to this one (call.c) --- */
+/* --- requests to any shard, including this one (call.c) --- */
 
-/* `spec->url` is a path with its query. Returns NULL with *st set: ST_SHARD_UNAVAILABLE where it is
- * down. */
+/* Starts a request to a shard. `spec->url` is only the path and query. On failure, returns NULL and
+ * sets *st to ST_SHARD_UNAVAILABLE if the shard is down, or to ST_NO_MEMORY. */
 struct http_call *shards_call(struct worker *worker, unsigned shard,
                               const struct http_call_spec *spec, enum status *st) MUST_CHECK;
 
-/* The number of the list that the shard had when its answer began. 0: who answers is not that one.
- */
+/* Returns the version of the list that the shard had when it began its response. Returns 0 if the
+ * response did not come from that shard. */
 uint64_t shards_answered(const struct http_call *call, unsigned shard) MUST_CHECK;
 
 #endif

@@ -1,4 +1,7 @@
-/* What a master knows of the shards. This folder reads it; master/shards/ keeps it true. */
+/*
+ * A master's state about the shards. The files in this directory mostly read it, and those in
+ * master/shards keep it up to date.
+ */
 #ifndef LARDER_MASTER_STATE_H
 #define LARDER_MASTER_STATE_H
 
@@ -8,19 +11,24 @@
 #include "master/context.h"
 #include "master/shards/map/shards.h"
 
-/* Another shard, as this master has met it. In memory only. */
+/* What this master has observed about another shard. It is not stored in the index. */
 struct peer {
-    char address[SHARD_ADDRESS]; /* where it was heard last; "": nowhere yet */
-    char hint[SHARD_ADDRESS];    /* where a third one has it */
+    char address[SHARD_ADDRESS]; /* the address in the shard's last report; "" if none yet */
+    char hint[SHARD_ADDRESS];    /* the shard's address according to a third shard */
     bool down;
-    bool revived;     /* by a greeting from there, and none of ours has been answered since */
-    bool knows_us;    /* at our address: we are no copy that runs beside the original */
-    bool in_progress; /* a greeting is under way */
-    uint64_t due_ms;  /* of the next one */
+    /* True if the shard was marked up because of its own heartbeat, and has not responded to one
+     * from this master since. */
+    bool revived;
+    /* True if the shard's map lists this master's address, which shows that this master is not a
+     * duplicate running alongside the original. */
+    bool knows_us;
+    bool in_progress; /* true while a heartbeat to the shard is in progress */
+    uint64_t due_ms;  /* when the next heartbeat is due */
     struct shard_news news;
 };
 
-/* Before this entry a restored index has none of other shards' keys. */
+/* The progress of shards_purge() in one incarnation. No entries of other shards' keys remain before
+ * `entry`. */
 struct purged {
     uint64_t life;
     size_t len;
@@ -33,37 +41,41 @@ struct shards {
     _Atomic bool unknown; /* see shards_note_unknown() */
     _Atomic enum index_doubt doubt;
     _Atomic bool written;      /* see shards_note_write() */
-    _Atomic bool low_on_space; /* the disk of its index is nearly full */
+    _Atomic bool low_on_space; /* true if the index disk is nearly full */
     _Atomic uint64_t roll;     /* see struct shard_report */
-    /* Set at the start: */
-    char address[SHARD_ADDRESS];   /* of this master */
-    char contact[SHARD_ADDRESS];   /* --join; "": none */
-    char settings[SHARD_SETTINGS]; /* that it runs with */
-    bool applies;                  /* its index was new, and is to become a shard's */
+    /* These members are set at startup. */
+    char address[SHARD_ADDRESS];   /* this master's address */
+    char contact[SHARD_ADDRESS];   /* the --join address, or "" */
+    char settings[SHARD_SETTINGS]; /* the shared options that this master runs with */
+    bool applies; /* true if the index was new, and the master asks to join a store */
     struct heartbeat *greeter;
     struct key_sender *giver;
 
-    pthread_rwlock_t lock;       /* over what follows */
-    struct shard_map *map;       /* as the index has it */
-    struct peer *peers;          /* of map->shards, in their order */
-    uint64_t advanced_ms;        /* loop_now_ms() of the last new list or batch given */
-    bool unread;                 /* the index may have another one by now: no key is served */
-    _Atomic bool restored;       /* index_restored(), as of the map */
-    char closed[SHARD_POSITION]; /* keys before it that are to leave get no lock */
+    pthread_rwlock_t lock; /* protects the members from `map` to `purged` */
+    struct shard_map *map; /* the map that is stored in the index */
+    struct peer *peers;    /* one element for each of map->shards, in the same order */
+    uint64_t advanced_ms;  /* loop_now_ms() when the list or `given` last changed */
+    bool unread;           /* true if loading the latest map failed; no key is served then */
+    _Atomic bool restored; /* the value of index_restored() when the map was loaded */
+    /* Keys before this position cannot be locked if they are due to move away. */
+    char closed[SHARD_POSITION];
     struct purged purged;
 
+    /* Protects the queue of changes to the map (change.c). */
     pthread_mutex_t queue_lock;
     struct map_change *queue;
     bool changing;
 };
 
-/* With the lock held. NULL: the map has none of that name. */
+/* Returns the state of a shard, or NULL if the map has no such shard. The lock must be held. */
 struct peer *shards_peer(const struct shards *shards, unsigned name);
-/* With the lock held: whether map and records can be gone by. */
+/* Returns true if the map and the records can be trusted. The lock must be held. */
 bool shards_serves(const struct shards *shards) MUST_CHECK;
-/* With the lock held: it is to take keys, and lacks room for them. */
+/* Returns true if this shard has keys to receive but too little free space. The lock must be
+ * held. */
 bool shards_are_cramped(const struct shards *shards) MUST_CHECK;
-/* With the lock held: a shard that is not ready for keys to move by this list; 0: none. */
+/* Returns another shard that is not ready to move keys under the current list, or 0 if all are
+ * ready. The lock must be held. */
 unsigned shards_laggard(const struct shards *shards);
 
 #endif

@@ -1,6 +1,10 @@
 /*
- * A key in flight is waited for, some milliseconds as a rule. A redirect would be as safe, but go
- * in circles between giver and taker.
+ * Delays a request until the index can serve it: until a batch in flight has been handed over, or
+ * until the volume servers have confirmed the index. Each wait polls with a timer, for at most
+ * SHARDS_WAIT_MS.
+ *
+ * A batch normally takes a few milliseconds. Redirecting the client instead would be just as safe,
+ * but would send it back and forth between the source and the destination.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +18,8 @@ enum { POLL_MS = 2 };
 
 struct wait {
     struct worker *worker;
-    /* True where it has come to its end. With a `failure` it does so in any case. */
+    /* Checks the condition, and returns true if it has ended the wait. If `failure` is set, it must
+     * end the wait. */
     bool (*check)(const struct wait *wait, enum status failure);
     struct loop_timer *timer;
     uint64_t until_ms;
@@ -29,8 +34,8 @@ struct wait {
             struct pool_job *job;
             shards_refused *refused;
             bool complete;             /* see shards_submit_list() */
-            uint64_t number;           /* it came at this list, */
-            char sent[SHARD_POSITION]; /* … and this batch */
+            uint64_t number;           /* the version of the list when the wait began */
+            char sent[SHARD_POSITION]; /* the end of the batch that was in flight then */
         };
     };
 };
@@ -40,8 +45,9 @@ static bool wait_check(const struct wait *wait)
     struct shards *shards = wait->worker->master->shards;
     bool late = loop_now_ms() >= wait->until_ms;
     enum index_doubt doubt = shards_doubt(shards);
-    /* A master of a cluster starts with an empty index and fills it from the log, so the volumes
-     * may accept it at their next check although they refused it at the last one. */
+    /* A master in a cluster starts with an empty index and fills it from the log. The volume
+     * servers may therefore accept the index at the next check, even if they refused it at the last
+     * one. */
     bool may_pass = doubt == DOUBT_ASKING || wait->worker->master->cluster;
     if (doubt >= DOUBT_ASKING)
         return wait->check(wait, late || !may_pass ? ST_LAGGING : ST_OK);
@@ -75,7 +81,7 @@ static void wait_start(struct wait *first)
     loop_timer_set(wait->timer, POLL_MS);
 }
 
-/* --- for the volumes to accept the index --- */
+/* --- waiting for the volume servers to confirm the index --- */
 
 static bool check_trust(const struct wait *wait, enum status failure)
 {
@@ -94,7 +100,7 @@ void shards_await_trust(struct worker *worker, void (*done)(void *arg, enum stat
             &(struct wait){.worker = worker, .check = check_trust, .trusted = done, .arg = arg});
 }
 
-/* --- for a key --- */
+/* --- waiting for a key --- */
 
 static bool check_key(const struct wait *wait, enum status failure)
 {
@@ -115,7 +121,7 @@ void shards_locate(struct worker *worker, const struct key *key, shards_located 
             .worker = worker, .check = check_key, .key = *key, .located = located, .arg = arg});
 }
 
-/* --- for a list --- */
+/* --- waiting to scan the index --- */
 
 /* A refusal on its way through the event loop. */
 struct refusal {
@@ -163,7 +169,8 @@ static bool is_incomplete(const struct master *master)
     return doubt == DOUBT_UNHEARD || doubt == DOUBT_MIXED || index_outdated(master->index);
 }
 
-/* Later batches are not waited for: their records were right when the list was asked for. */
+/* Later batches are not waited for, because their records were still current when the scan was
+ * requested. */
 static bool check_batch(const struct wait *wait, enum status failure)
 {
     char why[SHARDS_WHY];
