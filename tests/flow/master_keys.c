@@ -2,6 +2,7 @@
 #include "common/base/json.h"
 #include "master/admin/admin.h"
 #include "tests/flow/fake_http.h"
+#include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_merge.h"
 #include "tests/flow/fake_pool.h"

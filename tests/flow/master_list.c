@@ -1,6 +1,7 @@
 /* Lists, over fakes: pages, pieces, readers that go away, an index that fails in the middle. */
 #include "master/api/api.h"
 #include "tests/flow/fake_http.h"
+#include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_merge.h"
 #include "tests/flow/fake_pool.h"
