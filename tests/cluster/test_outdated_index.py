@@ -185,8 +185,8 @@ class EmptyIndexTest(IndexTest):
         old, _ = c.volumes[0], c.new_volume()
         c.master = c.new_master()
         c.start_master()
-        self.refusal(c.url + "/b/k", b"not heard from")
-        self.assert_lists_refused(c, b"not heard from")
+        self.refusal(c.url + "/b/k", b"most of its volumes have not responded")
+        self.assert_lists_refused(c, b"most of its volumes have not responded")
         self.expect(fetch("PUT", self.s3 + "/bucket"), 200)  # It may be a new store.
         self.expect(fetch("GET", self.s3 + "/bucket"), 200)
         self.expect(c.put("/b/new", "x"), 201)
