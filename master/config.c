@@ -19,93 +19,94 @@
 enum { ABANDON_AFTER_MS = 7 * 86400000 };
 
 /* The table needs the addresses of the config's members; there is one in a process. */
-static struct config the;
+static struct config parsed;
 static enum option_switch overwrite; /* unsaid, each door has a default of its own */
 static const struct option_spec specs[] = {
-    {"port", 'p', OPTION_UNSIGNED, &the.port, 0, 65535, NULL, "PORT",
+    {"port", 'p', OPTION_UNSIGNED, &parsed.port, 0, 65535, NULL, "PORT",
      "where it listens (3000; 0: any free one)"},
-    {"listen", 0, OPTION_TEXT, &the.listen, 0, 0, NULL, "ADDRESS",
+    {"listen", 0, OPTION_TEXT, &parsed.listen, 0, 0, NULL, "ADDRESS",
      "the address it listens on (127.0.0.1)"},
-    {"tls-cert", 0, OPTION_TEXT, &the.tls.cert, 0, 0, NULL, "FILE",
+    {"tls-cert", 0, OPTION_TEXT, &parsed.tls.cert, 0, 0, NULL, "FILE",
      "its certificate: it speaks TLS only, to clients and to the store"},
-    {"tls-key", 0, OPTION_TEXT, &the.tls.key, 0, 0, NULL, "FILE",
+    {"tls-key", 0, OPTION_TEXT, &parsed.tls.key, 0, 0, NULL, "FILE",
      "the key of that, unless it is in the same file"},
-    {"tls-ca", 0, OPTION_TEXT, &the.tls.ca, 0, 0, NULL, "FILE",
+    {"tls-ca", 0, OPTION_TEXT, &parsed.tls.ca, 0, 0, NULL, "FILE",
      "the authorities that it trusts, instead of the system's"},
-    {"max-connections", 0, OPTION_UNSIGNED, &the.max_connections, 1, 1000000, NULL, "N",
+    {"max-connections", 0, OPTION_UNSIGNED, &parsed.max_connections, 1, 1000000, NULL, "N",
      "clients at once (4096); more get 503"},
-    {"upload-pause", 0, OPTION_DURATION, &the.upload_pause_ms, 1, 86400000, NULL, "TIME",
+    {"upload-pause", 0, OPTION_DURATION, &parsed.upload_pause_ms, 1, 86400000, NULL, "TIME",
      "a client may send nothing of its value so long (10m)"},
-    {"download-pause", 0, OPTION_DURATION, &the.download_pause_ms, 1, 86400000, NULL, "TIME",
+    {"download-pause", 0, OPTION_DURATION, &parsed.download_pause_ms, 1, 86400000, NULL, "TIME",
      "a client may take nothing of its answer so long (10m)"},
-    {"max-watchers", 0, OPTION_UNSIGNED, &the.max_watchers, 0, 100000, NULL, "N",
+    {"max-watchers", 0, OPTION_UNSIGNED, &parsed.max_watchers, 0, 100000, NULL, "N",
      "watches at once (256); more get 503"},
-    {"threads", 0, OPTION_UNSIGNED, &the.threads, 1, 256, NULL, "N", "event loops (one a core)"},
-    {"pool-threads", 0, OPTION_UNSIGNED, &the.pool_threads, 1, 1024, NULL, "N",
+    {"threads", 0, OPTION_UNSIGNED, &parsed.threads, 1, 256, NULL, "N", "event loops (one a core)"},
+    {"pool-threads", 0, OPTION_UNSIGNED, &parsed.pool_threads, 1, 1024, NULL, "N",
      "threads for lists and scans of the index (8)"},
-    {"db", 'd', OPTION_TEXT, &the.db, 0, 0, NULL, "DIR",
+    {"db", 'd', OPTION_TEXT, &parsed.db, 0, 0, NULL, "DIR",
      "directory of the index (required; made where missing)"},
-    {"volumes", 'v', OPTION_LIST, &the.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
+    {"volumes", 'v', OPTION_LIST, &parsed.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
      "volumes to use, beside those added earlier"},
-    {"replicas", 'r', OPTION_UNSIGNED, &the.replicas, 1, 16, NULL, "N", "copies of each value (3)"},
-    {"min-replicas", 0, OPTION_UNSIGNED, &the.min_replicas, 0, 16, NULL, "N",
+    {"replicas", 'r', OPTION_UNSIGNED, &parsed.replicas, 1, 16, NULL, "N",
+     "copies of each value (3)"},
+    {"min-replicas", 0, OPTION_UNSIGNED, &parsed.min_replicas, 0, 16, NULL, "N",
      "copies that must be durable before 201 (a majority)"},
-    {"subvolumes", 's', OPTION_UNSIGNED, &the.subvolumes, 1, PLACEMENT_SUBVOLUMES_MAX, NULL, "N",
+    {"subvolumes", 's', OPTION_UNSIGNED, &parsed.subvolumes, 1, PLACEMENT_SUBVOLUMES_MAX, NULL, "N",
      "disks of each volume: /sv00, /sv01, ... (10)"},
-    {"cache", 0, OPTION_SIZE, &the.cache_bytes, 0, 0, NULL, "SIZE",
+    {"cache", 0, OPTION_SIZE, &parsed.cache_bytes, 0, 0, NULL, "SIZE",
      "memory for what was read of the index (128MiB)"},
-    {"reserve", 0, OPTION_SIZE, &the.reserve_bytes, 0, 0, NULL, "SIZE",
+    {"reserve", 0, OPTION_SIZE, &parsed.reserve_bytes, 0, 0, NULL, "SIZE",
      "free space of the index disk below which writes get 507 (16MiB)"},
-    {"watch-log", 0, OPTION_SIZE, &the.watch_log_bytes, 0, 0, NULL, "SIZE",
+    {"watch-log", 0, OPTION_SIZE, &parsed.watch_log_bytes, 0, 0, NULL, "SIZE",
      "memory for recent changes, from which watches resume (16MiB)"},
-    {"sync", 0, OPTION_CHOICE, &the.sync, 0, 0, "full|none", "full|none",
+    {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
      "none: no fsync, for comparisons only (full)"},
-    {"fallback", 0, OPTION_TEXT, &the.fallback, 0, 0, NULL, "[https://]HOST[:PORT]",
+    {"fallback", 0, OPTION_TEXT, &parsed.fallback, 0, 0, NULL, "[https://]HOST[:PORT]",
      "where a GET of a missing key is redirected"},
-    {"protect", 0, OPTION_FLAG, &the.protect, 0, 0, NULL, NULL, "DELETE needs an UNLINK first"},
+    {"protect", 0, OPTION_FLAG, &parsed.protect, 0, 0, NULL, NULL, "DELETE needs an UNLINK first"},
     {"overwrite", 0, OPTION_SWITCH, &overwrite, 0, 0, NULL, NULL,
      "PUT replaces a value, or --no-overwrite: 403 (only that of S3 does)"},
-    {"md5sum", 0, OPTION_FLAG, &the.md5sum, 0, 0, NULL, NULL,
+    {"md5sum", 0, OPTION_FLAG, &parsed.md5sum, 0, 0, NULL, NULL,
      "compute and keep MD5s (on; --no-md5sum turns it off)"},
-    {"voltimeout", 0, OPTION_DURATION, &the.voltimeout_ms, 1, 600000, NULL, "TIME",
+    {"voltimeout", 0, OPTION_DURATION, &parsed.voltimeout_ms, 1, 600000, NULL, "TIME",
      "timeout for one health check; a volume is down after two in a row (1s)"},
-    {"orphan-after", 0, OPTION_DURATION, &the.orphan_after_ms, 1, 0xffffffff, NULL, "TIME",
+    {"orphan-after", 0, OPTION_DURATION, &parsed.orphan_after_ms, 1, 0xffffffff, NULL, "TIME",
      "files in no record are removed when they are older (1h)"},
-    {"down-after", 0, OPTION_DURATION, &the.down_after_ms, 1, 0xffffffff, NULL, "TIME",
+    {"down-after", 0, OPTION_DURATION, &parsed.down_after_ms, 1, 0xffffffff, NULL, "TIME",
      "a volume that is down so long counts as lost (10m)"},
-    {"grace", 0, OPTION_DURATION, &the.grace_ms, 0, 86400000, NULL, "TIME",
+    {"grace", 0, OPTION_DURATION, &parsed.grace_ms, 0, 86400000, NULL, "TIME",
      "old versions' files stay so long for their readers (3s)"},
-    {"max-value", 0, OPTION_SIZE, &the.max_value, 0, 0, NULL, "SIZE",
+    {"max-value", 0, OPTION_SIZE, &parsed.max_value, 0, 0, NULL, "SIZE",
      "largest value; a larger one gets 413 (no limit)"},
-    {"log-level", 0, OPTION_CHOICE, &the.log_level, 0, 0, "debug|info|warn|error", "LEVEL",
+    {"log-level", 0, OPTION_CHOICE, &parsed.log_level, 0, 0, "debug|info|warn|error", "LEVEL",
      "debug, info, warn or error (info)"},
-    {"cluster", 0, OPTION_LIST, &the.cluster, 0, 0, NULL, "http[s]://HOST:PORT,...",
+    {"cluster", 0, OPTION_LIST, &parsed.cluster, 0, 0, NULL, "http[s]://HOST:PORT,...",
      "etcd's addresses: one of several masters (none: the only one)"},
-    {"cluster-prefix", 0, OPTION_TEXT, &the.cluster_prefix, 0, 0, NULL, "PREFIX",
+    {"cluster-prefix", 0, OPTION_TEXT, &parsed.cluster_prefix, 0, 0, NULL, "PREFIX",
      "of this store's keys in etcd (/larder)"},
-    {"advertise", 0, OPTION_TEXT, &the.advertise, 0, 0, NULL, "HOST:PORT",
+    {"advertise", 0, OPTION_TEXT, &parsed.advertise, 0, 0, NULL, "HOST:PORT",
      "where clients of other masters find this one (as --listen, --port)"},
-    {"session-ttl", 0, OPTION_DURATION, &the.session_ttl_ms, 2000, 600000, NULL, "TIME",
+    {"session-ttl", 0, OPTION_DURATION, &parsed.session_ttl_ms, 2000, 600000, NULL, "TIME",
      "a writer that etcd has not heard of for so long is replaced (3s)"},
-    {"log-retain", 0, OPTION_SIZE, &the.log_retain_bytes, 0, 0, NULL, "SIZE",
+    {"log-retain", 0, OPTION_SIZE, &parsed.log_retain_bytes, 0, 0, NULL, "SIZE",
      "changes kept in etcd for masters that are away (256MiB)"},
-    {"stale-reads", 0, OPTION_FLAG, &the.stale_reads, 0, 0, NULL, NULL,
+    {"stale-reads", 0, OPTION_FLAG, &parsed.stale_reads, 0, 0, NULL, NULL,
      "answer reads from what this master has, without asking etcd"},
-    {"join", 0, OPTION_TEXT, &the.join, 0, 0, NULL, "URL",
+    {"join", 0, OPTION_TEXT, &parsed.join, 0, 0, NULL, "URL",
      "any master of a store: this one becomes another shard of it"},
-    {"s3", 0, OPTION_TEXT, &the.s3, 0, 0, NULL, "[ADDRESS:]PORT",
+    {"s3", 0, OPTION_TEXT, &parsed.s3, 0, 0, NULL, "[ADDRESS:]PORT",
      "where it speaks S3 (nowhere; the address: as --listen)"},
-    {"s3-domain", 0, OPTION_TEXT, &the.s3_domain, 0, 0, NULL, "DOMAIN",
+    {"s3-domain", 0, OPTION_TEXT, &parsed.s3_domain, 0, 0, NULL, "DOMAIN",
      "the host BUCKET.DOMAIN names a bucket (only paths do)"},
-    {"abandon-after", 0, OPTION_DURATION, &the.abandon_after_ms, 1, 0xffffffff, NULL, "TIME",
+    {"abandon-after", 0, OPTION_DURATION, &parsed.abandon_after_ms, 1, 0xffffffff, NULL, "TIME",
      "uploads in parts that are open so long are removed (7d)"},
-    {"relay", 0, OPTION_FLAG, &the.relay, 0, 0, NULL, NULL,
+    {"relay", 0, OPTION_FLAG, &parsed.relay, 0, 0, NULL, NULL,
      "answer GET with the value, not with a redirect"},
-    {"cors", 0, OPTION_LIST, &the.cors, 0, 0, NULL, "ORIGIN,...",
+    {"cors", 0, OPTION_LIST, &parsed.cors, 0, 0, NULL, "ORIGIN,...",
      "web pages that may use the store; '*': all (none)"},
-    {"credentials", 0, OPTION_TEXT, &the.credentials, 0, 0, NULL, "FILE",
+    {"credentials", 0, OPTION_TEXT, &parsed.credentials, 0, 0, NULL, "FILE",
      "access keys and their rights (none: all is open)"},
-    {"secret", 0, OPTION_TEXT, &the.secret, 0, 0, NULL, "FILE",
+    {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",
      "shared with the volumes, which then obey only their masters (none)"},
 };
 static const struct option_program program = {
@@ -140,7 +141,7 @@ static const struct config defaults = {
     .log_level = 1,
 };
 
-static bool complain(const char *text)
+static bool usage_error(const char *text)
 {
     (void)fprintf(stderr, "larder-master: %s\nTry 'larder-master --help'.\n", text);
     return false;
@@ -266,27 +267,27 @@ static char *drop_if_empty(char **option)
     return *option;
 }
 
-static bool complete_settings(struct config *config)
+static bool finish_settings(struct config *config)
 {
     config->overwrite = overwrite == OPTION_ON;
     config->s3_overwrite = overwrite != OPTION_OFF;
     if (config->min_replicas == 0)
         config->min_replicas = config->replicas / 2 + 1;
     if (config->min_replicas > config->replicas)
-        return complain("--min-replicas may not be more than --replicas");
+        return usage_error("--min-replicas may not be more than --replicas");
     return read_fallback(config);
 }
 
 /* What no single option can tell. */
-static bool complete(struct config *config)
+static bool finish_config(struct config *config)
 {
     if (!config->db)
-        return complain("--db DIR is required: where the index lives");
-    if (!complete_settings(config))
+        return usage_error("--db DIR is required: where the index lives");
+    if (!finish_settings(config))
         return false;
     if ((!config->listen && !(config->listen = strdup("127.0.0.1"))) ||
         (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder"))))
-        return complain("out of memory");
+        return usage_error("out of memory");
     address_trim_host(config->listen);
     if (config->s3 && !read_s3_address(config))
         return false;
@@ -298,12 +299,12 @@ static bool complete(struct config *config)
             return false;
     if (drop_if_empty(&config->s3_domain) && !read_s3_domain(config->s3_domain))
         return false;
-    char fault[SECRET_WHY];
-    if (!secret_setup(config->secret, fault))
-        return complain(fault);
+    char secret_error[SECRET_WHY];
+    if (!secret_setup(config->secret, secret_error))
+        return usage_error(secret_error);
     char why[HTTP_TLS_WHY];
     if (!http_tls_setup(&config->tls, why))
-        return complain(why);
+        return usage_error(why);
     return (!drop_if_empty(&config->advertise) || read_advertise(config->advertise)) &&
            (!config->join || read_join(config));
 }
@@ -311,13 +312,13 @@ static bool complete(struct config *config)
 enum options_result config_read(struct config *config, int argc, char **argv, int *rest)
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    the = defaults;
+    parsed = defaults;
     overwrite = OPTION_UNSAID;
-    the.threads = cores > 0 ? (unsigned)cores : 1;
+    parsed.threads = cores > 0 ? (unsigned)cores : 1;
     enum options_result result = options_parse(&program, argc, argv, rest);
-    if (result == OPTIONS_OK && !complete(&the))
+    if (result == OPTIONS_OK && !finish_config(&parsed))
         result = OPTIONS_BAD;
-    *config = the;
+    *config = parsed;
     return result;
 }
 
@@ -325,16 +326,16 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
  * own; a shard without one would be an open door. */
 void config_settings(const struct config *config, char *text, size_t size)
 {
-    char least[32] = "", largest[40] = "", abandon[40] = "";
+    char minimum[32] = "", max_value[40] = "", abandon[40] = "";
     if (config->min_replicas != config->replicas / 2 + 1)
-        (void)snprintf(least, sizeof least, " --min-replicas=%u", config->min_replicas);
+        (void)snprintf(minimum, sizeof minimum, " --min-replicas=%u", config->min_replicas);
     if (config->max_value)
-        (void)snprintf(largest, sizeof largest, " --max-value=%llu", config->max_value);
+        (void)snprintf(max_value, sizeof max_value, " --max-value=%llu", config->max_value);
     if (config->abandon_after_ms != ABANDON_AFTER_MS)
         (void)snprintf(abandon, sizeof abandon, " --abandon-after=%ums", config->abandon_after_ms);
     (void)snprintf(
         text, size, "--replicas=%u --subvolumes=%u%s%s%s%s%s%s%s%s%s%s", config->replicas,
-        config->subvolumes, least, largest, abandon, config->overwrite ? " --overwrite" : "",
+        config->subvolumes, minimum, max_value, abandon, config->overwrite ? " --overwrite" : "",
         config->s3_overwrite ? "" : " --overwrite=false", config->protect ? " --protect" : "",
         config->md5sum ? "" : " --md5sum=false", config->credentials ? " --credentials" : "",
         config->fallback ? " --fallback=" : "", config->fallback ? config->fallback : "");
@@ -345,17 +346,18 @@ bool config_adopt(struct config *config, const char *settings)
     static const char *const names[] = {"replicas",  "subvolumes", "min-replicas",
                                         "max-value", "overwrite",  "protect",
                                         "md5sum",    "fallback",   "abandon-after"};
-    bool good = true;
+    bool ok = true;
     if (!options_said(&program, "min-replicas"))
-        the.min_replicas = 0;
-    for (const char *at = settings; good && *(at += strspn(at, " -")); at += strcspn(at, " "))
+        parsed.min_replicas = 0;
+    for (const char *word = settings; ok && *(word += strspn(word, " -"));
+         word += strcspn(word, " "))
         for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-            if (strlen(names[i]) == strcspn(at, "= ") && !strncmp(at, names[i], strlen(names[i])) &&
-                !options_said(&program, names[i]))
-                good = options_config(&program, at, strcspn(at, " "), "the store's settings");
-    good = good && complete_settings(&the);
-    *config = the;
-    return good;
+            if (strlen(names[i]) == strcspn(word, "= ") &&
+                !strncmp(word, names[i], strlen(names[i])) && !options_said(&program, names[i]))
+                ok = options_config(&program, word, strcspn(word, " "), "the store's settings");
+    ok = ok && finish_settings(&parsed);
+    *config = parsed;
+    return ok;
 }
 
 void config_address(const struct config *config, unsigned port, char *address, size_t size)
@@ -375,5 +377,5 @@ void config_address(const struct config *config, unsigned port, char *address, s
 void config_free(struct config *config)
 {
     options_free(&program);
-    *config = the;
+    *config = parsed;
 }

@@ -49,22 +49,22 @@ static void keep_memory_small(void)
 
 /* Before the first thread is made, which then inherits it. SIGPIPE: a client that is gone is an
  * error of send(), not the end. */
-static void block_signals(sigset_t *wanted)
+static void block_signals(sigset_t *signals)
 {
-    (void)sigemptyset(wanted);
-    (void)sigaddset(wanted, SIGTERM);
-    (void)sigaddset(wanted, SIGINT);
-    (void)sigaddset(wanted, SIGCHLD);
-    (void)sigaddset(wanted, SIGHUP);
-    (void)sigaddset(wanted, SIGUSR2); /* from ourselves: --join was refused */
-    (void)pthread_sigmask(SIG_BLOCK, wanted, NULL);
+    (void)sigemptyset(signals);
+    (void)sigaddset(signals, SIGTERM);
+    (void)sigaddset(signals, SIGINT);
+    (void)sigaddset(signals, SIGCHLD);
+    (void)sigaddset(signals, SIGHUP);
+    (void)sigaddset(signals, SIGUSR2); /* from ourselves: --join was refused */
+    (void)pthread_sigmask(SIG_BLOCK, signals, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
 }
 
 /* --- minikeyvalue's commands: server, rebuild, rebalance --- */
 
 /* The larder tool stands beside this program; else it is looked for in PATH. */
-static void tool_path(const char *self, struct buf *path)
+static void cli_path(const char *self, struct buf *path)
 {
     const char *slash = strrchr(self, '/');
     if (slash)
@@ -95,7 +95,7 @@ static int exec_rebuild(const struct config *config, const char *self)
     struct buf volumes = BUF_INIT;
     char replicas[16];
     char subvolumes[16];
-    tool_path(self, &path);
+    cli_path(self, &path);
     join_volumes(config, &volumes);
     (void)snprintf(replicas, sizeof replicas, "%u", config->replicas);
     (void)snprintf(subvolumes, sizeof subvolumes, "%u", config->subvolumes);
@@ -113,7 +113,7 @@ static pid_t fork_rebalance(const struct config *config, const char *self, unsig
     struct buf path = BUF_INIT;
     struct buf url = BUF_INIT;
     struct buf volumes = BUF_INIT;
-    tool_path(self, &path);
+    cli_path(self, &path);
     join_volumes(config, &volumes);
     char local[ADDRESS_HOST_SIZE + 8];
     (void)address_format(local, sizeof local, config->listen, port);
@@ -143,7 +143,7 @@ static bool is_command(const char *word)
 
 /* minikeyvalue's -v is "verbose", and has no value; ours is --volumes, and has one. And -s3 is
  * "-s 3", which getopt would take for --s3. */
-static void read_ambiguous(int argc, char **argv)
+static void rewrite_ambiguous_options(int argc, char **argv)
 {
     static char verbose[] = "--log-level=debug", three[] = "--subvolumes=3";
     for (int i = 1; i < argc; i++)
@@ -158,11 +158,11 @@ static void read_ambiguous(int argc, char **argv)
 
 /* Waits for a signal to stop, or for `child` (where there is one) to end; the exit status. SIGHUP
  * (logrotate; a terminal that closes) is no reason to. */
-static int wait_for_end(struct server *server, const sigset_t *wanted, pid_t child)
+static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t child)
 {
     for (;;) {
         siginfo_t info;
-        int number = sigwaitinfo(wanted, &info);
+        int number = sigwaitinfo(signals, &info);
         if (number < 0)
             continue;
         if (number == SIGHUP) {
@@ -188,9 +188,9 @@ static int wait_for_end(struct server *server, const sigset_t *wanted, pid_t chi
 /* The exit status. */
 static int serve(struct config *config, const char *self, bool rebalance)
 {
-    sigset_t wanted;
+    sigset_t signals;
     struct server *server;
-    block_signals(&wanted);
+    block_signals(&signals);
     log_start();
     raise_descriptor_limit();
     keep_memory_small();
@@ -203,7 +203,7 @@ static int serve(struct config *config, const char *self, bool rebalance)
         server_wait_ready(server, READY_MS);
     notify_manager("READY=1");
     pid_t child = rebalance ? fork_rebalance(config, self, server_port(server)) : 0;
-    int result = child < 0 ? EXIT_FAILURE : wait_for_end(server, &wanted, child);
+    int result = child < 0 ? EXIT_FAILURE : wait_for_exit(server, &signals, child);
     notify_manager("STOPPING=1");
     if (!server_stop(server)) {
         log_finish();
@@ -218,7 +218,7 @@ int main(int argc, char **argv)
     struct config config;
     int rest;
     int result = EXIT_USAGE;
-    read_ambiguous(argc, argv);
+    rewrite_ambiguous_options(argc, argv);
     enum options_result options = config_read(&config, argc, argv, &rest);
     if (options == OPTIONS_EXIT) {
         result = EXIT_SUCCESS;

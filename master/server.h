@@ -16,7 +16,7 @@ struct server;
 enum status server_start(struct server **to, struct config *config) MUST_CHECK;
 uint16_t server_port(const struct server *server);
 /* Blocks until /admin/ready would say 200, or `most_ms` are over. */
-void server_wait_ready(struct server *server, unsigned most_ms);
+void server_wait_ready(struct server *server, unsigned timeout_ms);
 /* Reloads the certificates and credentials, and logs the result. Each failure is also appended to
  * `failures` as an indented line. This function blocks. */
 void server_reload(struct server *server, struct buf *failures);

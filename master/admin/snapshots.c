@@ -36,20 +36,20 @@ bool snapshots_expired(const struct snapshot *snapshot)
 static void snapshots_tick(void *arg)
 {
     struct snapshots *snapshots = arg;
-    struct snapshot *due[SNAPSHOTS_MAX] = {NULL};
+    struct snapshot *expired[SNAPSHOTS_MAX] = {NULL};
     (void)pthread_mutex_lock(&snapshots->lock);
     for (size_t i = 0; i < SNAPSHOTS_MAX; i++) {
         struct snapshot *snapshot = snapshots->table[i];
         if (!snapshot || snapshot->readers)
             continue;
         if (snapshots_expired(snapshot) || loop_now_ms() - snapshot->idle_ms >= SNAPSHOTS_HELD_MS) {
-            due[i] = snapshot;
+            expired[i] = snapshot;
             snapshots->table[i] = NULL;
         }
     }
     (void)pthread_mutex_unlock(&snapshots->lock);
     for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
-        snapshot_free(due[i]);
+        snapshot_free(expired[i]);
     loop_timer_set(snapshots->timer, TICK_MS);
 }
 
@@ -93,7 +93,7 @@ void snapshots_free(void *job)
 }
 
 /* With the lock held, as what follows. */
-static bool has_room(const struct snapshots *snapshots)
+static bool can_add_reader(const struct snapshots *snapshots)
 {
     unsigned readers = 0;
     for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
@@ -103,15 +103,15 @@ static bool has_room(const struct snapshots *snapshots)
 
 /* The place for a new one: a free one, else that of the one which nobody has read for longest; its
  * reader may come back, but this one is here. Where has_room() there is one. */
-static struct snapshot **find_place(struct snapshots *snapshots)
+static struct snapshot **find_slot(struct snapshots *snapshots)
 {
     struct snapshot **best = NULL;
     for (size_t i = 0; i < SNAPSHOTS_MAX; i++) {
-        struct snapshot **at = &snapshots->table[i];
-        if (!*at)
-            return at;
-        if (!(*at)->readers && (!best || (*at)->idle_ms < (*best)->idle_ms))
-            best = at;
+        struct snapshot **slot = &snapshots->table[i];
+        if (!*slot)
+            return slot;
+        if (!(*slot)->readers && (!best || (*slot)->idle_ms < (*best)->idle_ms))
+            best = slot;
     }
     return best;
 }
@@ -126,13 +126,13 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
         snapshot->taken_ms = loop_now_ms();
         snapshot->readers = 1;
         (void)pthread_mutex_lock(&snapshots->lock);
-        struct snapshot **place = has_room(snapshots) ? find_place(snapshots) : NULL;
-        if (place) {
-            evicted = *place;
-            *place = snapshot;
+        struct snapshot **slot = can_add_reader(snapshots) ? find_slot(snapshots) : NULL;
+        if (slot) {
+            evicted = *slot;
+            *slot = snapshot;
         }
         (void)pthread_mutex_unlock(&snapshots->lock);
-        st = place ? ST_OK : ST_BUSY;
+        st = slot ? ST_OK : ST_BUSY;
     }
     snapshot_free(evicted);
     if (st) {
@@ -158,7 +158,7 @@ enum status snapshots_resume(struct snapshots *snapshots, const char *id, struct
         if (!snapshot || snapshot->over || strcmp(snapshot->head.id, id) != 0 ||
             snapshots_expired(snapshot))
             continue;
-        st = has_room(snapshots) ? ST_OK : ST_BUSY;
+        st = can_add_reader(snapshots) ? ST_OK : ST_BUSY;
         if (!st) {
             snapshot->readers++;
             *taken = snapshot;
@@ -173,11 +173,11 @@ void snapshots_release(struct snapshots *snapshots, struct snapshot *snapshot, b
     (void)pthread_mutex_lock(&snapshots->lock);
     snapshot->over = snapshot->over || !keep;
     snapshot->idle_ms = loop_now_ms();
-    bool goes = --snapshot->readers == 0 && snapshot->over;
-    for (size_t i = 0; i < SNAPSHOTS_MAX && goes; i++)
+    bool unused = --snapshot->readers == 0 && snapshot->over;
+    for (size_t i = 0; i < SNAPSHOTS_MAX && unused; i++)
         if (snapshots->table[i] == snapshot)
             snapshots->table[i] = NULL;
     (void)pthread_mutex_unlock(&snapshots->lock);
-    if (goes)
+    if (unused)
         snapshot_free(snapshot);
 }

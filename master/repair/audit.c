@@ -27,15 +27,15 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    AT_ONCE = 16,      /* keys that are asked for at the same time, when it was demanded */
+    CONCURRENCY = 16,  /* keys that are asked for at the same time, when it was demanded */
     PACE_MS = 200,     /* between two keys or listings otherwise: ten million keys take a month */
     FANOUT_MS = 10000, /* for one key's copies */
-    FIRST_MS = 60 * 1000,  /* after the start */
-    ROUND_MS = 3600 * 1000 /* between two rounds */
+    FIRST_PASS_MS = 60 * 1000,     /* after the start */
+    PASS_INTERVAL_MS = 3600 * 1000 /* between two rounds */
 };
 
 /* One key whose copies are asked for. */
-struct question {
+struct key_check {
     struct audit *audit;
     struct key key;
     struct record rec;
@@ -49,17 +49,17 @@ struct audit {
     bool stopped;
     enum status st; /* of the index' reading in this round */
     /* Who demands a round never sees both `demanded` and `running` false before its end. */
-    _Atomic bool demanded, running, forced;        /* forced: the round that runs was demanded */
-    _Atomic uint64_t keys, suspects, files, found; /* in this round, or the last */
-    _Atomic uint64_t rounds, finished_ms;          /* wall clock of the last end, 0: none yet */
+    _Atomic bool demanded, running, forced; /* forced: the round that runs was demanded */
+    _Atomic uint64_t keys, suspects, files, orphan_count; /* in this round, or the last */
+    _Atomic uint64_t rounds, finished_ms; /* wall clock of the last end, 0: none yet */
 };
 
 /* --- one key --- */
 
-static void question_free(struct question *question)
+static void key_check_free(struct key_check *check)
 {
-    record_free(&question->rec);
-    free(question);
+    record_free(&check->rec);
+    free(check);
 }
 
 static void key_flagged(void *arg, enum status st UNUSED)
@@ -69,26 +69,26 @@ static void key_flagged(void *arg, enum status st UNUSED)
 }
 
 /* A copy that is not there, or not what the index says. No answer proves nothing. */
-static bool is_bad(const struct record *rec, const struct fanout_answer *answer)
+static bool is_bad(const struct record *rec, const struct fanout_answer *response)
 {
-    if (answer->st || (answer->http != 200 && answer->http != 404))
+    if (response->st || (response->http != 200 && response->http != 404))
         return false;
-    return answer->http == 404 ||
-           (rec->md5[0] && answer->md5[0] && strcmp(rec->md5, answer->md5) != 0);
+    return response->http == 404 ||
+           (rec->md5[0] && response->md5[0] && strcmp(rec->md5, response->md5) != 0);
 }
 
-static void asked(void *arg, const struct fanout_answer *answers, size_t count)
+static void replicas_checked(void *arg, const struct fanout_answer *responses, size_t count)
 {
-    struct question *question = arg;
-    struct audit *audit = question->audit;
+    struct key_check *check = arg;
+    struct audit *audit = check->audit;
     bool bad = false;
     for (size_t i = 0; i < count; i++)
-        bad = bad || is_bad(&question->rec, &answers[i]);
+        bad = bad || is_bad(&check->rec, &responses[i]);
     atomic_fetch_add(&audit->keys, 1);
     atomic_fetch_add(&audit->suspects, bad);
-    bool flags = bad && flag_start(audit->worker, &question->key, FLAG_SUSPECT, key_flagged, audit);
-    question_free(question);
-    if (!flags)
+    bool flagging = bad && flag_start(audit->worker, &check->key, FLAG_SUSPECT, key_flagged, audit);
+    key_check_free(check);
+    if (!flagging)
         key_walk_done(&audit->walk);
 }
 
@@ -99,13 +99,13 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
     struct master *master = audit->worker->master;
     struct fanout_item items[RECORD_COPIES_MAX];
     size_t count = 0;
-    struct question *question = calloc(1, sizeof *question);
-    if (!question)
+    struct key_check *check = calloc(1, sizeof *check);
+    if (!check)
         return false;
-    question->audit = audit;
-    question->key = *key;
-    enum status st = index_get(master->index, key, &question->rec);
-    const struct record *rec = &question->rec;
+    check->audit = audit;
+    check->key = *key;
+    enum status st = index_get(master->index, key, &check->rec);
+    const struct record *rec = &check->rec;
     for (size_t i = 0; !st && i < rec->place_count; i++) {
         enum volume_state state = volumes_state(master->volumes, rec->places[i]);
         if (state != VOLUME_UNKNOWN && volume_readable(state))
@@ -113,63 +113,63 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
                 .place = rec->places[i], .generation = rec->generation, .naming = rec->naming};
     }
     if (!st)
-        st = fanout_start(audit->worker, "audit", "HEAD", key, items, count, FANOUT_MS, asked,
-                          question);
+        st = fanout_start(audit->worker, "audit", "HEAD", key, items, count, FANOUT_MS,
+                          replicas_checked, check);
     if (st)
-        question_free(question);
+        key_check_free(check);
     return st == ST_OK;
 }
 
 /* --- the round --- */
 
-static void round_over(struct audit *audit, bool whole)
+static void end_pass(struct audit *audit, bool complete)
 {
     atomic_store(&audit->running, false);
     atomic_store(&audit->forced, false);
     atomic_store(&audit->finished_ms, loop_wall_ms());
-    atomic_fetch_add(&audit->rounds, whole);
+    atomic_fetch_add(&audit->rounds, complete);
     log_event(LOG_INFO, "audit",
               "event=finished keys=%" PRIu64 " suspects=%" PRIu64 " files=%" PRIu64
               " orphans=%" PRIu64,
               atomic_load(&audit->keys), atomic_load(&audit->suspects), atomic_load(&audit->files),
-              atomic_load(&audit->found));
+              atomic_load(&audit->orphan_count));
     if (!audit->stopped)
-        loop_timer_set(audit->timer, atomic_load(&audit->demanded) ? 0 : ROUND_MS);
+        loop_timer_set(audit->timer, atomic_load(&audit->demanded) ? 0 : PASS_INTERVAL_MS);
 }
 
 static void orphans_ended(void *arg, const struct orphans_counts *counts)
 {
     struct audit *audit = arg;
     atomic_store(&audit->files, counts->files);
-    atomic_store(&audit->found, counts->orphans);
+    atomic_store(&audit->orphan_count, counts->orphans);
     audit->orphans = NULL; /* it is gone after this */
-    round_over(audit, counts->whole && !audit->stopped && !audit->st);
+    end_pass(audit, counts->whole && !audit->stopped && !audit->st);
 }
 
 /* Also where not all of the index could be read: the files are another question. */
-static void look_for_orphans(void *arg, enum status st)
+static void start_orphan_scan(void *arg, enum status st)
 {
     struct audit *audit = arg;
     audit->st = st;
     if (!audit->stopped)
         audit->orphans = orphans_start(audit->worker, &audit->walk.pause_ms, orphans_ended, audit);
     if (!audit->orphans)
-        round_over(audit, false);
+        end_pass(audit, false);
 }
 
 /* Fast or slowly, from here on. */
 static void set_pace(struct audit *audit, bool demanded)
 {
-    audit->walk.at_once = demanded ? AT_ONCE : 1;
+    audit->walk.at_once = demanded ? CONCURRENCY : 1;
     audit->walk.pause_ms = demanded ? 0 : PACE_MS;
 }
 
-static void begin_round(void *arg)
+static void begin_pass(void *arg)
 {
     struct audit *audit = arg;
     /* Only the leader audits, because only its index is known to be up to date. */
     if (!master_may_write(audit->worker->master)) {
-        loop_timer_set(audit->timer, ROUND_MS);
+        loop_timer_set(audit->timer, PASS_INTERVAL_MS);
         return;
     }
     atomic_store(&audit->running, true);
@@ -178,7 +178,7 @@ static void begin_round(void *arg)
     atomic_store(&audit->keys, 0);
     atomic_store(&audit->suspects, 0);
     atomic_store(&audit->files, 0);
-    atomic_store(&audit->found, 0);
+    atomic_store(&audit->orphan_count, 0);
     set_pace(audit, demanded);
     key_walk_start(&audit->walk);
 }
@@ -209,14 +209,14 @@ struct audit *audit_new(struct worker *worker)
     audit->walk = (struct key_walk){.worker = worker,
                                     .prefix = "/",
                                     .begin = begin_key,
-                                    .ended = look_for_orphans,
+                                    .ended = start_orphan_scan,
                                     .arg = audit};
-    audit->timer = loop_timer_new(worker->loop, begin_round, audit);
+    audit->timer = loop_timer_new(worker->loop, begin_pass, audit);
     if (!key_walk_init(&audit->walk) || !audit->timer) {
         audit_free(audit);
         return NULL;
     }
-    loop_timer_set(audit->timer, FIRST_MS);
+    loop_timer_set(audit->timer, FIRST_PASS_MS);
     return audit;
 }
 
@@ -252,6 +252,6 @@ void audit_json(struct audit *audit, struct buf *out)
              ",\"finished\":%" PRIu64 "},\n",
              running ? "true" : "false", atomic_load(&audit->forced) ? "true" : "false",
              atomic_load(&audit->keys), atomic_load(&audit->suspects), atomic_load(&audit->files),
-             atomic_load(&audit->found), atomic_load(&audit->rounds),
+             atomic_load(&audit->orphan_count), atomic_load(&audit->rounds),
              atomic_load(&audit->finished_ms));
 }

@@ -26,11 +26,12 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    REST = 49,           /* times what a page took: a fiftieth of a core */
-    REST_MOVED = 4,      /* after keys have moved between shards, when the last count is far off */
+    PAUSE_FACTOR = 49, /* times what a page took: a fiftieth of a core */
+    PAUSE_FACTOR_FAST =
+        4,               /* after keys have moved between shards, when the last count is far off */
     CHECK_MS = 1000,     /* between two looks at the volumes */
     CHECK_SOON_MS = 250, /* the same while replicas are bad, so that their repair shows promptly */
-    REST_MIN_MS = 2000   /* between two counts; and at least as long as the last one took */
+    INTERVAL_MIN_MS = 2000 /* between two counts; and at least as long as the last one took */
 };
 
 /* Of the map of shards; all zero without one. */
@@ -46,45 +47,45 @@ struct census {
     bool rechecked;             /* this count has called index_recheck_suspects() */
     struct index_cursor metas;  /* goes along with the walk, and is open while that runs */
     struct index_cursor work;   /* the same for the janitor's work */
-    struct buf sought;          /* among them */
+    struct buf seek_key;        /* among them */
     _Atomic bool hurried;       /* see census_hurry() */
     uint64_t reach;             /* volumes_reach_stamp() of this count, or the last */
     uint64_t state;             /* of the index when this count began, */
     uint64_t began_ms, next_ms; /* of loop_now_ms(): then; none begins before the other */
     pthread_mutex_t lock;       /* over what follows */
     uint64_t list;              /* see struct sharding: of this count, or the last */
-    struct census_count now, own_now;
-    struct census_report report;  /* but for its age; its count is that of the last whole one */
-    uint64_t told_ms, told_state; /* `began_ms` and `state` of what is in it */
-    _Atomic uint64_t findings;    /* calls of census_outdate() */
+    struct census_count now, internal_now;
+    struct census_report report;      /* but for its age; its count is that of the last whole one */
+    uint64_t report_ms, report_state; /* `began_ms` and `state` of what is in it */
+    _Atomic uint64_t findings;        /* calls of census_outdate() */
     uint64_t findings_now,
-        findings_told; /* its value when this count began, and the last whole one */
+        findings_reported; /* its value when this count began, and the last whole one */
 };
 
 /* Moves `cursor` to the entry below `prefix` that belongs to the walk's key, if there is one. */
-static bool find(struct census *census, struct index_cursor *cursor, const char *prefix,
-                 const struct index_cursor *at)
+static bool seek_entry(struct census *census, struct index_cursor *cursor, const char *prefix,
+                       const struct index_cursor *entry)
 {
-    struct buf *key = &census->sought;
+    struct buf *key = &census->seek_key;
     buf_clear(key);
     buf_adds(key, prefix);
-    buf_add(key, at->key, at->key_len);
+    buf_add(key, entry->key, entry->key_len);
     return buf_ok(key) && index_cursor_seek(cursor, key) && cursor->key_len == key->len &&
            memcmp(cursor->key, key->data, key->len) == 0;
 }
 
 /* Adds a live key to `count`. */
 static void count_live(struct census *census, struct census_count *count,
-                       const struct index_cursor *at, const struct record_view *view)
+                       const struct index_cursor *entry, const struct record_view *view)
 {
     struct volumes *volumes = census->worker->master->volumes;
     struct record work = {0};
     struct meta meta;
-    if (find(census, &census->work, INDEX_WORK, at))
+    if (seek_entry(census, &census->work, INDEX_WORK, entry))
         (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
     struct replica_tally replicas = tally_replicas(volumes, view->places, view->place_count, &work);
     bool queued = work.suspect || work.few_copies;
-    bool sized = find(census, &census->metas, INDEX_META, at) &&
+    bool sized = seek_entry(census, &census->metas, INDEX_META, entry) &&
                  meta_look(&meta, census->metas.value, view->generation, view->md5);
     (void)pthread_mutex_lock(&census->lock);
     count->keys++;
@@ -99,19 +100,19 @@ static void count_live(struct census *census, struct census_count *count,
 }
 
 /* On the pool. */
-static unsigned count_key(void *arg, const struct index_cursor *at)
+static unsigned count_key(void *arg, const struct index_cursor *entry)
 {
     struct census *census = arg;
     struct record_view view;
     if (!census->rechecked) /* once per count, since this runs on the pool */
         index_recheck_suspects(census->worker->master->index);
     census->rechecked = true;
-    if (record_view_decode(&view, at->value, at->value_len))
+    if (record_view_decode(&view, entry->value, entry->value_len))
         return KEY_WALK_DAMAGED;
     struct census_count *count =
-        key_is_internal(at->key, at->key_len) ? &census->own_now : &census->now;
+        key_is_internal(entry->key, entry->key_len) ? &census->internal_now : &census->now;
     if (view.state == KEY_LIVE) {
-        count_live(census, count, at, &view);
+        count_live(census, count, entry, &view);
     } else {
         (void)pthread_mutex_lock(&census->lock);
         count->unlinked++;
@@ -122,7 +123,7 @@ static unsigned count_key(void *arg, const struct index_cursor *at)
 
 /* Another number whenever the index has changed: one of the two rises before a change is visible,
  * the other after it. */
-static uint64_t state_of(struct index *index)
+static uint64_t index_version(struct index *index)
 {
     uint64_t changes, writes;
     index_counters(index, &changes, &writes);
@@ -139,29 +140,29 @@ static struct sharding sharding_of(struct shards *shards)
     return now;
 }
 
-static void begin(struct census *census, uint64_t reach, uint64_t list)
+static void begin_count(struct census *census, uint64_t reach, uint64_t list)
 {
     struct index *index = census->worker->master->index;
     bool moved = reach != census->reach || list != census->list;
-    census->walk.rest = list != census->list && census->began_ms ? REST_MOVED : REST;
+    census->walk.rest = list != census->list && census->began_ms ? PAUSE_FACTOR_FAST : PAUSE_FACTOR;
     census->began_ms = loop_now_ms();
     census->rechecked = false;
     census->findings_now = atomic_load(&census->findings);
-    census->state = state_of(index);
+    census->state = index_version(index);
     (void)pthread_mutex_lock(&census->lock);
     census->reach = reach;
     census->list = list;
-    census->now = census->own_now = (struct census_count){0};
+    census->now = census->internal_now = (struct census_count){0};
     census->report.whole = census->report.whole && !moved;
     if (!census->report.whole)
-        census->told_ms = census->began_ms;
+        census->report_ms = census->began_ms;
     (void)pthread_mutex_unlock(&census->lock);
     index_cursor_begin(&census->metas, index, INDEX_META, strlen(INDEX_META), NULL);
     index_cursor_begin(&census->work, index, INDEX_WORK, strlen(INDEX_WORK), NULL);
     key_walk_start(&census->walk);
 }
 
-static void take_totals(struct census_report *report)
+static void copy_totals(struct census_report *report)
 {
     report->keys = report->count.keys;
     report->sized = report->count.sized;
@@ -170,7 +171,7 @@ static void take_totals(struct census_report *report)
 }
 
 /* Where not all could be read the last count stays, and this one is begun anew later. */
-static void counted(void *arg, enum status st)
+static void count_finished(void *arg, enum status st)
 {
     struct census *census = arg;
     uint64_t now = loop_now_ms();
@@ -179,7 +180,7 @@ static void counted(void *arg, enum status st)
     enum status work = index_cursor_end(&census->work);
     if (census->walk.stopped)
         return;
-    census->next_ms = now + (took > REST_MIN_MS ? took : REST_MIN_MS);
+    census->next_ms = now + (took > INTERVAL_MIN_MS ? took : INTERVAL_MIN_MS);
     if (st || work == ST_NO_MEMORY)
         return;
     uint64_t given = sharding_of(census->worker->master->shards).given;
@@ -190,12 +191,12 @@ static void counted(void *arg, enum status st)
         atomic_store(&census->hurried, false);
     census->report.given = given;
     census->report.count = census->now;
-    census->report.own = census->own_now;
+    census->report.own = census->internal_now;
     census->report.whole = true;
-    take_totals(&census->report);
-    census->told_ms = census->began_ms;
-    census->told_state = census->state;
-    census->findings_told = census->findings_now;
+    copy_totals(&census->report);
+    census->report_ms = census->began_ms;
+    census->report_state = census->state;
+    census->findings_reported = census->findings_now;
     (void)pthread_mutex_unlock(&census->lock);
 }
 
@@ -206,15 +207,15 @@ static void census_tick(void *arg)
     uint64_t reach = volumes_reach_stamp(master->volumes);
     uint64_t list = sharding_of(master->shards).list;
     bool moved = reach != census->reach || list != census->list;
-    bool news = !census->report.whole || census->told_state != state_of(master->index);
-    bool outdated = census->findings_told != atomic_load(&census->findings);
+    bool changed = !census->report.whole || census->report_state != index_version(master->index);
+    bool outdated = census->findings_reported != atomic_load(&census->findings);
     if (moved)
         key_walk_stop(&census->walk);
     if (!census->walk.running && !index_warming(master->index) &&
-        (moved || outdated || (news && loop_now_ms() >= census->next_ms)))
-        begin(census, reach, list);
+        (moved || outdated || (changed && loop_now_ms() >= census->next_ms)))
+        begin_count(census, reach, list);
     if (outdated || atomic_load(&census->hurried))
-        census->walk.rest = REST_MOVED;
+        census->walk.rest = PAUSE_FACTOR_FAST;
     loop_timer_set(census->timer, census->report.count.doubtful ? CHECK_SOON_MS : CHECK_MS);
 }
 
@@ -227,9 +228,9 @@ struct census *census_new(struct worker *worker)
     census->walk = (struct key_walk){.worker = worker,
                                      .prefix = "/",
                                      .judge = count_key,
-                                     .ended = counted,
+                                     .ended = count_finished,
                                      .arg = census,
-                                     .rest = REST};
+                                     .rest = PAUSE_FACTOR};
     census->timer = loop_timer_new(worker->loop, census_tick, census);
     (void)pthread_mutex_init(&census->lock, NULL);
     if (!key_walk_init(&census->walk) || !census->timer) {
@@ -263,7 +264,7 @@ void census_free(void *job)
         (void)!index_cursor_end(&census->metas);
         (void)!index_cursor_end(&census->work);
     }
-    buf_free(&census->sought);
+    buf_free(&census->seek_key);
     key_walk_free(&census->walk);
     (void)pthread_mutex_destroy(&census->lock);
     free(census);
@@ -285,7 +286,7 @@ void census_hurry(struct census *census)
 /* Where nothing whole is known, of what was counted so far. */
 void census_look(struct census *census, struct census_report *report)
 {
-    uint64_t state = state_of(census->worker->master->index);
+    uint64_t state = index_version(census->worker->master->index);
     uint64_t list = sharding_of(census->worker->master->shards).list;
     uint64_t reach = volumes_reach_stamp(census->worker->master->volumes);
     (void)pthread_mutex_lock(&census->lock);
@@ -293,13 +294,13 @@ void census_look(struct census *census, struct census_report *report)
     report->whole &= list == census->list && reach == census->reach;
     if (!report->whole) {
         report->count = census->now;
-        report->own = census->own_now;
+        report->own = census->internal_now;
     }
     if (report->keys < report->count.keys)
-        take_totals(report);
-    report->whole &= census->findings_told == atomic_load(&census->findings);
-    bool same = report->whole && state == census->told_state;
-    report->age_ms = same || !census->told_ms ? 0 : loop_now_ms() - census->told_ms;
+        copy_totals(report);
+    report->whole &= census->findings_reported == atomic_load(&census->findings);
+    bool same = report->whole && state == census->report_state;
+    report->age_ms = same || !census->report_ms ? 0 : loop_now_ms() - census->report_ms;
     (void)pthread_mutex_unlock(&census->lock);
 }
 

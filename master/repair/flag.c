@@ -24,7 +24,7 @@ enum { TRIES = 40, PAUSE_MS = 50 }; /* two seconds in all */
 struct flag {
     struct locked_record entry;
     enum flag_reason reason;
-    bool reports; /* The next three fields apply instead of `reason`. */
+    bool is_report; /* The next three fields apply instead of `reason`. */
     uint64_t generation;
     char fingerprint[MD5_HEX + 1];
     struct bad_replicas bad;
@@ -33,17 +33,17 @@ struct flag {
     void *arg;
 };
 
-static void flag_turned(void *arg);
+static void flag_try(void *arg);
 static void flag_committed(void *arg, enum status st);
 static void flag_finish(struct flag *flag, enum status st);
 
-static bool start(const struct flag *wanted)
+static bool flag_submit(const struct flag *initial)
 {
     struct flag *flag = malloc(sizeof *flag);
     if (!flag)
         return false;
-    *flag = *wanted;
-    flag->message = (struct loop_message){.fn = flag_turned, .arg = flag};
+    *flag = *initial;
+    flag->message = (struct loop_message){.fn = flag_try, .arg = flag};
     loop_post(flag->entry.worker->loop, &flag->message);
     return true;
 }
@@ -51,24 +51,24 @@ static bool start(const struct flag *wanted)
 bool flag_start(struct worker *worker, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg)
 {
-    return start(&(struct flag){.entry = {.worker = worker, .key = *key},
-                                .reason = reason,
-                                .flagged = flagged,
-                                .arg = arg});
+    return flag_submit(&(struct flag){.entry = {.worker = worker, .key = *key},
+                                      .reason = reason,
+                                      .flagged = flagged,
+                                      .arg = arg});
 }
 
 bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
                        const char *fingerprint, const struct bad_replicas *bad,
                        void (*flagged)(void *arg, enum status st), void *arg)
 {
-    struct flag wanted = {.entry = {.worker = worker, .key = *key},
-                          .reports = true,
-                          .generation = generation,
-                          .bad = *bad,
-                          .flagged = flagged,
-                          .arg = arg};
-    (void)snprintf(wanted.fingerprint, sizeof wanted.fingerprint, "%s", fingerprint);
-    return start(&wanted);
+    struct flag initial = {.entry = {.worker = worker, .key = *key},
+                           .is_report = true,
+                           .generation = generation,
+                           .bad = *bad,
+                           .flagged = flagged,
+                           .arg = arg};
+    (void)snprintf(initial.fingerprint, sizeof initial.fingerprint, "%s", fingerprint);
+    return flag_submit(&initial);
 }
 
 static bool set_bad_replicas(struct flag *flag, const char *fingerprint)
@@ -97,7 +97,7 @@ static bool set_flag(struct flag *flag)
 }
 
 /* From a message and not at once, so `flagged` never runs inside of flag_start(). */
-static void flag_turned(void *arg)
+static void flag_try(void *arg)
 {
     struct flag *flag = arg;
     struct locked_record *entry = &flag->entry;
@@ -108,9 +108,9 @@ static void flag_turned(void *arg)
              locked_record_retry(entry, &flag->message, TRIES, PAUSE_MS))
         return;
     char fingerprint[MD5_HEX + 1] = "";
-    if (!st && flag->reports)
+    if (!st && flag->is_report)
         st = record_fingerprint(&flag->entry.rec, fingerprint);
-    if (!st && (flag->reports ? set_bad_replicas(flag, fingerprint) : set_flag(flag)))
+    if (!st && (flag->is_report ? set_bad_replicas(flag, fingerprint) : set_flag(flag)))
         locked_record_commit(entry, false, flag_committed, flag);
     else
         flag_finish(flag, st);
@@ -120,7 +120,7 @@ static void flag_turned(void *arg)
 static void flag_committed(void *arg, enum status st)
 {
     struct flag *flag = arg;
-    if (!st && !flag->reports && flag->reason == FLAG_SUSPECT)
+    if (!st && !flag->is_report && flag->reason == FLAG_SUSPECT)
         janitor_wake(flag->entry.worker->master->janitor);
     flag_finish(flag, st); /* a failed write was logged */
 }
@@ -129,7 +129,7 @@ static void flag_committed(void *arg, enum status st)
 static void flag_finish(struct flag *flag, enum status st)
 {
     locked_record_close(&flag->entry);
-    if (flag->reports && !st)
+    if (flag->is_report && !st)
         census_outdate(flag->entry.worker->master->census);
     if (flag->flagged)
         flag->flagged(flag->arg, st);

@@ -27,39 +27,39 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    AT_ONCE = 32,      /* keys that are worked on at the same time, for each loop, */
-    AT_ONCE_MAX = 128, /* and for all of them, */
-    AT_ONCE_BUSY = 4,  /* and while clients are busy: they wait for the same disks */
-    BUSY_RATE = 40,    /* requests of clients a second: so many are busy */
+    CONCURRENCY = 32,      /* keys that are worked on at the same time, for each loop, */
+    CONCURRENCY_MAX = 128, /* and for all of them, */
+    CONCURRENCY_BUSY = 4,  /* and while clients are busy: they wait for the same disks */
+    BUSY_RATE = 40,        /* requests of clients a second: so many are busy */
 
     PAUSE_MS = 500,        /* between rounds, */
     PAUSE_MAX_MS = 4000,   /* growing while nothing can be done; */
     PAUSE_MIN_MS = 10,     /* while there is more to do */
     REPAIR_MS = 1000,      /* between two tries to repair what could not be repaired, */
     REPAIR_MAX_MS = 15000, /* growing */
-    READING_IN_VAIN = 19,  /* times what reading the queue took, where nothing came of it */
+    IDLE_SCAN_FACTOR = 19, /* times what reading the queue took, where nothing came of it */
 
     WATCH_MS = 250,        /* between two looks at volumes and clients */
     SETTLED_MS = 3100,     /* after a volume has come back its garbage can be removed */
-    NEW_WRITER_MS = 10000, /* of several masters, after one has become the writer */
+    NEW_LEADER_MS = 10000, /* of several masters, after one has become the writer */
 };
 
 /* Why a key is begun. */
 enum { CLEAR = KEY_WALK_FIRST, REPAIR };
 
 /* What became of keys. */
-struct tally {
+struct outcomes {
     uint64_t done, failed;
 };
 
 struct round {
     uint64_t began_ms, reading_ms;
-    uint64_t settled;               /* keys for which nothing is left to be done */
-    struct tally cleared, repaired; /* keys whose garbage was to be removed; all others */
-    bool repairs;                   /* copies may be made now; else garbage is removed only */
-    bool takes_reports; /* replicas that `larder verify` has reported are repaired, too */
-    uint64_t hopeless;  /* keys for which place_copies_is_hopeless() was true */
-    uint64_t wall_ms;   /* the time by which garbage is due or not */
+    uint64_t settled;                  /* keys for which nothing is left to be done */
+    struct outcomes cleared, repaired; /* keys whose garbage was to be removed; all others */
+    bool repairs;                      /* copies may be made now; else garbage is removed only */
+    bool repairs_reported; /* replicas that `larder verify` has reported are repaired, too */
+    uint64_t unrepairable; /* keys for which place_copies_is_hopeless() was true */
+    uint64_t wall_ms;      /* the time by which garbage is due or not */
     unsigned first,
         pass; /* up to --replicas: keys with so many copies left; the last: all others */
     /* The pool's while a page is read: */
@@ -76,9 +76,9 @@ struct janitor {
     struct loop_message wakeup;
     _Atomic bool woken; /* the message is the loop's now */
     struct key_walk walk;
-    struct round round; /* this or the last */
-    bool pausing;       /* no round is under way */
-    bool heard;         /* another round was asked for meanwhile */
+    struct round round;   /* this or the last */
+    bool pausing;         /* no round is under way */
+    bool round_requested; /* another round was asked for meanwhile */
     bool stopped;
     uint64_t pause_ms;        /* the last one while nothing could be done */
     uint64_t soonest_ms;      /* of loop_now_ms(): no round before then, whoever asks */
@@ -93,10 +93,10 @@ struct janitor {
     uint64_t loss_count;      /* of the volumes, then, */
     size_t writable;          /* and how many could be written to */
     uint64_t settled_at_ms;   /* a volume that came back is settled then; 0: none did */
-    uint64_t writer_since_ms; /* of several masters, for so long this one writes; 0: it does not */
+    uint64_t leader_since_ms; /* of several masters, for so long this one writes; 0: it does not */
     /* For any thread, each number for itself: */
-    _Atomic uint64_t waiting, settled, repairs, hopeless, oldest_ms, rounds;
-    _Atomic bool takes_reports; /* for the next round */
+    _Atomic uint64_t waiting, settled, repairs, unrepairable, oldest_ms, rounds;
+    _Atomic bool repairs_reported; /* for the next round */
 };
 
 /* --- the queue, on the pool --- */
@@ -110,17 +110,17 @@ static unsigned pass_of(const struct janitor *janitor, const struct record *work
 }
 
 /* Counts it in its pass, whether its time has come or not. */
-static unsigned judge_key(void *arg, const struct index_cursor *at)
+static unsigned classify_key(void *arg, const struct index_cursor *entry)
 {
     struct janitor *janitor = arg;
     struct round *round = &janitor->round;
     struct record work = {0};
-    if (record_decode(&work, NULL, 0, at->value, at->value_len))
+    if (record_decode(&work, NULL, 0, entry->value, entry->value_len))
         return KEY_WALK_DAMAGED;
     unsigned reason = KEY_WALK_PASS;
     if (pass_of(janitor, &work) == round->pass) {
         bool needs_repair = work.few_copies || work.suspect;
-        if (!needs_repair && record_bad_bits(&work) && round->takes_reports) {
+        if (!needs_repair && record_bad_bits(&work) && round->repairs_reported) {
             needs_repair = true;
             round->reported++;
         }
@@ -140,12 +140,13 @@ static unsigned judge_key(void *arg, const struct index_cursor *at)
 
 /* --- the keys, on the loop --- */
 
-static void count_end(struct janitor *janitor, struct tally *tally, enum repair_key_end end)
+static void count_outcome(struct janitor *janitor, struct outcomes *outcomes,
+                          enum repair_key_end end)
 {
     if (end == REPAIR_KEY_DONE || end == REPAIR_KEY_MORE)
-        tally->done++;
+        outcomes->done++;
     else
-        tally->failed++;
+        outcomes->failed++;
     if (end == REPAIR_KEY_DONE) {
         janitor->round.settled++;
         atomic_fetch_add(&janitor->settled, 1);
@@ -156,14 +157,14 @@ static void count_end(struct janitor *janitor, struct tally *tally, enum repair_
 static void key_cleared(void *arg, enum repair_key_end end)
 {
     struct janitor *janitor = arg;
-    count_end(janitor, &janitor->round.cleared, end);
+    count_outcome(janitor, &janitor->round.cleared, end);
 }
 
 static void key_repaired(void *arg, enum repair_key_end end)
 {
     struct janitor *janitor = arg;
-    janitor->round.hopeless += end == REPAIR_KEY_HOPELESS;
-    count_end(janitor, &janitor->round.repaired, end);
+    janitor->round.unrepairable += end == REPAIR_KEY_HOPELESS;
+    count_outcome(janitor, &janitor->round.repaired, end);
 }
 
 /* On the next of the loops in turn. */
@@ -200,21 +201,21 @@ static void probe_index(struct janitor *janitor)
 /* Of several masters the one that writes does all of it, and counts it. Uploads of the writer
  * before, who was cut off, may still arrive at volumes: what is removed before they do would come
  * back as files that no record knows, and wait for the audit. */
-static bool is_settled_writer(struct janitor *janitor)
+static bool is_settled_leader(struct janitor *janitor)
 {
     struct master *master = janitor->worker->master;
     if (!master_may_write(master)) {
         atomic_store(&janitor->waiting, 0);
         atomic_store(&janitor->repairs, 0);
-        atomic_store(&janitor->hopeless, 0);
+        atomic_store(&janitor->unrepairable, 0);
         atomic_store(&janitor->oldest_ms, 0);
-        janitor->writer_since_ms = 0;
+        janitor->leader_since_ms = 0;
         sweep_forget(janitor->sweep);
         return false;
     }
-    if (!janitor->writer_since_ms)
-        janitor->writer_since_ms = loop_now_ms();
-    return !master->cluster || loop_now_ms() - janitor->writer_since_ms >= NEW_WRITER_MS;
+    if (!janitor->leader_since_ms)
+        janitor->leader_since_ms = loop_now_ms();
+    return !master->cluster || loop_now_ms() - janitor->leader_since_ms >= NEW_LEADER_MS;
 }
 
 static void begin_round(void *arg)
@@ -222,10 +223,11 @@ static void begin_round(void *arg)
     struct janitor *janitor = arg;
     struct round *round = &janitor->round;
     const struct master *master = janitor->worker->master;
-    bool writes = is_settled_writer(janitor);
-    if (writes)
+    bool is_leader = is_settled_leader(janitor);
+    if (is_leader)
         probe_index(janitor);
-    if (!writes || index_restored(master->index)) { /* of a restored index no lock would be given */
+    if (!is_leader ||
+        index_restored(master->index)) { /* of a restored index no lock would be given */
         loop_timer_set(janitor->timer, PAUSE_MS);
         return;
     }
@@ -233,9 +235,9 @@ static void begin_round(void *arg)
     bool repairs = now >= janitor->repair_due_ms;
     bool by_urgency = repairs && round->to_repair;
     *round = (struct round){.began_ms = now, .wall_ms = loop_wall_ms(), .repairs = repairs};
-    round->takes_reports = atomic_exchange(&janitor->takes_reports, false);
+    round->repairs_reported = atomic_exchange(&janitor->repairs_reported, false);
     round->first = round->pass = by_urgency ? 1 : master->config->replicas;
-    janitor->pausing = janitor->heard = false;
+    janitor->pausing = janitor->round_requested = false;
     sweep_tick(janitor->sweep);
     audit_poke(janitor->audit);
     key_walk_start(&janitor->walk);
@@ -243,12 +245,12 @@ static void begin_round(void *arg)
 
 /* What is tried in vain is tried less and less often; what partly succeeds, as long after as the
  * failures took. */
-static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t in_vain_ms)
+static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t wasted_ms)
 {
-    const struct tally *repaired = &janitor->round.repaired;
+    const struct outcomes *repaired = &janitor->round.repaired;
     uint64_t longer_ms = MIN(2 * janitor->repair_pause_ms, REPAIR_MAX_MS);
     janitor->repair_pause_ms = repaired->failed && !repaired->done ? MAX(longer_ms, REPAIR_MS) : 0;
-    janitor->repair_due_ms = now + (repaired->done ? in_vain_ms : janitor->repair_pause_ms);
+    janitor->repair_due_ms = now + (repaired->done ? wasted_ms : janitor->repair_pause_ms);
 }
 
 /* Never more than about half of the time goes into what is in vain, and into reading the queue of a
@@ -259,25 +261,25 @@ static void plan_pause(struct janitor *janitor, uint64_t now)
     const struct round *round = &janitor->round;
     uint64_t done = round->cleared.done + round->repaired.done;
     uint64_t failed = round->cleared.failed + round->repaired.failed;
-    uint64_t in_vain_ms =
+    uint64_t wasted_ms =
         failed ? MIN((now - round->began_ms) * failed / (done + failed), REPAIR_MAX_MS) : 0;
-    uint64_t least_ms = PAUSE_MIN_MS + round->reading_ms;
+    uint64_t min_ms = PAUSE_MIN_MS + round->reading_ms;
     if (round->repairs)
-        plan_repairs(janitor, now, in_vain_ms);
-    janitor->soonest_ms = now + least_ms + in_vain_ms;
+        plan_repairs(janitor, now, wasted_ms);
+    janitor->soonest_ms = now + min_ms + wasted_ms;
     janitor->pause_ms = failed && !done ? MIN(2 * janitor->pause_ms, PAUSE_MAX_MS) : PAUSE_MS;
     uint64_t pause = janitor->pause_ms;
     if (done && round->keys > round->settled)
-        pause = MIN(in_vain_ms, PAUSE_MAX_MS);
+        pause = MIN(wasted_ms, PAUSE_MAX_MS);
     if (!done && !round->to_repair)
-        least_ms = PAUSE_MIN_MS + READING_IN_VAIN * round->reading_ms;
-    if (pause < least_ms)
-        pause = MIN(least_ms, PAUSE_MAX_MS);
+        min_ms = PAUSE_MIN_MS + IDLE_SCAN_FACTOR * round->reading_ms;
+    if (pause < min_ms)
+        pause = MIN(min_ms, PAUSE_MAX_MS);
     loop_timer_set(janitor->timer, pause);
 }
 
 /* What could not be repaired is tried again, too. */
-static void hurry(struct janitor *janitor)
+static void shorten_pause(struct janitor *janitor)
 {
     uint64_t now = loop_now_ms();
     janitor->repair_due_ms = janitor->repair_pause_ms = 0;
@@ -285,7 +287,7 @@ static void hurry(struct janitor *janitor)
 }
 
 /* Or only a pass of it. */
-static void round_over(void *arg, enum status st UNUSED)
+static void end_pass(void *arg, enum status st UNUSED)
 {
     struct janitor *janitor = arg;
     struct round *round = &janitor->round;
@@ -298,26 +300,26 @@ static void round_over(void *arg, enum status st UNUSED)
     atomic_store(&janitor->waiting, round->keys - round->settled);
     atomic_store(&janitor->repairs, round->to_repair);
     if (round->repairs)
-        atomic_store(&janitor->hopeless, round->hopeless);
+        atomic_store(&janitor->unrepairable, round->unrepairable);
     if (round->reported) /* Some of them may have been locked. */
-        atomic_store(&janitor->takes_reports, true);
+        atomic_store(&janitor->repairs_reported, true);
     atomic_store(&janitor->oldest_ms, round->oldest_ms);
     atomic_fetch_add(&janitor->rounds, 1);
     janitor->pausing = true;
     if (janitor->stopped)
         return;
     plan_pause(janitor, loop_now_ms());
-    if (janitor->heard)
-        hurry(janitor);
+    if (janitor->round_requested)
+        shorten_pause(janitor);
 }
 
 /* --- what ends a pause --- */
 
-static void hear(struct janitor *janitor)
+static void request_round(struct janitor *janitor)
 {
-    janitor->heard = true; /* for the end of the round that is under way */
+    janitor->round_requested = true; /* for the end of the round that is under way */
     if (janitor->pausing && !janitor->stopped)
-        hurry(janitor);
+        shorten_pause(janitor);
 }
 
 /* Taken back first: who wakes it from here on may have more work than this round will see. */
@@ -325,7 +327,7 @@ static void woken(void *arg)
 {
     struct janitor *janitor = arg;
     atomic_store(&janitor->woken, false);
-    hear(janitor);
+    request_round(janitor);
 }
 
 void janitor_wake(struct janitor *janitor)
@@ -334,7 +336,7 @@ void janitor_wake(struct janitor *janitor)
         loop_post(janitor->worker->loop, &janitor->wakeup);
 }
 
-static void watched(void *arg)
+static void watch_tick(void *arg)
 {
     struct janitor *janitor = arg;
     struct master *master = janitor->worker->master;
@@ -346,7 +348,7 @@ static void watched(void *arg)
     bool settled = janitor->settled_at_ms && now >= janitor->settled_at_ms;
     if (changed || settled) {
         janitor->settled_at_ms = changed ? now + SETTLED_MS : 0;
-        hear(janitor);
+        request_round(janitor);
     }
     janitor->loss_count = loss_count;
     janitor->writable = writable;
@@ -354,7 +356,8 @@ static void watched(void *arg)
     master->client_rate = (requests - janitor->requests) * 1000 / WATCH_MS;
     janitor->requests = requests;
     bool busy = master->client_rate >= BUSY_RATE;
-    janitor->walk.at_once = busy ? AT_ONCE_BUSY : MIN(AT_ONCE * master->worker_count, AT_ONCE_MAX);
+    janitor->walk.at_once =
+        busy ? CONCURRENCY_BUSY : MIN(CONCURRENCY * master->worker_count, CONCURRENCY_MAX);
     key_walk_hurry(&janitor->walk);
     loop_timer_set(janitor->watch, WATCH_MS);
 }
@@ -370,14 +373,14 @@ struct janitor *janitor_new(struct worker *worker)
     janitor->wakeup = (struct loop_message){.fn = woken, .arg = janitor};
     janitor->walk = (struct key_walk){.worker = worker,
                                       .prefix = INDEX_WORK "/",
-                                      .judge = judge_key,
+                                      .judge = classify_key,
                                       .begin = begin_key,
-                                      .ended = round_over,
+                                      .ended = end_pass,
                                       .arg = janitor,
-                                      .at_once = AT_ONCE};
+                                      .at_once = CONCURRENCY};
     bool walks = key_walk_init(&janitor->walk);
     janitor->timer = loop_timer_new(worker->loop, begin_round, janitor);
-    janitor->watch = loop_timer_new(worker->loop, watched, janitor);
+    janitor->watch = loop_timer_new(worker->loop, watch_tick, janitor);
     janitor->sweep = sweep_new(worker);
     janitor->audit = audit_new(worker);
     if (!walks || !janitor->timer || !janitor->watch || !janitor->sweep || !janitor->audit) {
@@ -428,7 +431,7 @@ void janitor_free(void *job)
 
 void janitor_demand_sweep(struct janitor *janitor)
 {
-    atomic_store(&janitor->takes_reports, true);
+    atomic_store(&janitor->repairs_reported, true);
     sweep_demand(janitor->sweep);
     janitor_wake(janitor);
 }
@@ -460,7 +463,7 @@ void janitor_json(struct janitor *janitor, struct buf *out)
              "\"repair\":{\"queue\":%" PRIu64 ",\"oldest_seconds\":%" PRIu64 ",\"rounds\":%" PRIu64
              ",\"unrepairable\":%" PRIu64 "},\n",
              atomic_load(&janitor->repairs), oldest_seconds(janitor), atomic_load(&janitor->rounds),
-             atomic_load(&janitor->hopeless));
+             atomic_load(&janitor->unrepairable));
     sweep_json(janitor->sweep, out);
     audit_json(janitor->audit, out);
 }

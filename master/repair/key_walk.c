@@ -16,8 +16,8 @@
 #include "master/index/index.h"
 
 enum {
-    KEYS = 256,        /* to work on, that one page has at most */
-    LOOK_MAX = 8192,   /* keys that are looked at for it: some milliseconds of a pool's thread */
+    PAGE_KEYS = 256,   /* to work on, that one page has at most */
+    SCAN_MAX = 8192,   /* keys that are looked at for it: some milliseconds of a pool's thread */
     POOL_FULL_MS = 200 /* the pool has more urgent work */
 };
 
@@ -28,7 +28,7 @@ struct key_walk_key {
 
 bool key_walk_init(struct key_walk *walk)
 {
-    walk->page = calloc(KEYS, sizeof *walk->page);
+    walk->page = calloc(PAGE_KEYS, sizeof *walk->page);
     walk->timer = loop_timer_new(walk->worker->loop, key_walk_hurry, walk);
     return walk->page && walk->timer;
 }
@@ -43,21 +43,22 @@ void key_walk_free(struct key_walk *walk)
 
 /* --- on the pool --- */
 
-static void take_key(struct key_walk *walk)
+static void select_key(struct key_walk *walk)
 {
-    const struct index_cursor *at = &walk->cursor;
-    size_t before = strlen(walk->prefix) - 1; /* the prefix ends with the key's '/' */
-    struct key_walk_key *to = &walk->page[walk->count];
-    unsigned reason = walk->judge ? walk->judge(walk->arg, at) : KEY_WALK_FIRST;
-    if (reason == KEY_WALK_PASS || key_from_bytes(&to->key, at->key + before, at->key_len - before))
+    const struct index_cursor *entry = &walk->cursor;
+    size_t skip = strlen(walk->prefix) - 1; /* the prefix ends with the key's '/' */
+    struct key_walk_key *slot = &walk->page[walk->count];
+    unsigned reason = walk->judge ? walk->judge(walk->arg, entry) : KEY_WALK_FIRST;
+    if (reason == KEY_WALK_PASS ||
+        key_from_bytes(&slot->key, entry->key + skip, entry->key_len - skip))
         return;
     if (reason == KEY_WALK_DAMAGED) {
         struct record rec = {0};
-        (void)!index_get_all(walk->worker->master->index, &to->key, &rec);
+        (void)!index_get_all(walk->worker->master->index, &slot->key, &rec);
         record_free(&rec);
         return;
     }
-    to->reason = reason;
+    slot->reason = reason;
     walk->count++;
 }
 
@@ -65,10 +66,11 @@ static void read_page(void *arg)
 {
     struct key_walk *walk = arg;
     uint64_t began = loop_now_ms();
-    for (size_t looked = 0; !walk->last && walk->count < KEYS && looked < LOOK_MAX; looked++) {
+    for (size_t scanned = 0; !walk->last && walk->count < PAGE_KEYS && scanned < SCAN_MAX;
+         scanned++) {
         walk->last = !index_cursor_next(&walk->cursor);
         if (!walk->last)
-            take_key(walk);
+            select_key(walk);
     }
     walk->page_ms = loop_now_ms() - began;
 }

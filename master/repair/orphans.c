@@ -99,7 +99,7 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
 
 /* Then a copy that the record does not know may be the last: on a volume that was given up as lost,
  * and has come back under another name. */
-static bool lacks_copies(struct volumes *volumes, const struct record *rec)
+static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
 {
     if (rec->few_copies || rec->suspect)
         return true;
@@ -111,12 +111,12 @@ static bool lacks_copies(struct volumes *volumes, const struct record *rec)
 
 /* Naming is not compared: where two namings of a first version give two files, the one that the
  * record does not mean stays, which is better than the other way round. */
-static bool is_kept(const struct orphans *orphans, const struct record *rec)
+static bool must_keep(const struct orphans *orphans, const struct record *rec)
 {
     bool visible = rec->state == KEY_LIVE || rec->state == KEY_UNLINKED;
     if (visible && rec->generation == orphans->generation &&
         (record_has_place(rec, orphans->place) ||
-         lacks_copies(orphans->worker->master->volumes, rec)))
+         lacks_replicas(orphans->worker->master->volumes, rec)))
         return true;
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (rec->garbage.list[i].generation == orphans->generation &&
@@ -126,7 +126,7 @@ static bool is_kept(const struct orphans *orphans, const struct record *rec)
 }
 
 /* Whatever the answer was: a file that is still there is met again in the next round. */
-static void removed(void *arg, const struct fanout_answer *answers UNUSED, size_t count UNUSED)
+static void removed(void *arg, const struct fanout_answer *responses UNUSED, size_t count UNUSED)
 {
     struct orphans *orphans = arg;
     locked_record_close(&orphans->file);
@@ -143,7 +143,7 @@ static bool remove_orphan(struct orphans *orphans)
         return false;
     /* A write of the key under way may be about to put it into the record. */
     bool removing = locked_record_open(&orphans->file) == ST_OK &&
-                    !is_kept(orphans, &orphans->file.rec) &&
+                    !must_keep(orphans, &orphans->file.rec) &&
                     fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1,
                                  DELETE_MS, removed, orphans) == ST_OK;
     if (removing) {
@@ -166,7 +166,7 @@ static void pause_walk(struct orphans *orphans)
 }
 
 /* Paths as they are, not encoded; they end in '/', so that names can be put behind them. */
-static void push(struct orphans *orphans, const char *directory)
+static void push_directory(struct orphans *orphans, const char *directory)
 {
     size_t depth = 0;
     for (const char *at = buf_text(&orphans->path); *at; at++)
@@ -176,14 +176,14 @@ static void push(struct orphans *orphans, const char *directory)
 }
 
 /* True where the entry is being removed. */
-static bool look_at(struct orphans *orphans, const struct json *entry)
+static bool visit_entry(struct orphans *orphans, const struct json *entry)
 {
     const char *name = json_text(json_member(entry, "name"));
     const char *type = json_text(json_member(entry, "type"));
     if (!name || !type || strchr(name, '/'))
         return false;
     if (strcmp(type, "directory") == 0) {
-        push(orphans, name);
+        push_directory(orphans, name);
         return false;
     }
     if (!find_key(orphans, name) ||
@@ -198,7 +198,7 @@ static bool look_at(struct orphans *orphans, const struct json *entry)
 static void next_entry(struct orphans *orphans)
 {
     while (!orphans->stopped && orphans->next < json_count(orphans->listing))
-        if (look_at(orphans, json_item(orphans->listing, orphans->next++)))
+        if (visit_entry(orphans, json_item(orphans->listing, orphans->next++)))
             return;
     json_free(orphans->listing);
     orphans->listing = NULL;
@@ -206,7 +206,7 @@ static void next_entry(struct orphans *orphans)
 }
 
 /* The walk goes on, and does not count as a whole one. */
-static void leave_out(struct orphans *orphans)
+static void log_skipped(struct orphans *orphans)
 {
     orphans->counts.whole = false;
     log_event(
@@ -218,17 +218,17 @@ static void leave_out(struct orphans *orphans)
 static void listing_arrived(void *arg, struct http_call *call, enum status st)
 {
     struct orphans *orphans = arg;
-    bool there = !st && http_call_status(call) == 200;
-    if (there)
+    bool listed = !st && http_call_status(call) == 200;
+    if (listed)
         orphans->listing = json_parse_names(buf_text(&orphans->text), orphans->text.len, NULL);
-    if (!buf_ok(&orphans->text) || (there && !orphans->listing))
-        leave_out(orphans);
+    if (!buf_ok(&orphans->text) || (listed && !orphans->listing))
+        log_skipped(orphans);
     orphans->next = 0;
     next_entry(orphans);
 }
 
 /* False breaks the call off: a listing without an end would take all memory. */
-static bool listing_piece(void *arg, const char *data, size_t len)
+static bool listing_data(void *arg, const char *data, size_t len)
 {
     struct orphans *orphans = arg;
     if (orphans->text.len + len > LISTING_MAX)
@@ -241,7 +241,7 @@ static bool listing_piece(void *arg, const char *data, size_t len)
  */
 static bool list_directory(struct orphans *orphans)
 {
-    static const char *const fields[] = {"Larder-Internal: 1", NULL};
+    static const char *const headers[] = {"Larder-Internal: 1", NULL};
     struct worker *worker = orphans->worker;
     struct buf url = BUF_INIT;
     buf_adds(&url, url_scheme());
@@ -252,8 +252,8 @@ static bool list_directory(struct orphans *orphans)
     const struct http_call_spec spec = {
         .method = "GET",
         .url = buf_text(&url),
-        .fields = fields,
-        .write = listing_piece,
+        .fields = headers,
+        .write = listing_data,
         .done = listing_arrived,
         .arg = orphans,
         .timeout_ms = LISTING_MS,
@@ -264,13 +264,13 @@ static bool list_directory(struct orphans *orphans)
 }
 
 /* The next one of this volume, or the root of the next volume that can be asked, into `path`. */
-static bool pop(struct orphans *orphans)
+static bool pop_directory(struct orphans *orphans)
 {
     struct volumes *volumes = orphans->worker->master->volumes;
     struct buf *stack = &orphans->stack;
     buf_clear(&orphans->path);
     if (!buf_ok(stack)) {
-        leave_out(orphans); /* what is left of this volume */
+        log_skipped(orphans); /* what is left of this volume */
         buf_clear(stack);
     }
     if (stack->len) {
@@ -297,7 +297,7 @@ static void next_directory(void *arg)
 {
     struct orphans *orphans = arg;
     orphans->pausing = false;
-    if (orphans->stopped || !pop(orphans)) {
+    if (orphans->stopped || !pop_directory(orphans)) {
         orphans->counts.whole = orphans->counts.whole && !orphans->stopped;
         orphans->ended(orphans->arg, &orphans->counts);
         buf_free(&orphans->stack);
@@ -306,7 +306,7 @@ static void next_directory(void *arg)
         loop_timer_free(orphans->timer);
         free(orphans);
     } else if (!list_directory(orphans)) {
-        leave_out(orphans);
+        log_skipped(orphans);
         pause_walk(orphans);
     }
 }

@@ -35,11 +35,11 @@ struct repair {
     struct locked_record entry;
     struct loop *home; /* the janitor's */
     struct loop_message message;
-    bool copies;
+    bool fix_replicas;
     struct buf before; /* as it was read, so that what has not changed is not written again */
     struct bad_replicas bad_before;
-    bool places; /* its copies were looked at, and may have changed */
-    bool futile; /* … and it is no better than before */
+    bool checked_replicas; /* its copies were looked at, and may have changed */
+    bool no_progress;      /* … and it is no better than before */
     enum repair_key_end end;
     void (*done)(void *arg, enum repair_key_end end);
     void *arg;
@@ -53,7 +53,7 @@ static void committed(void *arg, enum status st);
 static const char request[] = "janitor";
 
 /* On the janitor's loop. */
-static void told(void *arg)
+static void notify_caller(void *arg)
 {
     struct repair *repair = arg;
     repair->done(repair->arg, repair->end);
@@ -63,18 +63,18 @@ static void told(void *arg)
 /* Everything of the worker's loop is freed on it; only the message goes back. */
 static void finish(struct repair *repair, enum repair_key_end end)
 {
-    if (end == REPAIR_KEY_LATER && repair->copies &&
+    if (end == REPAIR_KEY_LATER && repair->fix_replicas &&
         place_copies_is_hopeless(repair->entry.worker, &repair->entry.rec))
         end = REPAIR_KEY_HOPELESS;
     locked_record_close(&repair->entry);
     buf_free(&repair->before);
     repair->end = end;
-    repair->message.fn = told;
+    repair->message.fn = notify_caller;
     loop_post(repair->home, &repair->message);
 }
 
 /* The record as the index keeps it, appended to `out`; false where there is no work in it. */
-static bool write_down(const struct repair *repair, struct buf *out)
+static bool encode_record(const struct repair *repair, struct buf *out)
 {
     if (record_encode(&repair->entry.rec, &repair->entry.key, out))
         buf_addc(out, '\n');
@@ -91,7 +91,7 @@ static bool has_much_garbage(const struct locked_record *entry)
     return much;
 }
 
-static void locked(void *arg)
+static void try_lock(void *arg)
 {
     struct repair *repair = arg;
     struct locked_record *entry = &repair->entry;
@@ -103,7 +103,7 @@ static void locked(void *arg)
         return;
     }
     repair->bad_before = repair->entry.rec.bad;
-    bool has_work = write_down(repair, &repair->before);
+    bool has_work = encode_record(repair, &repair->before);
     /* After a failed write what the index says may be another thing soon: nothing is erased by it.
      */
     if (st || !buf_ok(&repair->before) || index_health(entry->worker->master->index))
@@ -116,8 +116,9 @@ static void locked(void *arg)
         finish(repair, REPAIR_KEY_LATER);
 }
 
-bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key, bool copies,
-                      void (*done)(void *arg, enum repair_key_end end), void *arg)
+bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key,
+                      bool fix_replicas, void (*done)(void *arg, enum repair_key_end end),
+                      void *arg)
 {
     struct repair *repair = calloc(1, sizeof *repair);
     if (!repair)
@@ -125,10 +126,10 @@ bool repair_key_start(struct worker *worker, struct loop *home, const struct key
     repair->entry.worker = worker;
     repair->entry.key = *key;
     repair->home = home;
-    repair->copies = copies;
+    repair->fix_replicas = fix_replicas;
     repair->done = done;
     repair->arg = arg;
-    repair->message = (struct loop_message){.fn = locked, .arg = repair};
+    repair->message = (struct loop_message){.fn = try_lock, .arg = repair};
     loop_post(worker->loop, &repair->message);
     return true;
 }
@@ -139,16 +140,17 @@ static void cleared(void *arg)
     struct worker *worker = repair->entry.worker;
     struct record *rec = &repair->entry.rec;
     enum status st = ST_OK;
-    if (repair->copies && record_bad_bits(rec) && !rec->suspect) {
+    if (repair->fix_replicas && record_bad_bits(rec) && !rec->suspect) {
         rec->suspect = true;
         rec->since = rec->since ? rec->since : loop_wall_ms();
     }
-    repair->places = repair->copies && (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
-                     (rec->suspect || (rec->few_copies &&
-                                       place_copies_would_help(worker, &repair->entry.key, rec)));
-    if (repair->places)
+    repair->checked_replicas =
+        repair->fix_replicas && (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
+        (rec->suspect ||
+         (rec->few_copies && place_copies_would_help(worker, &repair->entry.key, rec)));
+    if (repair->checked_replicas)
         st = place_copies_start(worker, request, &repair->entry.key, rec, placed, repair);
-    if (!repair->places || st)
+    if (!repair->checked_replicas || st)
         placed(repair, st, 0);
 }
 
@@ -156,7 +158,7 @@ static void cleared(void *arg)
 static bool has_changed(const struct repair *repair)
 {
     struct buf now = BUF_INIT;
-    (void)write_down(repair, &now);
+    (void)encode_record(repair, &now);
     bool changed = !buf_ok(&now) || now.len != repair->before.len ||
                    memcmp(buf_text(&now), buf_text(&repair->before), now.len) != 0;
     buf_free(&now);
@@ -176,12 +178,13 @@ static void placed(void *arg, enum status st, uint64_t moved)
         (rec->state == KEY_PENDING && rec->garbage.count == 0))
         record_move(rec, KEY_ABSENT);
     /* Looking did not help: volumes are away, or no copy is good. */
-    repair->futile = repair->places && (st || (!moved && (rec->suspect || rec->few_copies)));
+    repair->no_progress =
+        repair->checked_replicas && (st || (!moved && (rec->suspect || rec->few_copies)));
     /* If only garbage was removed, the commit can be lazy: should it be lost, the next round finds
      * that the files are already gone. A copy that failed halfway has changed only the intent,
      * which is already in the index. */
     if (has_changed(repair))
-        locked_record_commit(&repair->entry, !repair->places, committed, repair);
+        locked_record_commit(&repair->entry, !repair->checked_replicas, committed, repair);
     else
         finish(repair, REPAIR_KEY_LATER);
 }
@@ -194,7 +197,7 @@ static void committed(void *arg, enum status st)
     buf_free(&work);
     if (!bad_replicas_equal(repair->bad_before, repair->entry.rec.bad))
         census_outdate(repair->entry.worker->master->census);
-    if (st || (more && repair->futile))
+    if (st || (more && repair->no_progress))
         finish(repair, REPAIR_KEY_LATER);
     else
         finish(repair, more ? REPAIR_KEY_MORE : REPAIR_KEY_DONE);

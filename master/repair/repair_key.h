@@ -23,7 +23,8 @@ enum repair_key_end {
 /* Works on the loop of `worker`; from any thread. `copies`: also on its copies, where they are few,
  * suspect or bad; else on garbage and tombstones only. `done` is called once, on the loop `home`,
  * never before repair_key_start() returned; false: nothing will be called (no memory). */
-bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key, bool copies,
-                      void (*done)(void *arg, enum repair_key_end end), void *arg) MUST_CHECK;
+bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key,
+                      bool fix_replicas, void (*done)(void *arg, enum repair_key_end end),
+                      void *arg) MUST_CHECK;
 
 #endif

@@ -33,26 +33,26 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    AT_ONCE = 128,       /* flags under way: they share the syncs of the index */
+    CONCURRENCY = 128,   /* flags under way: they share the syncs of the index */
     LOCKED_MAX = 256,    /* keys on the list of those that were locked */
-    AGAIN_MS = 1000,     /* until a failed sweep is begun anew, */
-    AGAIN_MAX_MS = 60000 /* growing while it fails */
+    RETRY_MS = 1000,     /* until a failed sweep is begun anew, */
+    RETRY_MAX_MS = 60000 /* growing while it fails */
 };
 
 /* Why a key is flagged. */
 enum { FEW = KEY_WALK_FIRST, IN_DOUBT };
 
 /* The flag of one key. */
-struct mark {
+struct pending_flag {
     struct sweep *sweep;
     struct key key;
     enum flag_reason reason;
-    struct mark *next; /* in sweep->locked */
+    struct pending_flag *next; /* in sweep->locked */
 };
 
 struct sweep {
     struct worker *worker;
-    struct flush_loops settle;
+    struct flush_loops flush;
     struct key_walk walk;
     bool stopped;
     bool failed;         /* a key that may need the flag did not get it, or it is all to be done
@@ -61,26 +61,26 @@ struct sweep {
     size_t wanted;       /* copies that a key should have on volumes that count */
     uint64_t loss_count; /* of the volumes, when this sweep began */
     uint64_t list;       /* settled_list(), when this sweep began */
-    uint64_t loss_count_done; /* of the last that came to its end */
-    uint64_t again_ms;        /* of loop_now_ms(): none before then; after one that failed */
-    uint64_t pause_ms;        /* the next, where it fails again */
-    struct mark *locked;      /* keys to try again */
+    uint64_t loss_count_done;    /* of the last that came to its end */
+    uint64_t retry_at_ms;        /* of loop_now_ms(): none before then; after one that failed */
+    uint64_t pause_ms;           /* the next, where it fails again */
+    struct pending_flag *locked; /* keys to try again */
     size_t locked_count;
-    bool retrying;                    /* one of them, between two sweeps */
-    _Atomic bool demanded, running;   /* who demands one never sees both false before its end */
-    _Atomic uint64_t looked, flagged; /* keys in this sweep, or the last */
-    _Atomic uint64_t finished_ms;     /* wall clock of the last end, 0: none yet */
+    bool retrying;                     /* one of them, between two sweeps */
+    _Atomic bool demanded, running;    /* who demands one never sees both false before its end */
+    _Atomic uint64_t scanned, flagged; /* keys in this sweep, or the last */
+    _Atomic uint64_t finished_ms;      /* wall clock of the last end, 0: none yet */
 };
 
 /* Copies that do not count are to be moved; and there are to be as many as can be. On the pool. */
-static unsigned needs_repair(void *arg, const struct index_cursor *at)
+static unsigned needs_repair(void *arg, const struct index_cursor *entry)
 {
     struct sweep *sweep = arg;
     struct record_view view;
     size_t kept = 0;
     bool doubt = false;
-    atomic_fetch_add(&sweep->looked, 1);
-    if (record_view_decode(&view, at->value, at->value_len))
+    atomic_fetch_add(&sweep->scanned, 1);
+    if (record_view_decode(&view, entry->value, entry->value_len))
         return KEY_WALK_DAMAGED;
     for (size_t i = 0; i < view.place_count; i++) {
         kept += volumes_keeps(sweep->worker->master->volumes, view.places[i]);
@@ -94,25 +94,25 @@ static unsigned needs_repair(void *arg, const struct index_cursor *at)
 
 /* --- flags --- */
 
-static void drop_mark(struct mark *mark, bool failed)
+static void drop_pending(struct pending_flag *pending, bool failed)
 {
-    struct sweep *sweep = mark->sweep;
+    struct sweep *sweep = pending->sweep;
     sweep->failed = sweep->failed || failed;
     if (failed && sweep->retrying)
         sweep_demand(sweep);
-    free(mark);
+    free(pending);
 }
 
 static void flagged(void *arg, enum status st)
 {
-    struct mark *mark = arg;
-    struct sweep *sweep = mark->sweep;
+    struct pending_flag *pending = arg;
+    struct sweep *sweep = pending->sweep;
     if (st == ST_BUSY && sweep->locked_count < LOCKED_MAX) {
-        mark->next = sweep->locked;
-        sweep->locked = mark;
+        pending->next = sweep->locked;
+        sweep->locked = pending;
         sweep->locked_count++;
     } else {
-        drop_mark(mark, st && st != ST_WRONG_SHARD); /* who has taken the key sweeps, too */
+        drop_pending(pending, st && st != ST_WRONG_SHARD); /* who has taken the key sweeps, too */
     }
     if (!sweep->retrying)
         key_walk_done(&sweep->walk);
@@ -120,45 +120,46 @@ static void flagged(void *arg, enum status st)
 }
 
 /* Takes the mark. False: no memory for the flag. */
-static bool flag_key(struct mark *mark)
+static bool flag_key(struct pending_flag *pending)
 {
-    bool started = flag_start(mark->sweep->worker, &mark->key, mark->reason, flagged, mark);
+    bool started =
+        flag_start(pending->sweep->worker, &pending->key, pending->reason, flagged, pending);
     if (!started)
-        drop_mark(mark, true);
+        drop_pending(pending, true);
     return started;
 }
 
 static bool begin_key(void *arg, const struct key *key, unsigned reason)
 {
     struct sweep *sweep = arg;
-    struct mark *mark = malloc(sizeof *mark);
-    if (!mark) {
+    struct pending_flag *pending = malloc(sizeof *pending);
+    if (!pending) {
         sweep->failed = true;
         return false;
     }
-    *mark = (struct mark){
+    *pending = (struct pending_flag){
         .sweep = sweep, .key = *key, .reason = reason == FEW ? FLAG_FEW : FLAG_SUSPECT};
-    return flag_key(mark);
+    return flag_key(pending);
 }
 
 /* One at a tick, between two sweeps. */
-static void try_locked(struct sweep *sweep)
+static void retry_locked(struct sweep *sweep)
 {
-    struct mark *mark = sweep->locked;
-    if (!mark || sweep->retrying)
+    struct pending_flag *pending = sweep->locked;
+    if (!pending || sweep->retrying)
         return;
-    sweep->locked = mark->next;
+    sweep->locked = pending->next;
     sweep->locked_count--;
     sweep->retrying = true;
-    sweep->retrying = flag_key(mark);
+    sweep->retrying = flag_key(pending);
 }
 
 static void forget_locked(struct sweep *sweep)
 {
     while (sweep->locked) {
-        struct mark *mark = sweep->locked;
-        sweep->locked = mark->next;
-        free(mark);
+        struct pending_flag *pending = sweep->locked;
+        sweep->locked = pending->next;
+        free(pending);
     }
     sweep->locked_count = 0;
 }
@@ -173,22 +174,22 @@ static void swept(void *arg, enum status st)
     if (st || sweep->failed || sweep->stopped) {
         if (sweep->was_demanded)
             atomic_store(&sweep->demanded, true); /* who waits for its end waits on */
-        sweep->again_ms = loop_now_ms() + sweep->pause_ms;
-        sweep->pause_ms = 2 * sweep->pause_ms < AGAIN_MAX_MS ? 2 * sweep->pause_ms : AGAIN_MAX_MS;
+        sweep->retry_at_ms = loop_now_ms() + sweep->pause_ms;
+        sweep->pause_ms = 2 * sweep->pause_ms < RETRY_MAX_MS ? 2 * sweep->pause_ms : RETRY_MAX_MS;
     } else {
         sweep->loss_count_done = sweep->loss_count;
-        sweep->pause_ms = AGAIN_MS;
+        sweep->pause_ms = RETRY_MS;
     }
     atomic_store(&sweep->running, false);
     atomic_store(&sweep->finished_ms, loop_wall_ms());
     janitor_wake(sweep->worker->master->janitor);
     log_event(LOG_INFO, "sweep",
               "event=finished keys=%" PRIu64 " flagged=%" PRIu64 " status=\"%s\"",
-              atomic_load(&sweep->looked), atomic_load(&sweep->flagged), status_text(st));
+              atomic_load(&sweep->scanned), atomic_load(&sweep->flagged), status_text(st));
 }
 
 /* An index that cannot be written takes no flags either. */
-static void settled(void *arg, enum status st)
+static void flushed(void *arg, enum status st)
 {
     struct sweep *sweep = arg;
     if (st || sweep->stopped)
@@ -210,7 +211,7 @@ static uint64_t settled_list(struct shards *shards)
     return list;
 }
 
-static void begin(struct sweep *sweep, uint64_t loss_count)
+static void begin_sweep(struct sweep *sweep, uint64_t loss_count)
 {
     size_t keeping = volumes_keeping(sweep->worker->master->volumes);
     size_t replicas = sweep->worker->master->config->replicas;
@@ -222,9 +223,9 @@ static void begin(struct sweep *sweep, uint64_t loss_count)
     forget_locked(sweep); /* it comes to them */
     atomic_store(&sweep->running, true);
     sweep->was_demanded = atomic_exchange(&sweep->demanded, false);
-    atomic_store(&sweep->looked, 0);
+    atomic_store(&sweep->scanned, 0);
     atomic_store(&sweep->flagged, 0);
-    flush_loops_start(&sweep->settle, sweep->worker->master, sweep->worker->loop, settled, sweep);
+    flush_loops_start(&sweep->flush, sweep->worker->master, sweep->worker->loop, flushed, sweep);
 }
 
 /* Tells the volume table once every key on a replaced disk has its flag. Keys that moved between
@@ -249,9 +250,9 @@ void sweep_tick(struct sweep *sweep)
         return;
     if (loss_count == sweep->loss_count_done && !atomic_load(&sweep->demanded)) {
         report_end(sweep);
-        try_locked(sweep);
-    } else if (loop_now_ms() >= sweep->again_ms && !sweep->retrying) {
-        begin(sweep, loss_count);
+        retry_locked(sweep);
+    } else if (loop_now_ms() >= sweep->retry_at_ms && !sweep->retrying) {
+        begin_sweep(sweep, loss_count);
     }
 }
 
@@ -279,8 +280,8 @@ struct sweep *sweep_new(struct worker *worker)
                                     .begin = begin_key,
                                     .ended = swept,
                                     .arg = sweep,
-                                    .at_once = AT_ONCE};
-    sweep->pause_ms = AGAIN_MS;
+                                    .at_once = CONCURRENCY};
+    sweep->pause_ms = RETRY_MS;
     /* Volumes that were lost before the start are lost again after --down-after. Where one is
      * drained or was removed, nobody knows whether the sweep for it came to its end. */
     sweep->loss_count_done = VOLUMES_FIRST_LOSS_COUNT;
@@ -307,7 +308,7 @@ void sweep_free(struct sweep *sweep)
     if (!sweep)
         return;
     forget_locked(sweep);
-    flush_loops_free(&sweep->settle);
+    flush_loops_free(&sweep->flush);
     key_walk_free(&sweep->walk);
     free(sweep);
 }
@@ -319,6 +320,6 @@ void sweep_json(struct sweep *sweep, struct buf *out)
     buf_addf(out,
              "\"sweep\":{\"running\":%s,\"keys\":%" PRIu64 ",\"flagged\":%" PRIu64
              ",\"finished\":%" PRIu64 "},\n",
-             running ? "true" : "false", atomic_load(&sweep->looked), atomic_load(&sweep->flagged),
+             running ? "true" : "false", atomic_load(&sweep->scanned), atomic_load(&sweep->flagged),
              atomic_load(&sweep->finished_ms));
 }

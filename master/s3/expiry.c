@@ -58,39 +58,39 @@ static bool is_abandoned(const struct expiry *expiry, const struct key *upload)
            shards_is_here(master->shards, upload);
 }
 
-static void judge(struct expiry *expiry);
-static void read_on(void *arg, enum status st);
+static void process_page(struct expiry *expiry);
+static void read_next_page(void *arg, enum status st);
 
 /* The index of a master that has ceased to write may lack a new mark. */
-static void looked(void *arg, enum status st)
+static void marker_checked(void *arg, enum status st)
 {
     struct expiry *expiry = arg;
     expiry->open = st != ST_NOT_FOUND || !master_may_write(expiry->worker->master);
-    judge(expiry);
+    process_page(expiry);
 }
 
-static void judge(struct expiry *expiry)
+static void process_page(struct expiry *expiry)
 {
     struct catalog *page = &expiry->page;
     for (; expiry->next < page->count && !expiry->stopped; expiry->next++) {
-        const struct catalog_entry *at = &page->entries[expiry->next];
+        const struct catalog_entry *entry = &page->entries[expiry->next];
         struct key upload;
-        bool known = names_upload_of(&upload, at->key, at->len);
+        bool known = names_upload_of(&upload, entry->key, entry->len);
         bool abandoned = known && is_abandoned(expiry, &upload);
         if (known && !abandoned && strcmp(upload.bytes, expiry->upload.bytes) != 0) {
             expiry->upload = upload;
-            stored_check(expiry->worker, &upload, looked, expiry);
+            stored_check(expiry->worker, &upload, marker_checked, expiry);
             return;
         }
         bool open = known && !abandoned && expiry->open;
         if (known && !open)
-            removal_add(&expiry->removal, at->key, "");
+            removal_add(&expiry->removal, entry->key, "");
         if (expiry->next + 1 == page->count && page->next.len) /* '0' is behind '/' */
-            buf_addf(&page->start, "%.*s0", (int)(open ? upload.len : at->len), at->key);
+            buf_addf(&page->start, "%.*s0", (int)(open ? upload.len : entry->len), entry->key);
     }
     if (!page->start.len && expiry->taken_at < expiry->taken.len && !expiry->stopped &&
         ++expiry->batched < UPLOADS_AT_ONCE) {
-        read_on(expiry, ST_OK);
+        read_next_page(expiry, ST_OK);
     } else {
         expiry->batched = 0;
         removal_start(&expiry->removal);
@@ -103,7 +103,7 @@ static void page_read(void *arg, enum status st)
     buf_clear(&expiry->page.start);
     expiry->next = st ? expiry->page.count : 0;
     expiry->upload.bytes[0] = 0;
-    judge(expiry);
+    process_page(expiry);
 }
 
 static void begin_scan(struct catalog *page, const char *prefix, const char *start)
@@ -126,7 +126,7 @@ static void begin_next_upload(struct expiry *expiry)
     begin_scan(&expiry->page, parts.bytes, parts.bytes);
 }
 
-static void read_on(void *arg, enum status st UNUSED)
+static void read_next_page(void *arg, enum status st UNUSED)
 {
     struct expiry *expiry = arg;
     while (!expiry->page.start.len && expiry->taken_at < expiry->taken.len)
@@ -156,7 +156,7 @@ static void tick(void *arg)
 {
     struct expiry *expiry = arg;
     const struct master *master = expiry->worker->master;
-    unsigned life = master->config->abandon_after_ms;
+    unsigned max_age_ms = master->config->abandon_after_ms;
     loop_timer_set(expiry->timer, TICK_MS);
     if (expiry->running || (!master->config->s3 && !shards_active(master->shards)) ||
         !master_may_write(master) || index_restored(master->index))
@@ -167,10 +167,10 @@ static void tick(void *arg)
     /* Two scans never follow each other, so that a short --abandon-after cannot starve the list. */
     expiry->page.here = !expiry->page.here && loop_now_ms() >= expiry->due_ms;
     if (expiry->page.here)
-        expiry->due_ms = loop_now_ms() + (life < ROUND_MS ? life : ROUND_MS);
+        expiry->due_ms = loop_now_ms() + (max_age_ms < ROUND_MS ? max_age_ms : ROUND_MS);
     if (expiry->page.here || !take_ended(expiry))
         begin_scan(&expiry->page, KEY_INTERNAL, NAMES_PARTS);
-    read_on(expiry, ST_OK);
+    read_next_page(expiry, ST_OK);
 }
 
 struct expiry *expiry_new(struct worker *worker)
@@ -182,8 +182,8 @@ struct expiry *expiry_new(struct worker *worker)
     }
     expiry->worker = worker;
     expiry->page = (struct catalog){.limit = PAGE, .names_only = true, .own = true};
-    expiry->removal =
-        (struct removal){.worker = worker, .request = "expiry", .done = read_on, .arg = expiry};
+    expiry->removal = (struct removal){
+        .worker = worker, .request = "expiry", .done = read_next_page, .arg = expiry};
     (void)pthread_mutex_init(&expiry->lock, NULL);
     loop_timer_set(expiry->timer, TICK_MS);
     return expiry;

@@ -18,20 +18,20 @@
 #include "master/index/index_cursor.h"
 #include "master/shards/parts.h"
 
-enum { ASK_MS = 10000, ANSWER_MS = 2000, AGAIN_US = 100000 };
+enum { CONTACT_MS = 10000, RESPONSE_MS = 2000, RETRY_US = 100000 };
 
 struct shards *shards_new(struct master *master)
 {
-    pthread_rwlockattr_t kind;
+    pthread_rwlockattr_t attr;
     struct shards *shards = calloc(1, sizeof *shards);
     if (!shards)
         return NULL;
     shards->master = master;
-    (void)pthread_rwlockattr_init(&kind);
+    (void)pthread_rwlockattr_init(&attr);
     /* Many readers must not hold up the committer. */
-    (void)pthread_rwlockattr_setkind_np(&kind, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
-    (void)pthread_rwlock_init(&shards->lock, &kind);
-    (void)pthread_rwlockattr_destroy(&kind);
+    (void)pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    (void)pthread_rwlock_init(&shards->lock, &attr);
+    (void)pthread_rwlockattr_destroy(&attr);
     (void)pthread_mutex_init(&shards->queue_lock, NULL);
     return shards;
 }
@@ -49,14 +49,14 @@ static bool fetch_report(struct http_fetcher *fetcher, const char *address,
     char url[SHARD_ADDRESS + 32];
     size_t len;
     (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(), address);
-    if (http_fetch(fetcher,
-                   &(struct http_call_spec){.method = "GET", .url = url, .timeout_ms = ANSWER_MS}))
+    if (http_fetch(fetcher, &(struct http_call_spec){
+                                .method = "GET", .url = url, .timeout_ms = RESPONSE_MS}))
         return false;
     const char *body = http_fetch_body(fetcher, &len);
     struct json *json = json_parse(body, len, NULL);
-    bool sound = shard_report_read(report, json);
+    bool valid = shard_report_read(report, json);
     json_free(json);
-    return sound;
+    return valid;
 }
 
 /* Signals are blocked, and nobody waits for them yet. */
@@ -68,10 +68,10 @@ static bool is_interrupted(void)
 }
 
 /* For a while, as it may be starting just now. */
-static enum status ask_store(const struct shards *shards, struct shard_report *report)
+static enum status contact_store(const struct shards *shards, struct shard_report *report)
 {
     enum status st = ST_OK;
-    uint64_t until_ms = loop_now_ms() + ASK_MS;
+    uint64_t until_ms = loop_now_ms() + CONTACT_MS;
     struct http_fetcher *fetcher = http_fetcher_new();
     if (!fetcher)
         return ST_NO_MEMORY;
@@ -88,7 +88,7 @@ static enum status ask_store(const struct shards *shards, struct shard_report *r
             st = refuse(shards, http_fetch_why(fetcher),
                         "--join takes the URL of a master that runs; with TLS all need --tls-cert");
         else
-            (void)usleep(AGAIN_US);
+            (void)usleep(RETRY_US);
     }
     http_fetcher_free(fetcher);
     return st;
@@ -101,21 +101,21 @@ static bool adopt_settings(const struct shards *shards, struct config *config)
     struct http_fetcher *fetcher = first->name == shards->map->self ? NULL : http_fetcher_new();
     struct shard_report report = {.map = NULL};
     char address[SHARD_ADDRESS];
-    bool heard = false;
-    for (size_t i = 0; fetcher && !heard && shard_master(first, i, address); i++)
-        heard = fetch_report(fetcher, address, &report);
+    bool fetched = false;
+    for (size_t i = 0; fetcher && !fetched && shard_master(first, i, address); i++)
+        fetched = fetch_report(fetcher, address, &report);
     free(report.map);
     http_fetcher_free(fetcher);
-    return config_adopt(config, heard && !strcmp(report.id, first->id) ? report.settings
-                                                                       : shards->map->settings);
+    return config_adopt(config, fetched && !strcmp(report.id, first->id) ? report.settings
+                                                                         : shards->map->settings);
 }
 
 static bool has_entries(struct index *index, const char *prefix)
 {
-    struct index_cursor at;
-    index_cursor_begin(&at, index, prefix, strlen(prefix), NULL);
-    bool has = index_cursor_next(&at);
-    return index_cursor_end(&at) || has;
+    struct index_cursor cursor;
+    index_cursor_begin(&cursor, index, prefix, strlen(prefix), NULL);
+    bool found = index_cursor_next(&cursor);
+    return index_cursor_end(&cursor) || found;
 }
 
 /* An index without a list is new, or is the first shard's from before there was a second. */
@@ -124,7 +124,7 @@ static enum status prepare_join(struct shards *shards, struct config *config)
     struct index *index = shards->master->index;
     struct shard_report report = {.map = NULL};
     char store[IDENTITY_SIZE + 1];
-    enum status st = ask_store(shards, &report);
+    enum status st = contact_store(shards, &report);
     if (st)
         return st;
     index_store(index, store);

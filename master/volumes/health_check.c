@@ -39,9 +39,9 @@
  * second cost a volume nothing. */
 enum {
     PERIOD_MS = 250,
-    UP_PERIODS = 2,           /* volumes that are up are asked every second time */
-    TELL_MS = 10 * 1000,      /* to take its name: it writes that to a disk */
-    TELL_AGAIN_MS = 30 * 1000 /* between two tries */
+    UP_PERIODS = 2,              /* volumes that are up are asked every second time */
+    NAME_TIMEOUT_MS = 10 * 1000, /* to take its name: it writes that to a disk */
+    NAME_RETRY_MS = 30 * 1000    /* between two tries */
 };
 
 /* One question under way. */
@@ -50,16 +50,16 @@ struct check {
     size_t volume;
     char address[VOLUME_NAME_MAX + 1]; /* that was asked */
     struct http_call *call;            /* NULL: none */
-    struct registry_change note;       /* of its identity, where it was seen first */
+    struct registry_change change;     /* of its identity, where it was seen first */
     char id[IDENTITY_SIZE + 1];
-    bool noting;               /* `note` is the registry's now */
-    bool decides;              /* see disks_update() */
-    struct http_call *telling; /* the volume its name; NULL: not now */
-    uint64_t told_ms;          /* of loop_now_ms(); 0: never */
-    bool open;                 /* it takes what is not signed, and the log has that */
-    bool unnoted;              /* its identity is not in the index yet */
-    struct plain_owner *plain; /* of a volume that is none of larder's */
-    struct claims *claims;     /* of its disks */
+    bool saving;                 /* `note` is the registry's now */
+    bool decides;                /* see disks_update() */
+    struct http_call *name_call; /* the volume its name; NULL: not now */
+    uint64_t name_sent_ms;       /* of loop_now_ms(); 0: never */
+    bool open;                   /* it takes what is not signed, and the log has that */
+    bool unsaved;                /* its identity is not in the index yet */
+    struct plain_owner *plain;   /* of a volume that is none of larder's */
+    struct claims *claims;       /* of its disks */
 };
 
 struct health_check {
@@ -72,24 +72,24 @@ struct health_check {
     struct member_list *members;
     struct disk_saver saver;
     struct index_change restored;     /* that the index is an older copy */
-    bool leaving;                     /* disks are let go of; nobody is asked any more */
-    struct index_change turn;         /* of several masters: that this one begins */
+    bool stopping;                    /* disks are let go of; nobody is asked any more */
+    struct index_change epoch;        /* of several masters: that this one begins */
     char epoch_id[IDENTITY_SIZE + 1]; /* … its name */
     uint64_t epoch_term;              /* … the term that it is for; 0: none is under way */
 };
 
-static void ask(struct check *check);
+static void send_check(struct check *check);
 
 /* --- identities --- */
 
 /* A conflict is no failure: the next check sees who is there then. */
-static void identity_noted(void *arg, enum status st)
+static void change_saved(void *arg, enum status st)
 {
     struct check *check = arg;
-    check->noting = false;
+    check->saving = false;
     if (st && st != ST_CONFLICT)
         log_event(LOG_WARN, "health", "volume=%s event=identity-not-noted error=\"%s\"",
-                  check->note.name, status_text(st));
+                  check->change.name, status_text(st));
 }
 
 /* The table has it already. Where it has another by now, an operator was faster. */
@@ -106,45 +106,45 @@ static enum status decide_disks(void *arg, bool known UNUSED, struct volume_fact
 {
     const struct check *check = arg;
     struct master *master = check->health->worker->master;
-    bool changed = disks_update(master->volumes, check->note.name, check->decides, facts);
+    bool changed = disks_update(master->volumes, check->change.name, check->decides, facts);
     return changed && !facts->removed ? ST_OK : ST_CONFLICT;
 }
 
-static void note(struct check *check, const char *name,
-                 enum status (*decide)(void *arg, bool known, struct volume_facts *facts))
+static void submit_change(struct check *check, const char *name,
+                          enum status (*decide)(void *arg, bool known, struct volume_facts *facts))
 {
-    check->noting = true;
-    memcpy(check->note.name, name, strlen(name) + 1);
-    check->note.decide = decide;
-    check->note.done = identity_noted;
-    check->note.arg = check;
-    check->note.loop = check->health->worker->loop;
-    registry_submit(check->health->worker->master->registry, &check->note);
+    check->saving = true;
+    memcpy(check->change.name, name, strlen(name) + 1);
+    check->change.decide = decide;
+    check->change.done = change_saved;
+    check->change.arg = check;
+    check->change.loop = check->health->worker->loop;
+    registry_submit(check->health->worker->master->registry, &check->change);
 }
 
 /* Stores what has changed about the volume's disks. `facts` is a copy, and is changed. */
-static void note_disks(struct check *check, const char *name, struct volume_facts *facts)
+static void save_disks(struct check *check, const char *name, struct volume_facts *facts)
 {
     struct master *master = check->health->worker->master;
     if (facts->removed || (facts->fresh && facts->id[0]))
         return;
     disk_memory_save(&check->health->saver, master, disks_learn(master->volumes, name));
-    if (check->noting || !master_may_write(master) || index_restored(master->index) ||
+    if (check->saving || !master_may_write(master) || index_restored(master->index) ||
         index_health(master->index))
         return;
     check->decides = !shards_active(master->shards) || shards_keep_volumes(master->shards);
     if (disks_update(master->volumes, name, check->decides, facts))
-        note(check, name, decide_disks);
+        submit_change(check, name, decide_disks);
 }
 
 /* --- names --- */
 
 /* What was not taken is told again after TELL_AGAIN_MS: the next check sees that the name is
  * another. */
-static void name_told(void *arg, struct http_call *call, enum status st)
+static void name_sent(void *arg, struct http_call *call, enum status st)
 {
     struct check *check = arg;
-    check->telling = NULL;
+    check->name_call = NULL;
     int status = st ? 0 : http_call_status(call);
     if (status != 200 && status != 404) /* 404: a version that knows of no names */
         log_event(LOG_WARN, "health", "volume=%s event=name-not-taken status=%d error=\"%s\"",
@@ -155,30 +155,30 @@ static void name_told(void *arg, struct http_call *call, enum status st)
 /* The volume keeps its name beside its values, so that an index made anew from volumes knows it
  * even if it is reached at another address then. Tried again now and then, as its disk may be full,
  * or two masters may be at odds. */
-static void tell_name(struct check *check, const char *name)
+static void send_name(struct check *check, const char *name)
 {
     uint64_t now = loop_now_ms();
-    if (check->telling || (check->told_ms && now - check->told_ms < TELL_AGAIN_MS))
+    if (check->name_call || (check->name_sent_ms && now - check->name_sent_ms < NAME_RETRY_MS))
         return;
-    static const char *const fields[] = {"Larder-Internal: 1", NULL};
+    static const char *const headers[] = {"Larder-Internal: 1", NULL};
     struct worker *worker = check->health->worker;
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s%s/admin/name?name=", url_scheme(), check->address);
     key_encode(&url, name, strlen(name));
     const struct http_call_spec spec = {.method = "POST",
                                         .url = buf_text(&url),
-                                        .fields = fields,
-                                        .done = name_told,
+                                        .fields = headers,
+                                        .done = name_sent,
                                         .arg = check,
-                                        .timeout_ms = TELL_MS};
-    check->told_ms = now;
-    check->telling = buf_ok(&url) ? http_call_start(worker->client, &spec) : NULL;
+                                        .timeout_ms = NAME_TIMEOUT_MS};
+    check->name_sent_ms = now;
+    check->name_call = buf_ok(&url) ? http_call_start(worker->client, &spec) : NULL;
     buf_free(&url);
 }
 
 /* --- an older copy of the index --- */
 
-static void restored_noted(void *arg, enum status st)
+static void restored_saved(void *arg, enum status st)
 {
     struct health_check *health = arg;
     health->worker->master->noting_restored = false;
@@ -192,7 +192,7 @@ static void restored_noted(void *arg, enum status st)
 /* An old index that comes back must neither write nor clean up; that is what one that was restored
  * from a backup does. Only at the start: later it is the volume that has gone astray. `shards`:
  * what to say where they are the reason. */
-static void count_as_restored(struct health_check *health, const char *shards)
+static void mark_restored(struct health_check *health, const char *shards)
 {
     struct master *master = health->worker->master;
     if (master->vouched || master->noting_restored || index_restored(master->index))
@@ -200,7 +200,7 @@ static void count_as_restored(struct health_check *health, const char *shards)
     if (shards)
         log_event(LOG_ERROR, "health", "event=unknown-shards error=\"%s\"", shards);
     master->noting_restored = true;
-    index_change_begin(&health->restored, health->worker->loop, restored_noted, health);
+    index_change_begin(&health->restored, health->worker->loop, restored_saved, health);
     index_change_restored(&health->restored, true);
     index_commit(master->index, &health->restored);
 }
@@ -209,7 +209,7 @@ static void count_as_restored(struct health_check *health, const char *shards)
 
 /* A volume without the store's secret is used all the same. A plain server cannot have one, so that
  * is no problem for the status. */
-static void note_if_open(struct check *check, const char *name, struct volume_report *report)
+static void warn_if_open(struct check *check, const char *name, struct volume_report *report)
 {
     if (!secret_is_set() || !report->answered || report->foreign)
         return;
@@ -224,7 +224,7 @@ static void note_if_open(struct check *check, const char *name, struct volume_re
 }
 
 /* The identity is copied first: volumes_checked() takes the report over. */
-static void volume_answered(void *arg, struct http_call *call, enum status st)
+static void check_finished(void *arg, struct http_call *call, enum status st)
 {
     struct check *check = arg;
     struct master *master = check->health->worker->master;
@@ -234,7 +234,7 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
     struct volume_report report = {.address = check->address, .sharing = &sharing};
     check->call = NULL;
     if (!plain_owner_read(check->plain, name, &report, call, st)) {
-        ask(check);
+        send_check(check);
         return;
     }
     char id[IDENTITY_SIZE + 1];
@@ -243,39 +243,39 @@ static void volume_answered(void *arg, struct http_call *call, enum status st)
     claims_hold(check->claims, trust_hold(check->health->trust));
     bool ours = !removed && claims_look(check->claims, name, &report, !master->vouched);
     if (claims_found_newer(check->claims))
-        count_as_restored(check->health, report.unknown_shards ? report.why : NULL);
+        mark_restored(check->health, report.unknown_shards ? report.why : NULL);
     if (!removed && trust_note(check->health->trust, check->volume, claims_vote(check->claims)))
         loop_timer_set(check->health->timer, 0); /* the disks may be claimed now */
     if (ours && report.owners && !trust_hold(check->health->trust))
         master->vouched = true;
     sharing_free(&sharing);
-    note_if_open(check, name, &report);
-    check->unnoted |= volumes_checked(volumes, check->volume, &report);
+    warn_if_open(check, name, &report);
+    check->unsaved |= volumes_checked(volumes, check->volume, &report);
     struct volume_facts facts;
-    check->unnoted |= volumes_facts(volumes, name, &facts) && facts.fresh;
+    check->unsaved |= volumes_facts(volumes, name, &facts) && facts.fresh;
     /* Of several masters the one that writes notes it, if need be when it becomes that. */
-    if (check->unnoted && ours && id[0] && master_may_write(master)) {
-        check->unnoted = false;
+    if (check->unsaved && ours && id[0] && master_may_write(master)) {
+        check->unsaved = false;
         /* With the ID in the index, a replaced volume is detected even after a restart. */
-        if (!check->noting) {
+        if (!check->saving) {
             memcpy(check->id, id, sizeof check->id);
-            note(check, name, decide_identity);
+            submit_change(check, name, decide_identity);
         }
     }
-    note_disks(check, name, &facts);
+    save_disks(check, name, &facts);
     free(report.owners);
     free(report.subvolumes);
     /* Unknown is one that has moved since it was asked: who answered is another. */
     enum volume_state state = volumes_state(volumes, name);
     if (report.kind == VOLUME_LARDER && strcmp(report.name, name) != 0 && state != VOLUME_UNKNOWN &&
         state < VOLUME_DOWN)
-        tell_name(check, name);
+        send_name(check, name);
     if (plain_owner_claims(check->plain))
-        ask(check);
+        send_check(check);
 }
 
 /* By the address of this moment; without memory the volume is just asked a period later. */
-static void ask(struct check *check)
+static void send_check(struct check *check)
 {
     struct worker *worker = check->health->worker;
     struct volume_facts facts;
@@ -283,7 +283,7 @@ static void ask(struct check *check)
     (void)volumes_facts(worker->master->volumes, name, &facts);
     memcpy(check->address, facts.address, sizeof check->address);
     check->call = plain_owner_ask(check->plain, check->address, facts.id[0] ? facts.id : NULL,
-                                  volume_answered, check);
+                                  check_finished, check);
     if (check->call)
         volumes_asked(worker->master->volumes, check->volume);
 }
@@ -292,13 +292,13 @@ static void ask(struct check *check)
 static void claims_settled(void *arg)
 {
     struct check *check = arg;
-    if (!check->health->leaving && !check->call)
-        ask(check);
+    if (!check->health->stopping && !check->call)
+        send_check(check);
 }
 
 /* --- turns of several masters --- */
 
-static void turn_begun(void *arg, enum status st)
+static void epoch_committed(void *arg, enum status st)
 {
     struct health_check *health = arg;
     if (!st) {
@@ -309,23 +309,23 @@ static void turn_begun(void *arg, enum status st)
 }
 
 /* One master has a turn from its start on. */
-static void begin_turn(struct health_check *health)
+static void begin_epoch(struct health_check *health)
 {
-    struct epoch turn;
+    struct epoch epoch;
     struct master *master = health->worker->master;
     uint64_t term = master_term(master);
-    if (!term || health->epoch_term || index_epoch(master->index, &turn) ||
+    if (!term || health->epoch_term || index_epoch(master->index, &epoch) ||
         durable_new_identity(health->epoch_id))
         return;
     health->epoch_term = term;
-    index_change_begin(&health->turn, health->worker->loop, turn_begun, health);
-    health->turn.term = term;
-    index_change_epoch(master->index, &health->turn, health->epoch_id);
-    index_commit(master->index, &health->turn);
+    index_change_begin(&health->epoch, health->worker->loop, epoch_committed, health);
+    health->epoch.term = term;
+    index_change_epoch(master->index, &health->epoch, health->epoch_id);
+    index_commit(master->index, &health->epoch);
 }
 
 /* There may be more volumes than at the last time. */
-static void grow(struct health_check *health, size_t count)
+static void add_checks(struct health_check *health, size_t count)
 {
     struct check **more = realloc(health->checks, (count + 1) * sizeof(struct check *));
     if (!more)
@@ -350,13 +350,13 @@ static void grow(struct health_check *health, size_t count)
 }
 
 /* Removed volumes keep their position in the table, and are passed over. */
-static void period_over(void *arg)
+static void health_tick(void *arg)
 {
     struct health_check *health = arg;
-    if (health->leaving)
+    if (health->stopping)
         return;
-    begin_turn(health);
-    grow(health, volumes_count(health->worker->master->volumes));
+    begin_epoch(health);
+    add_checks(health, volumes_count(health->worker->master->volumes));
     trust_update(health->trust);
     member_list_update(health->members);
     bool all = health->periods++ % UP_PERIODS == 0;
@@ -372,7 +372,7 @@ static void period_over(void *arg)
         if (removed) /* does nothing where none of its disks is ours */
             claims_end(check->claims);
         else if ((all || !up) && plain_owner_is_due(check->plain))
-            ask(check);
+            send_check(check);
     }
     loop_timer_set(health->timer, PERIOD_MS);
 }
@@ -383,7 +383,7 @@ struct health_check *health_check_new(struct worker *worker)
     if (!health)
         return NULL;
     health->worker = worker;
-    health->timer = loop_timer_new(worker->loop, period_over, health);
+    health->timer = loop_timer_new(worker->loop, health_tick, health);
     health->trust = trust_new(worker->master);
     health->members = member_list_new(worker);
     if (!health->timer || !health->trust || !health->members) {
@@ -405,16 +405,16 @@ void health_check_free(void *job)
     for (size_t i = 0; i < health->count; i++) {
         if (health->checks[i]->call)
             http_call_cancel(health->checks[i]->call);
-        if (health->checks[i]->telling)
-            http_call_cancel(health->checks[i]->telling);
+        if (health->checks[i]->name_call)
+            http_call_cancel(health->checks[i]->name_call);
         claims_free(health->checks[i]->claims);
         plain_owner_free(health->checks[i]->plain);
-        registry_change_free(&health->checks[i]->note);
+        registry_change_free(&health->checks[i]->change);
         free(health->checks[i]);
     }
     member_list_free(health->members);
     trust_free(health->trust);
-    index_change_free(&health->turn);
+    index_change_free(&health->epoch);
     index_change_free(&health->restored);
     free(health->checks);
     free(health);
@@ -422,7 +422,7 @@ void health_check_free(void *job)
 
 void health_check_release_disks(struct health_check *health)
 {
-    health->leaving = true;
+    health->stopping = true;
     loop_timer_clear(health->timer);
     for (size_t i = 0; i < health->count; i++) {
         struct check *check = health->checks[i];
