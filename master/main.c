@@ -235,7 +235,7 @@ int main(int argc, char **argv)
             result = serve(&config, argv[0], strcmp(command, "rebalance") == 0);
         else
             (void)fprintf(stderr,
-                          "larder-master: '%s' is no command: server, rebuild or rebalance\n",
+                          "larder-master: unknown command '%s'; use server, rebuild or rebalance\n",
                           options_redact(command));
     }
     config_free(&config);

@@ -471,9 +471,9 @@ void janitor_json(struct janitor *janitor, struct buf *out)
 void janitor_metrics(struct janitor *janitor, struct buf *out)
 {
     buf_addf(out,
-             "# HELP larder_repair_queue Keys with too few or doubtful copies.\n"
+             "# HELP larder_repair_queue Under-replicated or suspect keys.\n"
              "# TYPE larder_repair_queue gauge\nlarder_repair_queue %" PRIu64 "\n"
-             "# HELP larder_repair_oldest_seconds For how long the oldest of them has waited.\n"
+             "# HELP larder_repair_oldest_seconds Longest wait of a key in the repair queue.\n"
              "# TYPE larder_repair_oldest_seconds gauge\nlarder_repair_oldest_seconds %" PRIu64
              "\n",
              atomic_load(&janitor->repairs), oldest_seconds(janitor));

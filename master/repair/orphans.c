@@ -209,9 +209,8 @@ static void next_entry(struct orphans *orphans)
 static void log_skipped(struct orphans *orphans)
 {
     orphans->counts.whole = false;
-    log_event(
-        LOG_WARN, "audit",
-        "error=\"a directory could not be looked at: no memory, or its listing makes no sense\"");
+    log_event(LOG_WARN, "audit",
+              "error=\"skipped a directory: out of memory, or its listing is invalid\"");
 }
 
 /* A directory that vanished or cannot be read is looked at in the next round. */

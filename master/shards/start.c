@@ -79,14 +79,15 @@ static enum status contact_store(const struct shards *shards, struct shard_repor
     while (!st && !fetch_report(fetcher, shards->contact, report)) {
         int status = http_fetch_status(fetcher);
         if (status == 401 || status == 403)
-            st = refuse(shards, "it does not let this master in",
+            st = refuse(shards, "the store denied access to this master",
                         "give all masters the same --secret FILE and --credentials FILE");
         else if (status)
-            st = refuse(shards, "what answers there is no master that knows of shards",
-                        "is the port right? Upgrade the store first");
+            st = refuse(shards, "that server is not a master that supports shards",
+                        "check the port, or upgrade the store first");
         else if (loop_now_ms() >= until_ms || is_interrupted())
             st = refuse(shards, http_fetch_why(fetcher),
-                        "--join takes the URL of a master that runs; with TLS all need --tls-cert");
+                        "--join needs the URL of a running master; with TLS, every master needs "
+                        "--tls-cert");
         else
             (void)usleep(RETRY_US);
     }
@@ -132,8 +133,8 @@ static enum status prepare_join(struct shards *shards, struct config *config)
     free(report.map);
     if (shards->applies && (has_entries(index, "/") || has_entries(index, INDEX_WORK) ||
                             has_entries(index, INDEX_VOLUME) || index_restored(index)))
-        return refuse(shards, "the index in --db is that of a store of its own",
-                      "a new shard begins with an empty directory");
+        return refuse(shards, "the index in --db belongs to a different store",
+                      "start a new shard with an empty directory");
     if (!config_adopt(config, report.settings))
         return ST_BAD_REQUEST;
     shards->map->self = !shards->applies;
@@ -146,8 +147,8 @@ enum status shards_open(struct shards *shards, struct config *config)
     enum status st = ST_OK;
     if (shards->unread) {
         log_event(LOG_ERROR, "shards",
-                  "event=unreadable-map advice=\"a later version of larder has written this index, "
-                  "or it is damaged: 'larder rebuild' makes it anew\"");
+                  "event=unreadable-map advice=\"this index was written by a newer release or is "
+                  "corrupt; upgrade, or run 'larder rebuild'\"");
         return ST_CORRUPT;
     }
     memcpy(shards->contact, config->join_address, sizeof config->join_address);
@@ -157,8 +158,8 @@ enum status shards_open(struct shards *shards, struct config *config)
         st = ST_BAD_REQUEST;
     if (shards->map->number && !shards_self(shards))
         log_event(LOG_WARN, "shards",
-                  "event=removed advice=\"this shard was removed from the store, and only sends "
-                  "clients on; to join again, empty --db\"");
+                  "event=removed advice=\"this shard was removed from the store, and only "
+                  "redirects clients; to join again, empty --db\"");
     config_settings(config, shards->settings, SHARD_SETTINGS);
     return st;
 }

@@ -184,9 +184,9 @@ static void restored_saved(void *arg, enum status st)
     health->worker->master->noting_restored = false;
     if (!st)
         log_event(LOG_ERROR, "health",
-                  "event=older-index error=\"volumes have changes that this index does not know\" "
-                  "advice=\"stop this master and use the index of the one that wrote them; if that "
-                  "is lost, run 'larder verify --repair'\"");
+                  "event=older-index error=\"the volumes have changes that are not in this index\" "
+                  "advice=\"stop this master and use the newer index; if that is lost, run 'larder "
+                  "verify --repair'\"");
 }
 
 /* An old index that comes back must neither write nor clean up; that is what one that was restored
@@ -213,9 +213,10 @@ static void warn_if_open(struct check *check, const char *name, struct volume_re
 {
     if (!secret_is_set() || !report->answered || report->foreign)
         return;
-    const char *why = report->kind == VOLUME_LARDER
-                          ? "it is open to all who reach it; give it the master's --secret FILE"
-                          : "a plain server checks no signatures, and is open to all who reach it";
+    const char *why =
+        report->kind == VOLUME_LARDER
+            ? "it is open to anyone who can reach it; give it the master's --secret FILE"
+            : "a WebDAV volume checks no signatures, so it is open to anyone who can reach it";
     if (!report->has_secret && !check->open)
         log_event(LOG_WARN, "health", "volume=%s event=open-volume advice=\"%s\"", name, why);
     check->open = !report->has_secret;
