@@ -1,7 +1,9 @@
 /*
- * The options of larder-master, as a table for common/options: names, ranges, and the texts of
- * --help with the defaults in them. What is wrong with one option alone is said there; what several
- * of them contradict each other in, here.
+ * Parses and validates the options of larder-master.
+ *
+ * The table below gives each option's name, range and help text. common/base/options.c uses the
+ * table to parse and check single options. The rest of this file normalizes addresses and checks
+ * combinations of options.
  */
 #include "master/config.h"
 
@@ -18,9 +20,11 @@
 
 enum { ABANDON_AFTER_MS = 7 * 86400000 };
 
-/* The table needs the addresses of the config's members; there is one in a process. */
+/* The option table needs constant addresses, so options are parsed into this static struct and then
+ * copied to the caller's. */
 static struct config parsed;
-static enum option_switch overwrite; /* unsaid, each door has a default of its own */
+/* If this option is not given, the native API and S3 use different defaults. */
+static enum option_switch overwrite;
 static const struct option_spec specs[] = {
     {"port", 'p', OPTION_UNSIGNED, &parsed.port, 0, 65535, NULL, "PORT",
      "port of the native API; 0 picks a free one (default: 3000)"},
@@ -149,7 +153,8 @@ static bool usage_error(const char *text)
     return false;
 }
 
-/* Reports the cause `why` and returns false, unless `why` is NULL. */
+/* Returns true if `why` is NULL. Otherwise, prints `why` as the reason that the address is invalid,
+ * suggests `form`, and returns false. */
 static bool check_address(const char *option, const char *text, const char *why, const char *form)
 {
     if (why)
@@ -170,7 +175,7 @@ static bool read_s3_address(struct config *config)
     return true;
 }
 
-/* The port defaults to 3000, and a path is ignored. */
+/* Converts the URL in --join to HOST:PORT. The port defaults to 3000, and a path is ignored. */
 static bool read_join(struct config *config)
 {
     struct address address;
@@ -186,7 +191,7 @@ static bool read_join(struct config *config)
                          "http://HOST:PORT of one master, or https://HOST:PORT with --tls-cert");
 }
 
-/* Removes the scheme and trailing slashes. An empty option counts as not given. */
+/* Removes the scheme and trailing slashes from --advertise, in place. */
 static bool read_advertise(char *text)
 {
     struct address address;
@@ -198,8 +203,9 @@ static bool read_advertise(char *text)
     return true;
 }
 
-/* etcd has its own scheme, whether or not the store uses TLS. This rewrites the option in place,
- * with the scheme in lower case and without trailing slashes. */
+/* Normalizes one address of --cluster in place, so that its scheme is in lower case and it has no
+ * trailing slashes. The scheme is required, because etcd's use of TLS is independent of the
+ * store's. */
 static bool read_etcd_address(char *text)
 {
     struct address address;
@@ -215,8 +221,9 @@ static bool read_etcd_address(char *text)
     return true;
 }
 
-/* Shards compare --fallback as it was typed, so the URL for redirects is stored separately. The key
- * is appended to it, and may become part of a query. */
+/* Builds `fallback_url` from --fallback. The URL is stored separately because shards compare the
+ * option as it was typed. A redirect appends the key to the URL, so trailing slashes are kept if
+ * the URL has a query. */
 static bool read_fallback(struct config *config)
 {
     struct address address;
@@ -235,7 +242,7 @@ static bool read_fallback(struct config *config)
     return true;
 }
 
-/* Normalizes an origin of --cors in place. */
+/* Normalizes one origin of --cors in place. */
 static bool read_origin(char *text)
 {
     char origin[ORIGIN_SIZE];
@@ -248,7 +255,7 @@ static bool read_origin(char *text)
     return true;
 }
 
-/* Reduces --s3-domain to a plain domain name. An empty option counts as not given. */
+/* Reduces --s3-domain to a bare domain name, in place. */
 static bool read_s3_domain(char *text)
 {
     char domain[ORIGIN_SIZE];
@@ -280,7 +287,8 @@ static bool finish_settings(struct config *config)
     return read_fallback(config);
 }
 
-/* What no single option can tell. */
+/* Fills in the remaining defaults, validates the options, and loads the cluster secret and the TLS
+ * files. Prints an error and returns false on failure. */
 static bool finish_config(struct config *config)
 {
     if (!config->db)
@@ -324,8 +332,9 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
     return result;
 }
 
-/* What is as usual is left out, but for the first two. The file of --credentials is each master's
- * own; a shard without one would be an open door. */
+/* Options that have their default value are omitted, except for --replicas and --subvolumes. Each
+ * master has its own credentials file, so only the presence of --credentials is included. A shard
+ * without credentials would give everyone access to the store. */
 void config_settings(const struct config *config, char *text, size_t size)
 {
     char minimum[32] = "", max_value[40] = "", abandon[40] = "";

@@ -1,3 +1,4 @@
+/* Runs a function on each of the master's event loops in turn. See visit_loops() in context.h. */
 #include "master/context.h"
 
 static void visit_next(void *arg)

@@ -1,10 +1,12 @@
 /*
- * larder-master: options, start, signals, stop.
+ * The entry point of larder-master. It parses the options, starts the server and waits for a signal
+ * to stop it.
  *
- * The main thread does nothing but wait for signals: they are blocked in all threads and taken by
- * sigwaitinfo(), so no handler ever interrupts anything, and nothing needs to be safe inside of
- * one. minikeyvalue's commands (server, rebuild, rebalance) are here too, for those who have them
- * in scripts.
+ * Signals are blocked in all threads, and the main thread receives them with sigwaitinfo(). There
+ * are no signal handlers, so no code has to be async-signal-safe.
+ *
+ * This file also implements minikeyvalue's commands (server, rebuild and rebalance), so that
+ * existing scripts keep working.
  */
 #include <errno.h>
 #include <malloc.h>
@@ -27,7 +29,7 @@
 
 enum { EXIT_USAGE = 2, READY_MS = 5000 };
 
-/* Every client and every copy under way needs a descriptor. */
+/* Raises the limit on open files, because each client and each transfer needs a descriptor. */
 static void raise_descriptor_limit(void)
 {
     struct rlimit limit;
@@ -37,18 +39,23 @@ static void raise_descriptor_limit(void)
     (void)setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-/* The 512 KiB upload windows are freed in any order. By default, malloc() soon takes them from its
- * arenas and cannot return them: 8 clients with 4 MB objects then need 43 MB instead of 14 MB. A
- * fixed threshold gives each window its own mapping. The buffers of a download are below the
- * threshold and are not trimmed at once, because mapping them for each request would be slow. */
+/*
+ * Tunes malloc() so that it returns upload buffers to the system.
+ *
+ * The 512 KiB upload buffers are freed in any order. By default, malloc() soon allocates them from
+ * its arenas and cannot release them, so 8 clients with 4 MB objects need 43 MB instead of 14 MB. A
+ * fixed threshold gives each buffer its own mapping. Download buffers are below the threshold and
+ * are not trimmed immediately, because mapping them for each request would be slow.
+ */
 static void keep_memory_small(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, 272 << 10);
     (void)mallopt(M_TRIM_THRESHOLD, 2 << 20);
 }
 
-/* Before the first thread is made, which then inherits it. SIGPIPE: a client that is gone is an
- * error of send(), not the end. */
+/* Blocks the signals that wait_for_exit() handles. Call it before creating any thread, so that all
+ * threads inherit the mask. SIGPIPE is ignored, so that a closed connection only makes send()
+ * fail. */
 static void block_signals(sigset_t *signals)
 {
     (void)sigemptyset(signals);
@@ -56,14 +63,15 @@ static void block_signals(sigset_t *signals)
     (void)sigaddset(signals, SIGINT);
     (void)sigaddset(signals, SIGCHLD);
     (void)sigaddset(signals, SIGHUP);
-    (void)sigaddset(signals, SIGUSR2); /* from ourselves: --join was refused */
+    (void)sigaddset(signals, SIGUSR2); /* The master sends this to itself if --join is refused. */
     (void)pthread_sigmask(SIG_BLOCK, signals, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
 }
 
 /* --- minikeyvalue's commands: server, rebuild, rebalance --- */
 
-/* The larder tool stands beside this program; else it is looked for in PATH. */
+/* Appends the path of the `larder` command, which is in the same directory as this program. If
+ * `self` has no directory, appends only the name, so that PATH is searched. */
 static void cli_path(const char *self, struct buf *path)
 {
     const char *slash = strrchr(self, '/');
@@ -72,8 +80,8 @@ static void cli_path(const char *self, struct buf *path)
     buf_adds(path, "larder");
 }
 
-/* Those of the command line, with the scheme that tells the tool whether to speak TLS; empty where
- * there are none. */
+/* Appends the volumes in --volumes, separated by commas. Each address gets a scheme, from which the
+ * `larder` command determines whether to use TLS. */
 static void join_volumes(const struct config *config, struct buf *volumes)
 {
     for (size_t i = 0; i < config->volumes.count; i++) {
@@ -88,7 +96,8 @@ static void join_volumes(const struct config *config, struct buf *volumes)
     }
 }
 
-/* `larder-master --db D --volumes V rebuild` is `larder rebuild` with the same options. */
+/* Implements `larder-master ... rebuild` by executing `larder rebuild` with the same options.
+ * Returns only on failure. */
 static int exec_rebuild(const struct config *config, const char *self)
 {
     struct buf path = BUF_INIT;
@@ -107,7 +116,8 @@ static int exec_rebuild(const struct config *config, const char *self)
     return EXIT_FAILURE;
 }
 
-/* `… rebalance` runs `larder rebalance` against this master, which then stops. */
+/* Implements `larder-master ... rebalance` by running `larder rebalance` against this master in a
+ * child process. Returns the child's ID, or -1 on failure. */
 static pid_t fork_rebalance(const struct config *config, const char *self, unsigned port)
 {
     struct buf path = BUF_INIT;
@@ -117,7 +127,7 @@ static pid_t fork_rebalance(const struct config *config, const char *self, unsig
     join_volumes(config, &volumes);
     char local[ADDRESS_HOST_SIZE + 8];
     (void)address_format(local, sizeof local, config->listen, port);
-    /* With TLS, the advertised name is the one in the certificate. */
+    /* With TLS, use the advertised name, because the certificate is issued for that name. */
     buf_addf(&url, "%s%s", url_scheme(),
              url_scheme_is_tls() && config->advertise ? config->advertise : local);
     pid_t child = buf_ok(&path) && buf_ok(&url) && buf_ok(&volumes) ? fork() : -1;
@@ -141,8 +151,9 @@ static bool is_command(const char *word)
            strcmp(word, "rebuild") == 0;
 }
 
-/* minikeyvalue's -v is "verbose", and has no value; ours is --volumes, and has one. And -s3 is
- * "-s 3", which getopt would take for --s3. */
+/* Rewrites two arguments that would otherwise be misread. In minikeyvalue, -v without a value means
+ * "verbose", whereas larder's -v is --volumes. And -s3 means "-s 3", but getopt would parse it as
+ * --s3. */
 static void rewrite_ambiguous_options(int argc, char **argv)
 {
     static char verbose[] = "--log-level=debug", three[] = "--subvolumes=3";
@@ -156,8 +167,9 @@ static void rewrite_ambiguous_options(int argc, char **argv)
 
 /* --- running --- */
 
-/* Waits for a signal to stop, or for `child` (where there is one) to end; the exit status. SIGHUP
- * (logrotate; a terminal that closes) is no reason to. */
+/* Waits for a signal to stop, or for `child` to exit if it is not 0, and returns the exit status.
+ * SIGHUP reopens the log and reloads the credentials and TLS files, but does not stop the
+ * master. */
 static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t child)
 {
     for (;;) {
@@ -185,7 +197,7 @@ static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t c
     }
 }
 
-/* The exit status. */
+/* Runs the master until it is stopped, and returns the exit status. */
 static int serve(struct config *config, const char *self, bool rebalance)
 {
     sigset_t signals;
@@ -198,7 +210,8 @@ static int serve(struct config *config, const char *self, bool rebalance)
         return EXIT_FAILURE;
     log_event(LOG_INFO, "master", "event=listening address=%s port=%u db=\"%s\" replicas=%u",
               config->listen, server_port(server), config->db, config->replicas);
-    /* What follows `systemctl start` wants to write; but absent volumes must not hold up a boot. */
+    /* Commands that follow `systemctl start` expect to be able to write, so wait until the store is
+     * ready. The wait is limited, so that offline volumes do not delay the boot. */
     if (getenv("NOTIFY_SOCKET"))
         server_wait_ready(server, READY_MS);
     notify_manager("READY=1");
@@ -207,7 +220,7 @@ static int serve(struct config *config, const char *self, bool rebalance)
     notify_manager("STOPPING=1");
     if (!server_stop(server)) {
         log_finish();
-        _exit(result); /* threads still work on what was cut off */
+        _exit(result); /* Threads are still running requests, so skip the normal cleanup. */
     }
     log_event(LOG_INFO, "master", "event=stopped");
     return result;
@@ -225,7 +238,8 @@ int main(int argc, char **argv)
     } else if (options == OPTIONS_OK) {
         const char *command = rest < argc ? argv[rest] : "server";
         log_set_level((enum log_level)config.log_level);
-        if (config.tls.ca) /* for the tool, where that is run */
+        /* The `larder` command reads these variables for rebuild and rebalance. */
+        if (config.tls.ca)
             (void)setenv("LARDER_TLS_CA", config.tls.ca, 1);
         if (config.secret)
             (void)setenv("LARDER_SECRET_FILE", config.secret, 1);

@@ -1,4 +1,4 @@
-/* The master as a whole: its parts in the order in which they start and stop. */
+/* Starts and stops the master as a whole. Call these functions on the main thread. */
 #ifndef LARDER_MASTER_SERVER_H
 #define LARDER_MASTER_SERVER_H
 
@@ -12,17 +12,18 @@ struct buf;
 struct config;
 struct server;
 
-/* Opens the index, starts loops and threads, listens. What fails is logged. */
+/* Opens the index, starts the event loops and threads, and listens for clients. Logs the reason for
+ * any failure. */
 enum status server_start(struct server **to, struct config *config) MUST_CHECK;
 uint16_t server_port(const struct server *server);
-/* Blocks until /admin/ready would say 200, or `most_ms` are over. */
+/* Blocks until /admin/ready would return 200, or until the timeout expires. */
 void server_wait_ready(struct server *server, unsigned timeout_ms);
 /* Reloads the certificates and credentials, and logs the result. Each failure is also appended to
  * `failures` as an indented line. This function blocks. */
 void server_reload(struct server *server, struct buf *failures);
-/* Takes no new connections, lets requests under way finish (10 s at most), makes everything
- * durable, frees. False where some requests had to be cut off: the process should end without
- * further ado. */
+/* Stops accepting connections, gives requests in progress 10 seconds to finish, commits all queued
+ * changes and frees the server. Returns false if some requests did not finish. The server is then
+ * not freed, and the process must exit immediately. */
 bool server_stop(struct server *server);
 
 #endif

@@ -1,3 +1,4 @@
+/* Keeps the table of index snapshots from which checkpoints are read. See snapshots.h. */
 #include "master/admin/snapshots.h"
 
 #include <pthread.h>
@@ -16,7 +17,7 @@ struct snapshots {
     struct index *index;
     struct loop_timer *timer;
     _Atomic bool stopped;
-    pthread_mutex_t lock; /* over the table and what is the table's of each */
+    pthread_mutex_t lock; /* Protects `table`, and the private members of each snapshot. */
     struct snapshot *table[SNAPSHOTS_MAX];
 };
 
@@ -32,7 +33,7 @@ bool snapshots_expired(const struct snapshot *snapshot)
     return loop_now_ms() - snapshot->taken_ms >= SNAPSHOTS_AGE_MS;
 }
 
-/* Lets go of those that are due. */
+/* Frees the snapshots that have no reader and are too old or have been unused for too long. */
 static void snapshots_tick(void *arg)
 {
     struct snapshots *snapshots = arg;
@@ -92,7 +93,7 @@ void snapshots_free(void *job)
     free(snapshots);
 }
 
-/* With the lock held, as what follows. */
+/* Returns true if fewer than SNAPSHOTS_MAX readers are active. The caller holds the lock. */
 static bool can_add_reader(const struct snapshots *snapshots)
 {
     unsigned readers = 0;
@@ -101,8 +102,9 @@ static bool can_add_reader(const struct snapshots *snapshots)
     return readers < SNAPSHOTS_MAX;
 }
 
-/* The place for a new one: a free one, else that of the one which nobody has read for longest; its
- * reader may come back, but this one is here. Where has_room() there is one. */
+/* Returns the slot for a new snapshot: an empty one if possible, and otherwise that of the snapshot
+ * that has been unused for longest. A reader that is waiting now takes priority over one that might
+ * resume. The caller holds the lock. A slot always exists if can_add_reader() is true. */
 static struct snapshot **find_slot(struct snapshots *snapshots)
 {
     struct snapshot **best = NULL;
@@ -116,7 +118,7 @@ static struct snapshot **find_slot(struct snapshots *snapshots)
     return best;
 }
 
-/* Its place is taken first: the index is asked without the lock. */
+/* Reserves the slot first, so that the lock is not held during the slow call to the index. */
 enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
 {
     struct snapshot *evicted = NULL;

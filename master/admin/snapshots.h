@@ -1,7 +1,9 @@
 /*
- * The snapshots of the index that checkpoints are read from. One is held for a while after its
- * reader broke off, so that it can go on; LevelDB keeps what they need, so there are few of them,
- * and none grows old.
+ * Manages the snapshots of the index from which checkpoints are read.
+ *
+ * If a reader is interrupted, its snapshot is kept for a while so that the reader can resume.
+ * LevelDB cannot discard data that a snapshot needs, so both the number and the age of snapshots
+ * are limited. The functions may be called from any thread unless stated otherwise.
  */
 #ifndef LARDER_MASTER_SNAPSHOTS_H
 #define LARDER_MASTER_SNAPSHOTS_H
@@ -17,38 +19,43 @@ struct snapshots;
 struct worker;
 
 enum {
-    SNAPSHOTS_MAX = 4,                    /* and as many readers */
-    SNAPSHOTS_HELD_MS = 2 * 60 * 1000,    /* without a reader */
-    SNAPSHOTS_AGE_MS = 6 * 60 * 60 * 1000 /* with one, too */
+    SNAPSHOTS_MAX = 4,                 /* The maximum number of snapshots, and also of readers. */
+    SNAPSHOTS_HELD_MS = 2 * 60 * 1000, /* How long a snapshot is kept without a reader. */
+    /* The maximum age of a snapshot, even if it has a reader. */
+    SNAPSHOTS_AGE_MS = 6 * 60 * 60 * 1000
 };
 
 struct snapshot {
     struct checkpoint_head head;
     struct index_snapshot *index;
-    uint64_t taken_ms; /* of loop_now_ms() */
-    /* the table's own: */
-    uint64_t idle_ms; /* since when nobody reads it */
+    uint64_t taken_ms; /* When the snapshot was taken, from loop_now_ms(). */
+    /* The remaining members are private to snapshots.c. */
+    uint64_t idle_ms; /* When a reader last released the snapshot. */
     unsigned readers;
-    bool over; /* goes with its last reader */
+    bool over; /* The snapshot is freed when its last reader releases it. */
 };
 
-/* Those that are due are looked for on `worker`'s loop. NULL: no memory. */
+/* Creates the table. Expired snapshots are freed by a timer on `worker`'s event loop. Returns NULL
+ * if out of memory. */
 struct snapshots *snapshots_new(struct worker *worker) MUST_CHECK;
-/* On the worker's loop: readers are to break off at their next step, and no more is looked for. */
+/* Stops the timer, and makes snapshots_stopped() return true so that readers give up at their next
+ * step. Call it on the worker's event loop. */
 void snapshots_stop(void *job);
 bool snapshots_stopped(const struct snapshots *snapshots);
-/* Before the index is closed, when nobody reads any more. */
+/* Frees the table. Call it after all readers have ended and before the index is closed. */
 void snapshots_free(void *job);
 
-/* Takes one of the moment; blocks on the disk. ST_BUSY: as many as may be are being read;
- * ST_NO_MEMORY, ST_IO. */
+/* Takes a new snapshot, with the caller as its reader. May block on the disk. Returns ST_BUSY if
+ * there are already SNAPSHOTS_MAX readers. Can also fail with ST_NO_MEMORY or ST_IO. */
 enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken) MUST_CHECK;
-/* One that is held, by its id. ST_GONE: it is not, or has grown too old; ST_BUSY. */
+/* Makes the caller a reader of the existing snapshot `id`. Returns ST_GONE if there is no such
+ * snapshot or it has expired, and ST_BUSY if there are already SNAPSHOTS_MAX readers. */
 enum status snapshots_resume(struct snapshots *snapshots, const char *id,
                              struct snapshot **taken) MUST_CHECK;
-/* True where it has grown too old to go on with. */
+/* Returns true if the snapshot is older than SNAPSHOTS_AGE_MS. Its readers must then stop. */
 bool snapshots_expired(const struct snapshot *snapshot);
-/* The reader ends. `keep`: it broke off, and may come back. */
+/* Ends the caller's use of the snapshot. Set `keep` if the reader was interrupted and may
+ * resume. */
 void snapshots_release(struct snapshots *snapshots, struct snapshot *snapshot, bool keep);
 
 #endif

@@ -1,11 +1,17 @@
 /*
- * A round: begin_round → (begin_key → asked → key_flagged) for each key (key_walk.h) →
- * look_for_orphans → round_over → a pause.
+ * Implements the audit, which compares the index with the volumes. See audit.h.
  *
- * The audit is the last resort: it finds what nobody has noticed, so it trusts neither the index
- * nor the volumes, and may be slow. A copy is asked for by HEAD, which costs a volume little; its
- * bytes are read by the volumes' own scrubs. No answer proves nothing, and a volume that is away is
- * passed over.
+ * The audit is the last line of defence: it finds problems that nothing else has noticed, and it is
+ * allowed to be slow. It checks each replica with a HEAD request, which is cheap. Reading the
+ * content is left to the volumes' own scrubs. Offline volumes are skipped.
+ *
+ * A pass has these steps:
+ *
+ * 1. begin_pass() starts a walk over all keys (key_walk.h).
+ * 2. For each key, begin_key() sends the requests, and replicas_checked() flags the key if a
+ *    replica is bad.
+ * 3. start_orphan_scan() searches the volumes for orphans.
+ * 4. end_pass() schedules the next pass.
  */
 #include "master/repair/audit.h"
 
@@ -27,14 +33,16 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    CONCURRENCY = 16,  /* keys that are asked for at the same time, when it was demanded */
-    PACE_MS = 200,     /* between two keys or listings otherwise: ten million keys take a month */
-    FANOUT_MS = 10000, /* for one key's copies */
-    FIRST_PASS_MS = 60 * 1000,     /* after the start */
-    PASS_INTERVAL_MS = 3600 * 1000 /* between two rounds */
+    CONCURRENCY = 16, /* Keys checked at a time in a pass that an operator requested. */
+    /* The pause after each key or directory in other passes. At this pace, ten million keys take
+     * about a month. */
+    PACE_MS = 200,
+    FANOUT_MS = 10000,             /* The timeout for checking the replicas of one key. */
+    FIRST_PASS_MS = 60 * 1000,     /* The delay before the first pass. */
+    PASS_INTERVAL_MS = 3600 * 1000 /* The pause between passes. */
 };
 
-/* One key whose copies are asked for. */
+/* A key whose replicas are being checked. */
 struct key_check {
     struct audit *audit;
     struct key key;
@@ -43,15 +51,18 @@ struct key_check {
 
 struct audit {
     struct worker *worker;
-    struct loop_timer *timer; /* the next round */
+    struct loop_timer *timer; /* Starts the next pass. */
     struct key_walk walk;
-    struct orphans *orphans; /* while they are looked for */
+    struct orphans *orphans; /* The orphan scan that is in progress, or NULL. */
     bool stopped;
-    enum status st; /* of the index' reading in this round */
-    /* Who demands a round never sees both `demanded` and `running` false before its end. */
-    _Atomic bool demanded, running, forced; /* forced: the round that runs was demanded */
-    _Atomic uint64_t keys, suspects, files, orphan_count; /* in this round, or the last */
-    _Atomic uint64_t rounds, finished_ms; /* wall clock of the last end, 0: none yet */
+    enum status st; /* The result of reading the index in this pass. */
+    /* From a request until the end of the requested pass, `demanded` or `running` is always
+     * true. */
+    _Atomic bool demanded, running, forced; /* `forced` is true during a requested pass. */
+    _Atomic uint64_t keys, suspects, files, orphan_count; /* Counts for the current or last pass. */
+    /* The number of complete passes, and the wall-clock time at which the last pass ended (or
+     * 0). */
+    _Atomic uint64_t rounds, finished_ms;
 };
 
 /* --- one key --- */
@@ -64,11 +75,12 @@ static void key_check_free(struct key_check *check)
 
 static void key_flagged(void *arg, enum status st UNUSED)
 {
-    struct audit *audit = arg; /* what could not be written is met again in the next round */
+    struct audit *audit = arg; /* If the flag was not written, the next pass finds the key again. */
     key_walk_done(&audit->walk);
 }
 
-/* A copy that is not there, or not what the index says. No answer proves nothing. */
+/* Returns true if the replica is missing or has the wrong MD5. An error or a timeout proves
+ * nothing, so it does not count. */
 static bool is_bad(const struct record *rec, const struct fanout_answer *response)
 {
     if (response->st || (response->http != 200 && response->http != 404))
@@ -92,7 +104,7 @@ static void replicas_checked(void *arg, const struct fanout_answer *responses, s
         key_walk_done(&audit->walk);
 }
 
-/* Only copies that can be asked for with a meaning. */
+/* Sends a HEAD request for each of the key's replicas that is on a readable volume. */
 static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
 {
     struct audit *audit = arg;
@@ -120,7 +132,7 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
     return st == ST_OK;
 }
 
-/* --- the round --- */
+/* --- the pass --- */
 
 static void end_pass(struct audit *audit, bool complete)
 {
@@ -142,11 +154,12 @@ static void orphans_ended(void *arg, const struct orphans_counts *counts)
     struct audit *audit = arg;
     atomic_store(&audit->files, counts->files);
     atomic_store(&audit->orphan_count, counts->orphans);
-    audit->orphans = NULL; /* it is gone after this */
+    audit->orphans = NULL; /* The scan frees itself when this callback returns. */
     end_pass(audit, counts->whole && !audit->stopped && !audit->st);
 }
 
-/* Also where not all of the index could be read: the files are another question. */
+/* Starts the second phase. The orphan scan does not depend on the walk, so it runs even if part of
+ * the index could not be read. */
 static void start_orphan_scan(void *arg, enum status st)
 {
     struct audit *audit = arg;
@@ -157,7 +170,7 @@ static void start_orphan_scan(void *arg, enum status st)
         end_pass(audit, false);
 }
 
-/* Fast or slowly, from here on. */
+/* Switches between full speed and the slow background pace. */
 static void set_pace(struct audit *audit, bool demanded)
 {
     audit->walk.at_once = demanded ? CONCURRENCY : 1;
@@ -188,7 +201,7 @@ void audit_demand(struct audit *audit)
     atomic_store(&audit->demanded, true);
 }
 
-/* One that is under way hurries up, then the demanded one begins. */
+/* If a pass is in progress, it finishes at full speed, and then the requested pass begins. */
 void audit_poke(struct audit *audit)
 {
     if (!atomic_load(&audit->demanded) || audit->stopped)

@@ -1,13 +1,14 @@
 /*
- * Compares the index with what the volumes hold, at a slow pace, again and again; or at once and
- * faster where an operator asks (larder scrub). Two parts, one after the other:
+ * The audit compares the index with the files on the volumes. It repeats slowly in the background,
+ * and runs at full speed when an operator requests it with `larder scrub`. Each pass has two
+ * phases:
  *
- *   copies   every key's copies are asked for (HEAD); a key that lacks one, or has one with another
- *            MD5, is flagged as suspect, and the janitor repairs it
- *   orphans  every volume's directories are listed (orphans.h); a file that is in no record, and
- *            older than --orphan-after, is removed
+ * 1. It sends a HEAD request for every replica. If a replica is missing or has the wrong MD5, it
+ *    flags the key as suspect, and the janitor repairs the key.
+ * 2. It lists the directories of every volume, and deletes the files that no record refers to and
+ *    that are older than --orphan-after (orphans.h).
  *
- * On one loop.
+ * Call these functions on the worker's event loop unless stated otherwise.
  */
 #ifndef LARDER_MASTER_AUDIT_H
 #define LARDER_MASTER_AUDIT_H
@@ -20,17 +21,18 @@ struct audit;
 struct buf;
 struct worker;
 
-/* The first round begins a minute later. NULL: no memory. */
+/* Creates the audit. The first pass begins a minute later. Returns NULL if out of memory. */
 struct audit *audit_new(struct worker *worker) MUST_CHECK;
-/* A round at full speed, now, or as soon as that which is running has ended. Any thread. */
+/* Requests a pass at full speed, which the next audit_poke() acts on. May be called from any
+ * thread. */
 void audit_demand(struct audit *audit);
-/* Called now and then, on the loop: sees whether one was demanded. */
+/* Starts a pass if one has been requested. Call it regularly. */
 void audit_poke(struct audit *audit);
-/* Begins no more; audit_idle() tells when what is under way has ended. */
+/* Stops starting new work. audit_idle() returns true once the work in progress has ended. */
 void audit_stop(struct audit *audit);
 bool audit_idle(const struct audit *audit);
 void audit_free(struct audit *audit);
-/* Appends "audit" as a member of a JSON object, the last one. Any thread. */
+/* Appends the JSON member "audit", followed by a comma. May be called from any thread. */
 void audit_json(struct audit *audit, struct buf *out);
 
 #endif

@@ -1,9 +1,12 @@
 /*
- * The path: census_tick → begin → count_key for each key (key_walk.h) → counted.
+ * Implements the census, which counts keys and replicas in the background. See census.h.
  *
- * A rest of many times what it took follows each page of the index, so that clients do not notice.
- * An index without changes is not read again. Where a volume or shard has come or gone, what was
- * counted is of the past, and the counting begins anew.
+ * census_tick() decides when to count, and begin_count() starts a walk over all keys (key_walk.h).
+ * The walk calls count_key() for each key, and count_finished() publishes the result.
+ *
+ * After each page of the index, the walk pauses for many times as long as the page took, so that
+ * clients are not slowed down. An index that has not changed is not counted again. If a volume or
+ * shard appears or disappears, the count is out of date and starts over.
  */
 #include "master/repair/census.h"
 
@@ -26,17 +29,21 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    PAUSE_FACTOR = 49, /* times what a page took: a fiftieth of a core */
+    /* The pause after a page, as a multiple of its reading time. This uses 2% of a core. */
+    PAUSE_FACTOR = 49,
     PAUSE_FACTOR_FAST =
-        4,               /* after keys have moved between shards, when the last count is far off */
-    CHECK_MS = 1000,     /* between two looks at the volumes */
-    CHECK_SOON_MS = 250, /* the same while replicas are bad, so that their repair shows promptly */
-    INTERVAL_MIN_MS = 2000 /* between two counts; and at least as long as the last one took */
+        4,           /* The factor used instead when the last count is known to be inaccurate. */
+    CHECK_MS = 1000, /* The interval of census_tick(). */
+    /* The interval while some replicas are bad, so that repairs show up promptly. */
+    CHECK_SOON_MS = 250,
+    /* The minimum pause between counts. The pause is also at least as long as the last count
+     * took. */
+    INTERVAL_MIN_MS = 2000
 };
 
-/* Of the map of shards; all zero without one. */
+/* The parts of the shard map that affect the census. Both are 0 if the store has no shards. */
 struct sharding {
-    uint64_t list; /* the last by which no keys moved */
+    uint64_t list; /* The number of the last map under which no keys were moving. */
     uint64_t given;
 };
 
@@ -44,25 +51,30 @@ struct census {
     struct worker *worker;
     struct loop_timer *timer;
     struct key_walk walk;
-    bool rechecked;             /* this count has called index_recheck_suspects() */
-    struct index_cursor metas;  /* goes along with the walk, and is open while that runs */
-    struct index_cursor work;   /* the same for the janitor's work */
-    struct buf seek_key;        /* among them */
-    _Atomic bool hurried;       /* see census_hurry() */
-    uint64_t reach;             /* volumes_reach_stamp() of this count, or the last */
-    uint64_t state;             /* of the index when this count began, */
-    uint64_t began_ms, next_ms; /* of loop_now_ms(): then; none begins before the other */
-    pthread_mutex_t lock;       /* over what follows */
-    uint64_t list;              /* see struct sharding: of this count, or the last */
+    bool rechecked; /* This count has called index_recheck_suspects(). */
+    /* A cursor over the metadata entries. It follows the walk, and is open while the walk runs. */
+    struct index_cursor metas;
+    struct index_cursor work; /* A cursor over the work entries, used like `metas`. */
+    struct buf seek_key;      /* A scratch buffer for seek_entry(). */
+    _Atomic bool hurried;     /* Set by census_hurry(). */
+    uint64_t reach;           /* volumes_reach_stamp() when the latest count began. */
+    uint64_t state;           /* index_version() when the latest count began. */
+    /* When the latest count began, and the earliest time for the next one, from loop_now_ms(). */
+    uint64_t began_ms, next_ms;
+    pthread_mutex_t lock; /* Protects `reach` and the members below from census_look(). */
+    uint64_t list;        /* sharding.list when the latest count began. */
     struct census_count now, internal_now;
-    struct census_report report;      /* but for its age; its count is that of the last whole one */
-    uint64_t report_ms, report_state; /* `began_ms` and `state` of what is in it */
-    _Atomic uint64_t findings;        /* calls of census_outdate() */
+    struct census_report report;      /* The last complete count. Its `age_ms` is not used. */
+    uint64_t report_ms, report_state; /* `began_ms` and `state` of the count in `report`. */
+    _Atomic uint64_t findings;        /* The number of calls to census_outdate(). */
     uint64_t findings_now,
-        findings_reported; /* its value when this count began, and the last whole one */
+        /* The value of `findings` when the latest count began, and when the count in `report`
+         * began. */
+        findings_reported;
 };
 
-/* Moves `cursor` to the entry below `prefix` that belongs to the walk's key, if there is one. */
+/* Moves `cursor` to the entry under `prefix` that belongs to the same key as `entry`. Returns false
+ * if there is no such entry. */
 static bool seek_entry(struct census *census, struct index_cursor *cursor, const char *prefix,
                        const struct index_cursor *entry)
 {
@@ -99,12 +111,13 @@ static void count_live(struct census *census, struct census_count *count,
     record_free(&work);
 }
 
-/* On the pool. */
+/* Adds one key to the count. Runs on the thread pool. */
 static unsigned count_key(void *arg, const struct index_cursor *entry)
 {
     struct census *census = arg;
     struct record_view view;
-    if (!census->rechecked) /* once per count, since this runs on the pool */
+    /* This call blocks, so it is made here on the thread pool, once per count. */
+    if (!census->rechecked)
         index_recheck_suspects(census->worker->master->index);
     census->rechecked = true;
     if (record_view_decode(&view, entry->value, entry->value_len))
@@ -121,8 +134,8 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
     return KEY_WALK_PASS;
 }
 
-/* Another number whenever the index has changed: one of the two rises before a change is visible,
- * the other after it. */
+/* Returns a number that changes whenever the index does. It is the sum of two counters, because one
+ * of them increases before a change becomes visible and the other afterwards. */
 static uint64_t index_version(struct index *index)
 {
     uint64_t changes, writes;
@@ -170,13 +183,14 @@ static void copy_totals(struct census_report *report)
     report->exact = report->whole && report->sized == report->keys;
 }
 
-/* Where not all could be read the last count stays, and this one is begun anew later. */
+/* Publishes the count. If part of the index could not be read, keeps the previous report instead,
+ * and a later tick counts again. */
 static void count_finished(void *arg, enum status st)
 {
     struct census *census = arg;
     uint64_t now = loop_now_ms();
     uint64_t took = now - census->began_ms;
-    (void)!index_cursor_end(&census->metas); /* a size that cannot be read is not known */
+    (void)!index_cursor_end(&census->metas); /* On error, the affected sizes count as unknown. */
     enum status work = index_cursor_end(&census->work);
     if (census->walk.stopped)
         return;
@@ -270,7 +284,7 @@ void census_free(void *job)
     free(census);
 }
 
-/* --- for others --- */
+/* --- reports --- */
 
 void census_outdate(struct census *census)
 {
@@ -283,7 +297,7 @@ void census_hurry(struct census *census)
     atomic_store(&census->hurried, true);
 }
 
-/* Where nothing whole is known, of what was counted so far. */
+/* If there is no complete, current count, reports the keys that have been counted so far. */
 void census_look(struct census *census, struct census_report *report)
 {
     uint64_t state = index_version(census->worker->master->index);
@@ -312,7 +326,8 @@ uint64_t census_below(const struct census_count *count, unsigned wanted)
     return below;
 }
 
-/* Up to the number that is wanted, and as far as there are any. */
+/* The array "copies" has entries from 0 up to `wanted`, and beyond that up to the last one that is
+ * not 0. */
 void census_json(const struct census_report *report, unsigned wanted, struct buf *out)
 {
     const struct census_count *count = &report->count;

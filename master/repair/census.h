@@ -1,7 +1,7 @@
 /*
- * How many keys there are, how large, and of how many copies each can be read now. Counted in the
- * background, again and again, at a small share of a core; whoever asks gets the last count at
- * once.
+ * The census counts the keys, their total size, and how many replicas of each are available. It
+ * counts repeatedly in the background, using a small share of one core, so that a caller can get
+ * the latest result without waiting.
  */
 #ifndef LARDER_MASTER_CENSUS_H
 #define LARDER_MASTER_CENSUS_H
@@ -15,51 +15,59 @@ struct buf;
 struct census;
 struct worker;
 
-enum { CENSUS_COPIES = 8 }; /* keys with so many copies and more are counted together */
+enum { CENSUS_COPIES = 8 }; /* Keys with this many replicas or more are counted together. */
 
 struct census_count {
-    uint64_t keys;         /* that readers see */
-    uint64_t sized, bytes; /* those whose size the index has; the sum of these sizes */
-    uint64_t unlinked;     /* hidden, their values kept */
-    uint64_t doubtful;     /* have a replica that was lost or corrupted on a working disk */
-    uint64_t reported;     /* have a bad replica that is not being repaired */
-    uint64_t copies[CENSUS_COPIES + 1]; /* keys by copies within reach */
+    uint64_t keys;         /* Live keys, which are those that readers can see. */
+    uint64_t sized, bytes; /* The keys whose size is in the index, and the sum of those sizes. */
+    uint64_t unlinked;     /* Keys that are soft-deleted. */
+    uint64_t doubtful;     /* Keys with a replica that was lost or corrupted on a working disk. */
+    uint64_t reported;     /* Keys with a bad replica that is not being repaired. */
+    uint64_t copies[CENSUS_COPIES + 1]; /* Element N counts the keys with N available replicas. */
 };
 
 struct census_report {
-    struct census_count count; /* of clients' keys */
-    struct census_count own;   /* of the store's own: key_is_internal() */
-    bool whole; /* all keys are in these. Else a volume or shard has come or gone, or the master was
-                   started, and they are of those that were looked at since */
-    uint64_t keys, sized, bytes; /* of `count` when it was last whole, or has come further */
-    bool exact;                  /* `bytes` is of all keys */
-    uint64_t given;              /* keys that had left for other shards by then, in this move */
-    uint64_t age_ms;             /* since all was so for sure */
+    struct census_count count; /* The counts for clients' keys. */
+    struct census_count own;   /* The counts for internal keys; see key_is_internal(). */
+    /* The counts cover all keys and are current. After a start, or a change of volumes or shards,
+     * this is false and the counts cover only the keys seen since then. See also
+     * census_outdate(). */
+    bool whole;
+    /* Totals from the last complete count, or from the count in progress if that has seen more
+     * keys. */
+    uint64_t keys, sized, bytes;
+    bool exact; /* `bytes` includes every key. */
+    /* The keys that the current move had sent to other shards when the count ended. */
+    uint64_t given;
+    uint64_t age_ms; /* The time since the counts were last known to be accurate. */
 };
 
-/* On `worker`'s loop, and the pool. NULL: no memory. */
+/* Creates the census, which runs on `worker`'s event loop and on the thread pool. Returns NULL if
+ * out of memory. */
 struct census *census_new(struct worker *worker) MUST_CHECK;
-/* On the worker's loop: no further page is read. */
+/* Stops counting after the current page. Call it on the worker's event loop. */
 void census_stop(void *job);
-/* True where nothing is under way (after census_stop). */
+/* Returns true if no count is in progress. */
 bool census_idle(const void *job);
-/* When the pool has ended, before the loop is freed. NULL is fine. */
+/* Frees the census. Call it after the thread pool has ended and before the event loop is freed.
+ * Accepts NULL. */
 void census_free(void *job);
 
-/* Counts faster until the number of under-replicated keys stops changing. Any thread. */
+/* Counts faster until the number of under-replicated keys stops changing. May be called from any
+ * thread. */
 void census_hurry(struct census *census);
 
-/* Says that the bad replicas of a key have changed. The count is not `whole` until the keys have
- * been counted again, which then happens without delay. Any thread; does nothing if `census` is
- * NULL. */
+/* Records that the bad replicas of a key have changed. The keys are counted again without delay,
+ * and the report is not `complete` until then. May be called from any thread. Does nothing if
+ * `census` is NULL. */
 void census_outdate(struct census *census);
 
-/* Any thread. */
+/* Copies the latest counts to `report`. May be called from any thread. */
 void census_look(struct census *census, struct census_report *report);
-/* How many of the counted keys have fewer copies within reach than `wanted`. */
+/* Returns the number of keys that have fewer than `wanted` available replicas. */
 uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
 
-/* Appends "census":{…} as a member of a JSON object, with a comma behind it. */
+/* Appends the JSON member "census", followed by a comma. */
 void census_json(const struct census_report *report, unsigned wanted, struct buf *out);
 
 #endif

@@ -1,10 +1,10 @@
 /*
- * The path: flag_start → flag_turned (locked, read; or once more after a pause) → flag_committed →
- * flag_finish.
+ * Flags a key for repair. See flag.h.
  *
- * The flag is in the record's work, so it needs the key's lock like any change of a record. Readers
- * and volumes that miss a copy come in bursts; a key that has its flag already costs a read and no
- * commit. The lock is quiet: a client's write waits for it instead of being refused.
+ * A flag is part of the key's record, so setting one requires the key's lock. flag_try() locks the
+ * key and commits the change, and flag_finish() unlocks the key and notifies the caller. Reports of
+ * a missing replica tend to arrive in bursts, so a key that already has the flag costs only a read
+ * and no commit.
  */
 #include "master/repair/flag.h"
 
@@ -18,13 +18,13 @@
 #include "master/repair/locked_record.h"
 #include "master/shards/map/shards.h"
 
-enum { TRIES = 40, PAUSE_MS = 50 }; /* two seconds in all */
+enum { TRIES = 40, PAUSE_MS = 50 }; /* A locked key is retried for two seconds in total. */
 
-/* Owns itself, from flag_start() to flag_finish(), on the worker's loop. */
+/* One flag operation. It runs on the worker's event loop, and is freed by flag_finish(). */
 struct flag {
     struct locked_record entry;
     enum flag_reason reason;
-    bool is_report; /* The next three fields apply instead of `reason`. */
+    bool is_report; /* If true, the next three members apply instead of `reason`. */
     uint64_t generation;
     char fingerprint[MD5_HEX + 1];
     struct bad_replicas bad;
@@ -83,7 +83,7 @@ static bool set_bad_replicas(struct flag *flag, const char *fingerprint)
     return !bad_replicas_equal(before, rec->bad);
 }
 
-/* True where the record has changed. */
+/* Sets the flag in the record. Returns false if the key has no object or already has the flag. */
 static bool set_flag(struct flag *flag)
 {
     struct record *rec = &flag->entry.rec;
@@ -96,7 +96,9 @@ static bool set_flag(struct flag *flag)
     return true;
 }
 
-/* From a message and not at once, so `flagged` never runs inside of flag_start(). */
+/* Tries to lock the key and update its record. If the key is locked, retries only if the caller is
+ * waiting for the result. Other callers are readers, and the next reader will report the same
+ * problem. */
 static void flag_try(void *arg)
 {
     struct flag *flag = arg;
@@ -116,16 +118,16 @@ static void flag_try(void *arg)
         flag_finish(flag, st);
 }
 
-/* FLAG_FEW wakes nobody: the sweep does so at its end, for all of its keys together. */
+/* FLAG_FEW does not wake the janitor, because the sweep does that once for all its keys. */
 static void flag_committed(void *arg, enum status st)
 {
     struct flag *flag = arg;
     if (!st && !flag->is_report && flag->reason == FLAG_SUSPECT)
         janitor_wake(flag->entry.worker->master->janitor);
-    flag_finish(flag, st); /* a failed write was logged */
+    flag_finish(flag, st); /* The index has already logged any error. */
 }
 
-/* The one end: unlocks first, so that `flagged` may have the key worked on. */
+/* Ends the operation. Unlocks the key first, so that the callback can start work on it. */
 static void flag_finish(struct flag *flag, enum status st)
 {
     locked_record_close(&flag->entry);

@@ -1,4 +1,4 @@
-/* Notes in the index that a key needs repair, so that the janitor comes to it. */
+/* Records in the index that a key needs repair, so that the janitor will process it. */
 #ifndef LARDER_MASTER_FLAG_H
 #define LARDER_MASTER_FLAG_H
 
@@ -12,23 +12,26 @@ struct key;
 struct worker;
 
 enum flag_reason {
-    FLAG_FEW,    /* it has copies on volumes that no longer count */
-    FLAG_SUSPECT /* a reader or a scrub met a copy that is missing or damaged */
+    FLAG_FEW,    /* The key has too few replicas on volumes that still count. */
+    FLAG_SUSPECT /* A reader or a scrub found a replica that is missing or corrupt. */
 };
 
 /*
- * Locks the key, and commits the flag where the key is visible and does not have it yet. A key that
- * somebody else works on just now is tried again for two seconds where `flagged` is given.
- * `flagged` (may be NULL) is called once, never before flag_start() returned, with why the flag
- * could not be written: ST_BUSY where the key stayed locked (ST_OK also where there was nothing to
- * write). The janitor is called to a key that is suspect now. False: no memory, nothing will be
- * called.
+ * Locks the key and commits the flag, if the key is live or unlinked and does not have the flag
+ * yet. For FLAG_SUSPECT, also wakes the janitor.
+ *
+ * `flagged` may be NULL. If it is not, a locked key is retried for two seconds, and `flagged` is
+ * called once with the result. The result is ST_OK if the flag was written or was not needed,
+ * ST_BUSY if the key stayed locked, ST_WRONG_SHARD if another shard has the key, or an error from
+ * the index.
+ *
+ * Returns false if out of memory, in which case `flagged` is not called.
  */
 bool flag_start(struct worker *worker, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg);
 
-/* Like flag_start(), but records which replicas of this generation are bad, and starts no repair.
- * Nothing is written if the key has a different generation or record_fingerprint() by now. */
+/* Works like flag_start(), but records which replicas of this generation are bad, and does not
+ * start a repair. Writes nothing if the key's generation or record_fingerprint() has changed. */
 bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
                        const char *fingerprint, const struct bad_replicas *bad,
                        void (*flagged)(void *arg, enum status st), void *arg);

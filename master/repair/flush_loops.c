@@ -1,6 +1,8 @@
+/* Waits for the changes that the event loops have submitted to the index. See flush_loops.h. */
 #include "master/repair/flush_loops.h"
 
-/* What the loops have handed to the index stands in the queue before the empty change. */
+/* Commits the empty change. Every loop has been visited by now, so the loops' earlier changes are
+ * ahead of it in the queue. */
 static void flush_loops_visited(void *arg)
 {
     struct flush_loops *flush = arg;
@@ -11,7 +13,7 @@ void flush_loops_start(struct flush_loops *flush, struct master *master, struct 
                        void (*settled)(void *arg, enum status st), void *arg)
 {
     index_change_begin(&flush->change, home, settled, arg);
-    flush->change.lazy = true; /* nothing in it that could be lost */
+    flush->change.lazy = true; /* The change is empty, so it needs no sync. */
     flush->visit = (struct loop_visit){.done = flush_loops_visited, .arg = flush, .home = home};
     visit_loops(master, &flush->visit);
 }

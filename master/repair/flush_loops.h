@@ -1,4 +1,7 @@
-/* Waits until whatever the loops have decided by now is in the index, for readers to see. */
+/*
+ * Provides a barrier that waits until all changes that the event loops have already decided on are
+ * visible in the index.
+ */
 #ifndef LARDER_MASTER_FLUSH_LOOPS_H
 #define LARDER_MASTER_FLUSH_LOOPS_H
 
@@ -8,20 +11,26 @@
 #include "master/context.h"
 #include "master/index/index.h"
 
-/* The struct is its owner's, who keeps it while `under_way`; all zero before its first use. */
+/* The caller owns this struct. It must be zeroed before its first use, and must stay valid until
+ * the callback runs. */
 struct flush_loops {
     struct loop_visit visit;
-    struct index_change change; /* empty: its place in the order of changes is all that counts */
+    struct index_change change; /* An empty change that marks a position in the commit queue. */
 };
 
-/* Calls `settled` once, on `home`, when every change is visible that was handed to the index in
- * the same turn of any loop in which something was read (of the volumes, say) before this call. A
- * flow that looks at the volumes and commits without leaving its loop in between has either seen
- * what this call's owner knows, or is seen by him. Not ST_OK: the index could not be written, and
- * nothing is known. Not before it has returned, but in tests. */
+/*
+ * Calls `settled` once, on `home`, when all changes are visible that were submitted by callbacks
+ * that started before this call, on any event loop.
+ *
+ * For example, suppose that the caller has just changed the state of a volume, and that a request
+ * reads that state and commits within one callback. Then either the request has seen the new state,
+ * or its commit is visible when `settled` runs.
+ *
+ * If the status is not ST_OK, the index could not be written and nothing is guaranteed.
+ */
 void flush_loops_start(struct flush_loops *flush, struct master *master, struct loop *home,
                        void (*settled)(void *arg, enum status st), void *arg);
-/* Not while it is under way. */
+/* Frees the barrier's memory. Must not be called while a flush is in progress. */
 void flush_loops_free(struct flush_loops *flush);
 
 #endif

@@ -1,11 +1,17 @@
 /*
- * A round: begin_round → (judge_key → begin_key → key_cleared or key_repaired) for each key with
- * work (key_walk.h) → round_over → a pause, which grows while nothing can be done, and ends early
- * where somebody wakes it or a volume has come or gone. What is done for one key is in
- * repair_key.c.
+ * Implements the janitor, which schedules the background work on keys. See janitor.h. The work for
+ * one key is done by repair_key.c.
  *
- * A round with repairs goes through the queue several times: first come keys that have no or one
- * copy left, then those with two, and so on; in the last pass everything else.
+ * The queue is the set of work entries in the index. A round processes the whole queue:
+ *
+ * 1. begin_round() starts a walk over the queue (key_walk.h).
+ * 2. classify_key() decides what each key needs, and begin_key() starts that work.
+ * 3. end_pass() schedules the next round. The pause grows while rounds make no progress. It ends
+ *    early if janitor_wake() is called or a volume appears or disappears.
+ *
+ * A round with repairs makes several passes over the queue, so that the most urgent keys come
+ * first. The first pass handles keys with at most one replica left, the next pass those with two,
+ * and so on. The last pass handles all remaining keys.
  */
 #include "master/repair/janitor.h"
 
@@ -27,81 +33,83 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    CONCURRENCY = 32,      /* keys that are worked on at the same time, for each loop, */
-    CONCURRENCY_MAX = 128, /* and for all of them, */
-    CONCURRENCY_BUSY = 4,  /* and while clients are busy: they wait for the same disks */
-    BUSY_RATE = 40,        /* requests of clients a second: so many are busy */
+    CONCURRENCY = 32,      /* Keys in progress at a time, per event loop. */
+    CONCURRENCY_MAX = 128, /* The limit on keys in progress for all loops together. */
+    CONCURRENCY_BUSY = 4,  /* The limit while clients are busy, since they need the same disks. */
+    BUSY_RATE = 40,        /* Clients count as busy at this many requests per second. */
 
-    PAUSE_MS = 500,        /* between rounds, */
-    PAUSE_MAX_MS = 4000,   /* growing while nothing can be done; */
-    PAUSE_MIN_MS = 10,     /* while there is more to do */
-    REPAIR_MS = 1000,      /* between two tries to repair what could not be repaired, */
-    REPAIR_MAX_MS = 15000, /* growing */
-    IDLE_SCAN_FACTOR = 19, /* times what reading the queue took, where nothing came of it */
+    PAUSE_MS = 500,        /* The normal pause between rounds. */
+    PAUSE_MAX_MS = 4000,   /* The limit to which the pause grows while rounds make no progress. */
+    PAUSE_MIN_MS = 10,     /* The pause while there is more to do. */
+    REPAIR_MS = 1000,      /* The initial delay before failed repairs are retried. */
+    REPAIR_MAX_MS = 15000, /* The limit to which the retry delay grows. */
+    /* The pause after a round that did nothing, as a multiple of its reading time. */
+    IDLE_SCAN_FACTOR = 19,
 
-    WATCH_MS = 250,        /* between two looks at volumes and clients */
-    SETTLED_MS = 3100,     /* after a volume has come back its garbage can be removed */
-    NEW_LEADER_MS = 10000, /* of several masters, after one has become the writer */
+    WATCH_MS = 250,        /* The interval of watch_tick(). */
+    SETTLED_MS = 3100,     /* How long after a volume returns its garbage can be removed. */
+    NEW_LEADER_MS = 10000, /* How long a new leader waits before its first round. */
 };
 
-/* Why a key is begun. */
+/* What a key needs: only removal of its garbage, or repair as well. */
 enum { CLEAR = KEY_WALK_FIRST, REPAIR };
 
-/* What became of keys. */
+/* The numbers of keys on which work succeeded and failed. */
 struct outcomes {
     uint64_t done, failed;
 };
 
 struct round {
     uint64_t began_ms, reading_ms;
-    uint64_t settled;                  /* keys for which nothing is left to be done */
-    struct outcomes cleared, repaired; /* keys whose garbage was to be removed; all others */
-    bool repairs;                      /* copies may be made now; else garbage is removed only */
-    bool repairs_reported; /* replicas that `larder verify` has reported are repaired, too */
-    uint64_t unrepairable; /* keys for which place_copies_is_hopeless() was true */
-    uint64_t wall_ms;      /* the time by which garbage is due or not */
-    unsigned first,
-        pass; /* up to --replicas: keys with so many copies left; the last: all others */
-    /* The pool's while a page is read: */
-    uint64_t keys;      /* with work, those included whose time has not come, */
-    uint64_t to_repair; /* of them */
-    uint64_t reported;  /* of those, the keys that only `takes_reports` has added */
-    uint64_t oldest_ms; /* since when the oldest of these needs it; 0: none */
+    uint64_t settled;                  /* Keys that have no work left. */
+    struct outcomes cleared, repaired; /* The results for CLEAR keys and for REPAIR keys. */
+    bool repairs;                      /* If false, this round only removes garbage. */
+    bool repairs_reported; /* Also repair the replicas that `larder verify` has reported. */
+    uint64_t unrepairable; /* Keys for which place_copies_is_hopeless() was true. */
+    uint64_t wall_ms;      /* The wall-clock time that decides which garbage is due. */
+    unsigned first, pass;  /* The first and the current pass; see pass_of(). */
+    /* The thread pool updates the remaining members while it reads a page. */
+    uint64_t keys;      /* Keys with work, including garbage that is not due yet. */
+    uint64_t to_repair; /* Keys that need repair. */
+    uint64_t reported;  /* Keys that need repair only because of `repairs_reported`. */
+    uint64_t oldest_ms; /* The earliest time at which any of the keys came to need repair, or 0. */
 };
 
 struct janitor {
     struct worker *worker;
-    struct loop_timer *timer; /* ends the pause */
+    struct loop_timer *timer; /* Starts the next round. */
     struct loop_timer *watch;
     struct loop_message wakeup;
-    _Atomic bool woken; /* the message is the loop's now */
+    _Atomic bool woken; /* `wakeup` has been posted and not yet delivered. */
     struct key_walk walk;
-    struct round round;   /* this or the last */
-    bool pausing;         /* no round is under way */
-    bool round_requested; /* another round was asked for meanwhile */
+    struct round round;   /* The current or last round. */
+    bool pausing;         /* No round is in progress. */
+    bool round_requested; /* Another round was requested after this one began. */
     bool stopped;
-    uint64_t pause_ms;        /* the last one while nothing could be done */
-    uint64_t soonest_ms;      /* of loop_now_ms(): no round before then, whoever asks */
-    uint64_t repair_pause_ms; /* the same for repairs, which are tried less often */
+    uint64_t pause_ms;   /* The pause between rounds, which grows while they make no progress. */
+    uint64_t soonest_ms; /* The earliest time for a requested round, from loop_now_ms(). */
+    uint64_t repair_pause_ms; /* The delay before failed repairs are retried. */
     uint64_t repair_due_ms;
     size_t next_worker;
-    struct index_change probe; /* an empty change: tells whether the index can be written again */
+    struct index_change probe; /* An empty change that tests whether the index is writable again. */
     bool probing;
     struct sweep *sweep;
     struct audit *audit;
-    uint64_t requests;        /* of clients, when they were last looked at */
-    uint64_t loss_count;      /* of the volumes, then, */
-    size_t writable;          /* and how many could be written to */
-    uint64_t settled_at_ms;   /* a volume that came back is settled then; 0: none did */
-    uint64_t leader_since_ms; /* of several masters, for so long this one writes; 0: it does not */
-    /* For any thread, each number for itself: */
+    uint64_t requests;        /* master_requests() at the last watch_tick(). */
+    uint64_t loss_count;      /* volumes_loss_count() at the last watch_tick(). */
+    size_t writable;          /* The number of writable volumes at the last watch_tick(). */
+    uint64_t settled_at_ms;   /* When to run an extra round after the volumes changed, or 0. */
+    uint64_t leader_since_ms; /* When this master was first seen to be the leader, or 0. */
+    /* Statistics that any thread may read. They are not updated together. */
     _Atomic uint64_t waiting, settled, repairs, unrepairable, oldest_ms, rounds;
-    _Atomic bool repairs_reported; /* for the next round */
+    _Atomic bool repairs_reported; /* The next round repairs reported replicas. */
 };
 
-/* --- the queue, on the pool --- */
+/* --- reading the queue, on the thread pool --- */
 
-/* The pass in which a key's turn is. */
+/* Returns the pass that handles a key. For an under-replicated key, that is the number of replicas
+ * it has left, but not less than the round's first pass. Other keys belong to the last pass, whose
+ * number is --replicas. */
 static unsigned pass_of(const struct janitor *janitor, const struct record *work)
 {
     unsigned last = janitor->worker->master->config->replicas;
@@ -109,7 +117,8 @@ static unsigned pass_of(const struct janitor *janitor, const struct record *work
     return pass > janitor->round.first ? pass : janitor->round.first;
 }
 
-/* Counts it in its pass, whether its time has come or not. */
+/* Returns what the key needs in this pass. Each key is counted in its own pass, even if its work is
+ * not due yet. */
 static unsigned classify_key(void *arg, const struct index_cursor *entry)
 {
     struct janitor *janitor = arg;
@@ -124,7 +133,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
             needs_repair = true;
             round->reported++;
         }
-        /* A report alone is no work until somebody asks for a repair. */
+        /* A reported replica does not count as work until an operator requests a repair. */
         round->keys += needs_repair || work.garbage.count || record_has_due(&work, round->wall_ms);
         round->to_repair += needs_repair;
         if (needs_repair && work.since && (!round->oldest_ms || work.since < round->oldest_ms))
@@ -138,7 +147,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
     return reason;
 }
 
-/* --- the keys, on the loop --- */
+/* --- working on keys, on the event loop --- */
 
 static void count_outcome(struct janitor *janitor, struct outcomes *outcomes,
                           enum repair_key_end end)
@@ -167,7 +176,7 @@ static void key_repaired(void *arg, enum repair_key_end end)
     count_outcome(janitor, &janitor->round.repaired, end);
 }
 
-/* On the next of the loops in turn. */
+/* Starts the work for a key. Keys are assigned to the event loops in rotation. */
 static bool begin_key(void *arg, const struct key *key, unsigned reason)
 {
     struct janitor *janitor = arg;
@@ -187,7 +196,8 @@ static void probed(void *arg, enum status st UNUSED)
     janitor->probing = false;
 }
 
-/* After a failed write nobody may try another for long: the master says that it is not ready. */
+/* Commits an empty change if the last commit failed. Otherwise the master could report that it is
+ * not ready for a long time, simply because nothing else tries to write. */
 static void probe_index(struct janitor *janitor)
 {
     struct index *index = janitor->worker->master->index;
@@ -198,9 +208,14 @@ static void probe_index(struct janitor *janitor)
     index_commit(index, &janitor->probe);
 }
 
-/* Of several masters the one that writes does all of it, and counts it. Uploads of the writer
- * before, who was cut off, may still arrive at volumes: what is removed before they do would come
- * back as files that no record knows, and wait for the audit. */
+/*
+ * Returns true if this master should run rounds. In a cluster, only the leader does, and a follower
+ * resets its statistics.
+ *
+ * A new leader first waits for NEW_LEADER_MS, because uploads from the previous leader may still be
+ * arriving at the volumes. If their garbage were removed before they arrived, the files would be
+ * left as orphans until the audit found them.
+ */
 static bool is_settled_leader(struct janitor *janitor)
 {
     struct master *master = janitor->worker->master;
@@ -226,8 +241,7 @@ static void begin_round(void *arg)
     bool is_leader = is_settled_leader(janitor);
     if (is_leader)
         probe_index(janitor);
-    if (!is_leader ||
-        index_restored(master->index)) { /* of a restored index no lock would be given */
+    if (!is_leader || index_restored(master->index)) { /* A restored index grants no key locks. */
         loop_timer_set(janitor->timer, PAUSE_MS);
         return;
     }
@@ -243,8 +257,8 @@ static void begin_round(void *arg)
     key_walk_start(&janitor->walk);
 }
 
-/* What is tried in vain is tried less and less often; what partly succeeds, as long after as the
- * failures took. */
+/* Schedules the next round with repairs. If all repairs failed, the delay doubles. If some
+ * succeeded, the delay is the time that was spent on failures. */
 static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t wasted_ms)
 {
     const struct outcomes *repaired = &janitor->round.repaired;
@@ -253,9 +267,14 @@ static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t wasted_
     janitor->repair_due_ms = now + (repaired->done ? wasted_ms : janitor->repair_pause_ms);
 }
 
-/* Never more than about half of the time goes into what is in vain, and into reading the queue of a
- * million keys. Where nothing came of that, a twentieth: while clients write, the queue is full of
- * their intents, and of the marks that LevelDB keeps in the place of those that are settled. */
+/*
+ * Schedules the next round, so that failures and reading the queue take at most about half of the
+ * time.
+ *
+ * After a round that found nothing to do, reading is limited to a twentieth of the time. While
+ * clients write, such rounds can be slow: the queue is full of their intents, and of LevelDB's
+ * deletion markers for the intents that have been removed.
+ */
 static void plan_pause(struct janitor *janitor, uint64_t now)
 {
     const struct round *round = &janitor->round;
@@ -278,7 +297,7 @@ static void plan_pause(struct janitor *janitor, uint64_t now)
     loop_timer_set(janitor->timer, pause);
 }
 
-/* What could not be repaired is tried again, too. */
+/* Starts the next round as soon as allowed, and makes it retry failed repairs. */
 static void shorten_pause(struct janitor *janitor)
 {
     uint64_t now = loop_now_ms();
@@ -286,7 +305,7 @@ static void shorten_pause(struct janitor *janitor)
     loop_timer_set(janitor->timer, janitor->soonest_ms > now ? janitor->soonest_ms - now : 0);
 }
 
-/* Or only a pass of it. */
+/* Starts the next pass, or ends the round if this pass was the last. */
 static void end_pass(void *arg, enum status st UNUSED)
 {
     struct janitor *janitor = arg;
@@ -301,7 +320,7 @@ static void end_pass(void *arg, enum status st UNUSED)
     atomic_store(&janitor->repairs, round->to_repair);
     if (round->repairs)
         atomic_store(&janitor->unrepairable, round->unrepairable);
-    if (round->reported) /* Some of them may have been locked. */
+    if (round->reported) /* Some of those keys may have been locked, so try again. */
         atomic_store(&janitor->repairs_reported, true);
     atomic_store(&janitor->oldest_ms, round->oldest_ms);
     atomic_fetch_add(&janitor->rounds, 1);
@@ -313,16 +332,17 @@ static void end_pass(void *arg, enum status st UNUSED)
         shorten_pause(janitor);
 }
 
-/* --- what ends a pause --- */
+/* --- events that end a pause --- */
 
 static void request_round(struct janitor *janitor)
 {
-    janitor->round_requested = true; /* for the end of the round that is under way */
+    janitor->round_requested = true; /* If a round is in progress, end_pass() acts on this. */
     if (janitor->pausing && !janitor->stopped)
         shorten_pause(janitor);
 }
 
-/* Taken back first: who wakes it from here on may have more work than this round will see. */
+/* Handles janitor_wake(). Clears the flag first, because a later call may be for work that the
+ * coming round will miss. */
 static void woken(void *arg)
 {
     struct janitor *janitor = arg;
@@ -362,7 +382,7 @@ static void watch_tick(void *arg)
     loop_timer_set(janitor->watch, WATCH_MS);
 }
 
-/* --- begin and end --- */
+/* --- starting and stopping --- */
 
 struct janitor *janitor_new(struct worker *worker)
 {
@@ -422,12 +442,13 @@ void janitor_free(void *job)
     loop_timer_free(janitor->timer);
     loop_timer_free(janitor->watch);
     key_walk_free(&janitor->walk);
-    janitor->worker->master->janitor = NULL; /* the loops still deliver what others have begun */
+    /* Messages that are still queued may call janitor_wake(). */
+    janitor->worker->master->janitor = NULL;
     index_change_free(&janitor->probe);
     free(janitor);
 }
 
-/* --- for others --- */
+/* --- requests and statistics --- */
 
 void janitor_demand_sweep(struct janitor *janitor)
 {
@@ -448,7 +469,8 @@ void janitor_counters(struct janitor *janitor, uint64_t *waiting, uint64_t *sett
     *settled = atomic_load(&janitor->settled);
 }
 
-/* Seconds since the oldest key in need of repair became so; 0 without one. */
+/* Returns the longest time that any key has been waiting for repair, in seconds, or 0 if no key is
+ * waiting. */
 static uint64_t oldest_seconds(const struct janitor *janitor)
 {
     uint64_t since = atomic_load(&janitor->oldest_ms);
@@ -456,7 +478,8 @@ static uint64_t oldest_seconds(const struct janitor *janitor)
     return since && now > since ? (now - since) / 1000 : 0;
 }
 
-/* The queue is that of the last round, so who has added to it waits for two more. */
+/* "queue" comes from the last completed round. A client that has added work must therefore wait for
+ * "rounds" to increase by two before relying on it. */
 void janitor_json(struct janitor *janitor, struct buf *out)
 {
     buf_addf(out,

@@ -1,8 +1,10 @@
 /*
- * All periodic work of the master: finishes or removes what a crash, a volume that was away, or an
- * overwrite has left. It goes through the keys that have work ("!w" in the index), from start to
- * end and again, some at a time. It runs on one loop, and spreads the keys over all; who has made
- * work for it wakes it.
+ * The janitor does the background work that is left by crashes, offline volumes and overwrites. It
+ * removes garbage, finishes deletions and repairs replicas. It also runs the sweep (sweep.h) and
+ * the audit (audit.h).
+ *
+ * The janitor repeatedly scans the keys that have work (the entries under "!w" in the index), and
+ * processes several at a time. It runs on one event loop, and spreads the keys over all loops.
  */
 #ifndef LARDER_MASTER_JANITOR_H
 #define LARDER_MASTER_JANITOR_H
@@ -17,26 +19,30 @@ struct janitor;
 struct worker;
 
 struct janitor *janitor_new(struct worker *worker) MUST_CHECK;
-/* Begins no more; janitor_idle() tells when what is under way has ended. */
+/* Stops starting new work. janitor_idle() returns true once the work in progress has ended. Call
+ * both on the janitor's event loop. */
 void janitor_stop(void *job);
 bool janitor_idle(const void *job);
-/* When nobody wakes it any more, and its loop has delivered what was posted. NULL is fine. */
+/* Frees the janitor. No thread may still call janitor_wake(), and the janitor's loop must have
+ * delivered all its messages. Accepts NULL. */
 void janitor_free(void *job);
 
-/* There is something to do: ends the pause between two rounds. Any thread; no-op for NULL. */
+/* Ends the pause between rounds. Call it after adding work, from any thread. Does nothing if
+ * `janitor` is NULL. */
 void janitor_wake(struct janitor *janitor);
-/* What an operator asks for: a look through the index for keys that need repair (sweep.h), which
- * also repairs the bad replicas that `larder verify` has reported; a comparison of index and
- * volumes (audit.h). Any thread. */
+/* These two functions handle an operator's requests, and may be called from any thread. The first
+ * searches the index for keys that need repair (sweep.h), and also repairs the bad replicas that
+ * `larder verify` has reported. The second compares the index with the volumes (audit.h). */
 void janitor_demand_sweep(struct janitor *janitor);
 void janitor_demand_audit(struct janitor *janitor);
 
-/* Appends "repair", "sweep" and "audit" as members of a JSON object; metrics as Prometheus has
- * them. */
+/* janitor_json() appends the JSON members "repair", "sweep" and "audit". janitor_metrics() appends
+ * the repair metrics in the Prometheus text format. */
 void janitor_json(struct janitor *janitor, struct buf *out);
 void janitor_metrics(struct janitor *janitor, struct buf *out);
 
-/* Keys that had work in the last round, and those settled since the start. Any thread. */
+/* Gets the number of keys that still had work after the last round, and the number whose work has
+ * been completed since the start. May be called from any thread. */
 void janitor_counters(struct janitor *janitor, uint64_t *waiting, uint64_t *settled);
 
 #endif

@@ -1,9 +1,9 @@
 /*
- * The path: key_walk_start → (read_page → page_read → begin … key_walk_done) until the last page →
- * ended.
+ * Implements a walk over the index. See key_walk.h.
  *
- * The next page is read when the last key of this one has begun, not when it has ended: a large
- * value that is copied for minutes holds up nobody but itself.
+ * read_page() collects a page of keys on the thread pool, and key_walk_hurry() starts them on the
+ * event loop. The next page is read as soon as the last key of the current page has been started,
+ * so a large object that takes minutes to copy does not delay the other keys.
  */
 #include "master/repair/key_walk.h"
 
@@ -16,9 +16,10 @@
 #include "master/index/index.h"
 
 enum {
-    PAGE_KEYS = 256,   /* to work on, that one page has at most */
-    SCAN_MAX = 8192,   /* keys that are looked at for it: some milliseconds of a pool's thread */
-    POOL_FULL_MS = 200 /* the pool has more urgent work */
+    PAGE_KEYS = 256, /* The maximum number of selected keys in a page. */
+    /* The maximum number of entries read per page, which takes a few milliseconds. */
+    SCAN_MAX = 8192,
+    POOL_FULL_MS = 200 /* The delay before retrying if the thread pool's queue is full. */
 };
 
 struct key_walk_key {
@@ -41,12 +42,12 @@ void key_walk_free(struct key_walk *walk)
     free(walk->page);
 }
 
-/* --- on the pool --- */
+/* --- on the thread pool --- */
 
 static void select_key(struct key_walk *walk)
 {
     const struct index_cursor *entry = &walk->cursor;
-    size_t skip = strlen(walk->prefix) - 1; /* the prefix ends with the key's '/' */
+    size_t skip = strlen(walk->prefix) - 1; /* The final '/' of the prefix is part of the key. */
     struct key_walk_key *slot = &walk->page[walk->count];
     unsigned reason = walk->judge ? walk->judge(walk->arg, entry) : KEY_WALK_FIRST;
     if (reason == KEY_WALK_PASS ||
@@ -75,7 +76,7 @@ static void read_page(void *arg)
     walk->page_ms = loop_now_ms() - began;
 }
 
-/* --- on the loop --- */
+/* --- on the event loop --- */
 
 static void page_read(void *arg)
 {
@@ -98,7 +99,7 @@ static void next_page(struct key_walk *walk)
         loop_timer_set(walk->timer, POOL_FULL_MS);
 }
 
-/* Whenever something has changed: a page has come, a key is done, a pause is over. */
+/* Runs whenever a page has been read, a key has finished or a pause has ended. */
 void key_walk_hurry(void *arg)
 {
     struct key_walk *walk = arg;

@@ -1,7 +1,9 @@
 /*
- * Goes through the index from its first key to its last, and has some of the keys worked on: a page
- * is read on the pool, its keys are begun on one loop, a few at a time. What the janitor, the
- * sweep, the audit and the census have in common.
+ * Walks over the index from its first key to its last, and starts work on selected keys. The
+ * janitor, the sweep, the audit and the census all use it.
+ *
+ * Keys are read in pages on the thread pool. The selected keys are then started on one event loop,
+ * a limited number at a time. Call all functions on that loop.
  */
 #ifndef LARDER_MASTER_KEY_WALK_H
 #define LARDER_MASTER_KEY_WALK_H
@@ -19,52 +21,59 @@
 struct loop_timer;
 struct worker;
 
-/* What a walk is to do for the key where the cursor is, as its owner judges. */
+/* The results of the `select` callback. */
 enum {
-    KEY_WALK_PASS,    /* nothing */
-    KEY_WALK_DAMAGED, /* nothing, as nobody understands its record: the index notes it */
-    KEY_WALK_FIRST    /* from here on: the owner's reasons to begin it */
+    KEY_WALK_PASS, /* Skip the key. */
+    /* Skip the key, and read it through the index so that its corrupt record is reported. */
+    KEY_WALK_DAMAGED,
+    /* This and higher values select the key, and are passed to `begin` as the reason. */
+    KEY_WALK_FIRST
 };
 
 struct key_walk {
-    /* The owner's, set before key_walk_init(): */
+    /* The caller sets the following members before key_walk_init(). */
     struct worker *worker;
-    const char *prefix; /* of the index' entries: "/": all keys; INDEX_WORK: those with work */
-    /* On the pool, while nothing else of the walk happens there; on the loop others may run. */
+    const char *prefix; /* "/" to walk over all keys, or INDEX_WORK "/" for those with work. */
+    /* Decides what to do with the entry at the cursor. It runs on the thread pool, for one entry at
+     * a time, possibly while the loop works on earlier keys. If it is NULL, all keys are
+     * selected. */
     unsigned (*judge)(void *arg, const struct index_cursor *at);
-    /* Begins a key; its end is told by key_walk_done(), not before this has returned. False: it
-     * could not be begun. */
+    /* Starts work on a key, and returns false if that is not possible. After returning true, the
+     * caller must call key_walk_done() when the work ends. */
     bool (*begin)(void *arg, const struct key *key, unsigned reason);
-    /* All keys were seen and are done, or it was stopped. Not ST_OK: some could not be read. */
+    /* Called when the walk has finished or was stopped, and no key is in progress. The status is an
+     * error if some keys could not be read. */
     void (*ended)(void *arg, enum status st);
     void *arg;
-    /* The owner's at any time, on the loop: */
-    size_t at_once;    /* keys under way */
-    uint64_t pause_ms; /* after each key */
-    unsigned rest;     /* after each page, in times of what reading it took */
+    /* The caller may change the following members at any time. */
+    size_t at_once;    /* The maximum number of keys in progress. */
+    uint64_t pause_ms; /* The pause after each key. */
+    unsigned rest;     /* The pause after each page, as a multiple of its reading time. */
 
-    /* Its own: */
-    struct loop_timer *timer; /* ends a pause */
+    /* The caller may read the remaining members, but must not change them. */
+    struct loop_timer *timer; /* Ends a pause. */
     struct pool_job job;
     struct index_cursor cursor;
     struct key_walk_key *page;
-    size_t count, next; /* in the page */
+    size_t count, next; /* The number of keys in `page`, and the index of the next one to start. */
     size_t under_way;
     bool running, reading, last, stopped;
-    uint64_t page_ms;    /* what reading the last page took, */
-    uint64_t reading_ms; /* and all of them in this walk */
+    uint64_t page_ms;    /* The time spent reading the last page. */
+    uint64_t reading_ms; /* The time spent reading all pages of this walk. */
 };
 
-/* False: no memory; key_walk_free() all the same. */
+/* Returns false if out of memory. Call key_walk_free() in either case. */
 bool key_walk_init(struct key_walk *walk) MUST_CHECK;
 void key_walk_free(struct key_walk *walk);
 
-/* From the first key on; not while one runs. */
+/* Starts a walk at the first key. No walk may be in progress. */
 void key_walk_start(struct key_walk *walk);
 void key_walk_done(struct key_walk *walk);
-/* More may be under way, or the pause has become shorter. */
+/* Starts as many keys as the limit allows, without waiting for the current pause to end. `arg` is
+ * the walk. Call it after raising `concurrency` or shortening a pause. */
 void key_walk_hurry(void *arg);
-/* Ends it early: begins no more, and what is under way comes to its end. */
+/* Ends the walk early. No more keys are started, and `ended` is called when those in progress have
+ * finished. */
 void key_walk_stop(struct key_walk *walk);
 
 #endif

@@ -1,10 +1,10 @@
 /*
- * The path: orphans_start → next_directory → listing_arrived → next_entry … → removed →
- * next_directory …
+ * Implements the orphan scan. See orphans.h.
  *
- * The directories that are still to be listed are a stack of paths; a listing is held whole (a
- * directory of 65,536 others, or of a few hundred files). Only the last level, the names' own
- * directories, has files that matter.
+ * The scan is a depth-first traversal of each volume, with a stack of the directories that remain
+ * to be listed. next_directory() requests one listing, and next_entry() goes through its entries. A
+ * listing is held in memory in full; it has up to 65,536 subdirectories or a few hundred files.
+ * Only the deepest directories contain replicas.
  */
 #include "master/repair/orphans.h"
 
@@ -30,27 +30,30 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    LISTING_MAX = 64 * 1024 * 1024, /* bytes; a longer one is not looked at */
+    /* The maximum size of a listing in bytes. Longer ones are skipped. */
+    LISTING_MAX = 64 * 1024 * 1024,
     LISTING_MS = 60000,
     DELETE_MS = 10000,
-    DEPTH_MAX = 12 /* of directories below the volume: names of 1,024 bytes are cut five times */
+    /* The maximum directory depth. The name of a 1,024-byte key is split five times. */
+    DEPTH_MAX = 12
 };
 
-/* One walk over all volumes, one directory at a time; owns itself, on the worker's loop. */
+/* One scan of all volumes. It runs on the worker's event loop, and frees itself when it ends. */
 struct orphans {
     struct worker *worker;
-    const uint64_t *pause_ms; /* between two directories; the owner's, and may change meanwhile */
+    /* The pause between directories. The caller owns it and may change it. */
+    const uint64_t *pause_ms;
     struct loop_timer *timer;
-    bool stopped;     /* begins nothing more; what is under way ends */
-    bool pausing;     /* nothing is under way but the timer */
-    size_t volume;    /* the next one */
-    const char *name; /* of the one that is walked */
-    struct buf stack; /* its directories still to be listed: paths "/…/", each with a NUL behind */
-    struct buf path;  /* the directory at hand, */
-    struct buf text;  /* and its listing, */
+    bool stopped;     /* No further requests are started. */
+    bool pausing;     /* The scan is waiting only for `timer`. */
+    size_t volume;    /* The index of the next volume to scan. */
+    const char *name; /* The name of the current volume. */
+    struct buf stack; /* The directories that remain to be listed, as NUL-terminated paths. */
+    struct buf path;  /* The current directory. */
+    struct buf text;  /* The listing of the current directory, as it was received. */
     struct json *listing;
-    size_t next; /* entry of it */
-    /* The file at hand: */
+    size_t next; /* The index of the next entry in `listing`. */
+    /* The next four members describe the current file. */
     struct locked_record file;
     uint64_t generation;
     enum naming naming;
@@ -65,7 +68,8 @@ static void next_entry(struct orphans *orphans);
 
 /* --- files --- */
 
-/* Splits the path of a file into its place and what is below: "/sv01/aa/bb/NAME". */
+/* Parses the path of a file in the current directory, such as "/sv01/aa/bb/NAME", into its replica
+ * location, key, generation and naming. Returns false if the file is not a replica. */
 static bool find_key(struct orphans *orphans, const char *file)
 {
     struct buf path = BUF_INIT;
@@ -83,9 +87,13 @@ static bool find_key(struct orphans *orphans, const char *file)
     return st == ST_OK;
 }
 
-/* True where a master of this store has written the file, and it is old enough to have been
- * forgotten. Only what a store has written bears the time; plain servers cannot say whose a file
- * is, so nothing is removed there; and before volumes had owners two stores may have shared one. */
+/*
+ * Returns true if a master of this store wrote the file and the file is older than --orphan-after.
+ *
+ * Only files that a master wrote have a creation time. A WebDAV volume cannot report who wrote a
+ * file, so nothing is deleted there. Files from before this store claimed its volumes are also
+ * kept, because two stores may have shared a volume then.
+ */
 static bool may_be_orphan(const struct orphans *orphans, const struct json *entry)
 {
     const struct master *master = orphans->worker->master;
@@ -97,8 +105,9 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
            created + master->config->orphan_after_ms <= loop_wall_ms();
 }
 
-/* Then a copy that the record does not know may be the last: on a volume that was given up as lost,
- * and has come back under another name. */
+/* Returns true if the key is under-replicated or suspect, or has no readable replica. A file that
+ * is not in the record may then be the last good replica, for example on a lost volume that has
+ * returned under a different name. */
 static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
 {
     if (rec->few_copies || rec->suspect)
@@ -109,8 +118,12 @@ static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
     return true;
 }
 
-/* Naming is not compared: where two namings of a first version give two files, the one that the
- * record does not mean stays, which is better than the other way round. */
+/*
+ * Returns true if the record refers to the current file or may need it.
+ *
+ * The naming scheme is not compared. If a first version has a file under each of two schemes, both
+ * are kept, which is safer than deleting the wrong one.
+ */
 static bool must_keep(const struct orphans *orphans, const struct record *rec)
 {
     bool visible = rec->state == KEY_LIVE || rec->state == KEY_UNLINKED;
@@ -125,7 +138,7 @@ static bool must_keep(const struct orphans *orphans, const struct record *rec)
     return false;
 }
 
-/* Whatever the answer was: a file that is still there is met again in the next round. */
+/* Ignores the response. If the file still exists, the next scan finds it again. */
 static void removed(void *arg, const struct fanout_answer *responses UNUSED, size_t count UNUSED)
 {
     struct orphans *orphans = arg;
@@ -133,15 +146,16 @@ static void removed(void *arg, const struct fanout_answer *responses UNUSED, siz
     next_entry(orphans);
 }
 
-/* True where it is being removed: removed() follows, and lets the key go. */
+/* Deletes the current file unless its record needs it. Returns true if a DELETE was started, in
+ * which case removed() unlocks the key later. */
 static bool remove_orphan(struct orphans *orphans)
 {
     const struct fanout_item item = {
         .place = orphans->place, .generation = orphans->generation, .naming = orphans->naming};
-    /* A walk takes hours: by now the volume may be another one, or out of the store. */
+    /* A scan takes hours, so the volume may have been replaced or removed since it was listed. */
     if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->place)))
         return false;
-    /* A write of the key under way may be about to put it into the record. */
+    /* Lock the key, because a write in progress may be about to add this file to the record. */
     bool removing = locked_record_open(&orphans->file) == ST_OK &&
                     !must_keep(orphans, &orphans->file.rec) &&
                     fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1,
@@ -158,14 +172,15 @@ static bool remove_orphan(struct orphans *orphans)
 
 /* --- directories --- */
 
-/* Also between the last directory and the end: so `ended` never runs inside of the owner's call. */
+/* Schedules next_directory(), which also ends the scan. */
 static void pause_walk(struct orphans *orphans)
 {
     orphans->pausing = true;
     loop_timer_set(orphans->timer, orphans->stopped ? 0 : *orphans->pause_ms);
 }
 
-/* Paths as they are, not encoded; they end in '/', so that names can be put behind them. */
+/* Adds a subdirectory of the current directory to the stack. Paths are stored without URL encoding,
+ * and end in '/' so that a name can be appended. */
 static void push_directory(struct orphans *orphans, const char *directory)
 {
     size_t depth = 0;
@@ -175,7 +190,7 @@ static void push_directory(struct orphans *orphans, const char *directory)
         buf_addf(&orphans->stack, "%s%s/%c", buf_text(&orphans->path), directory, 0);
 }
 
-/* True where the entry is being removed. */
+/* Handles one entry of a listing. Returns true if a DELETE was started. */
 static bool visit_entry(struct orphans *orphans, const struct json *entry)
 {
     const char *name = json_text(json_member(entry, "name"));
@@ -193,8 +208,8 @@ static bool visit_entry(struct orphans *orphans, const struct json *entry)
     return may_be_orphan(orphans, entry) && remove_orphan(orphans);
 }
 
-/* One file at a time: removing is rare, and the key's lock is held for it. A loop, as a directory
- * may have thousands of entries. */
+/* Goes through the rest of the listing. Orphans are rare, so they are deleted one at a time, and
+ * removed() calls this function again after each. */
 static void next_entry(struct orphans *orphans)
 {
     while (!orphans->stopped && orphans->next < json_count(orphans->listing))
@@ -205,7 +220,7 @@ static void next_entry(struct orphans *orphans)
     pause_walk(orphans);
 }
 
-/* The walk goes on, and does not count as a whole one. */
+/* Records that a directory was skipped. The scan continues, but does not count as complete. */
 static void log_skipped(struct orphans *orphans)
 {
     orphans->counts.whole = false;
@@ -213,7 +228,7 @@ static void log_skipped(struct orphans *orphans)
               "error=\"skipped a directory: out of memory, or its listing is invalid\"");
 }
 
-/* A directory that vanished or cannot be read is looked at in the next round. */
+/* A directory that has disappeared or cannot be read is left for the next scan. */
 static void listing_arrived(void *arg, struct http_call *call, enum status st)
 {
     struct orphans *orphans = arg;
@@ -226,7 +241,8 @@ static void listing_arrived(void *arg, struct http_call *call, enum status st)
     next_entry(orphans);
 }
 
-/* False breaks the call off: a listing without an end would take all memory. */
+/* Returns false to abort the request if the listing is too long, so that it cannot exhaust
+ * memory. */
 static bool listing_data(void *arg, const char *data, size_t len)
 {
     struct orphans *orphans = arg;
@@ -236,8 +252,7 @@ static bool listing_data(void *arg, const char *data, size_t len)
     return buf_ok(&orphans->text);
 }
 
-/* By the volume's address, with the path below it; ?meta for the time at which a file was stored.
- */
+/* Requests the listing of the current directory. "?meta" adds the creation time of each file. */
 static bool list_directory(struct orphans *orphans)
 {
     static const char *const headers[] = {"Larder-Internal: 1", NULL};
@@ -262,14 +277,15 @@ static bool list_directory(struct orphans *orphans)
     return started;
 }
 
-/* The next one of this volume, or the root of the next volume that can be asked, into `path`. */
+/* Sets `path` to the next directory of this volume, or else to the root of the next available
+ * volume. Returns false if none is left. */
 static bool pop_directory(struct orphans *orphans)
 {
     struct volumes *volumes = orphans->worker->master->volumes;
     struct buf *stack = &orphans->stack;
     buf_clear(&orphans->path);
     if (!buf_ok(stack)) {
-        log_skipped(orphans); /* what is left of this volume */
+        log_skipped(orphans); /* The rest of this volume is skipped. */
         buf_clear(stack);
     }
     if (stack->len) {
@@ -289,9 +305,10 @@ static bool pop_directory(struct orphans *orphans)
     return false;
 }
 
-/* --- begin and end --- */
+/* --- starting and stopping --- */
 
-/* A timer's function, so that the stack does not grow with the directories. */
+/* Lists the next directory, or ends the scan. It always runs from the timer, so the call stack does
+ * not grow with the number of directories. */
 static void next_directory(void *arg)
 {
     struct orphans *orphans = arg;
@@ -328,7 +345,8 @@ struct orphans *orphans_start(struct worker *worker, const uint64_t *pause_ms,
     return orphans;
 }
 
-/* What is under way ends by its own deadline; `ended` is called then. */
+/* A request in progress is not cancelled. The scan ends when that request completes or times
+ * out. */
 void orphans_stop(struct orphans *orphans)
 {
     orphans->stopped = true;

@@ -1,8 +1,10 @@
 /*
- * Walks the directories of all volumes, one listing at a time, and removes files that are in no
- * record: what was left by uploads that ended after they had been given up, or by volumes that were
- * away for long. A file that is younger than --orphan-after is left alone, and so is every file
- * that is no key's, or a copy of a value that lacks copies.
+ * Scans the directories of all volumes and deletes orphans. An orphan is a replica file that no
+ * record refers to. Orphans are left by uploads that complete after the master has given up on
+ * them, and by volumes that were offline for a long time.
+ *
+ * The scan keeps files that are younger than --orphan-after, files whose names do not belong to any
+ * key, and files of objects that are short of replicas.
  */
 #ifndef LARDER_MASTER_ORPHANS_H
 #define LARDER_MASTER_ORPHANS_H
@@ -17,15 +19,17 @@ struct worker;
 
 struct orphans_counts {
     uint64_t files, orphans;
-    bool whole; /* nothing was left out for want of memory, or since it was stopped */
+    /* False if the scan was stopped, ran out of memory or received an invalid listing. */
+    bool whole;
 };
 
-/* `ended` is called once, never before orphans_start() returned; the walk is gone afterwards.
- * Between two listings it waits `*pause_ms`, which may change meanwhile. NULL: no memory. */
+/* Starts a scan, which pauses for `*pause_ms` between listings. The caller may change that value at
+ * any time. `ended` is called once, and the scan is freed afterwards. Returns NULL if out of
+ * memory. */
 struct orphans *orphans_start(struct worker *worker, const uint64_t *pause_ms,
                               void (*ended)(void *arg, const struct orphans_counts *counts),
                               void *arg) MUST_CHECK;
-/* Ends it early: `ended` follows as soon as what is under way is over. */
+/* Ends the scan early. `ended` is called as soon as no request is in progress. */
 void orphans_stop(struct orphans *orphans);
 
 #endif

@@ -1,15 +1,14 @@
 /*
- * The path:
+ * Does the janitor's work for one key. The steps are:
  *
- *   repair_key_start  from the janitor's loop to the worker's
- *   locked            … or not, where somebody else has the key; the record is read
- *   cleared           garbage that could be removed is gone
- *   placed            there are as many copies as can be
- *   committed         the index knows
- *   finish            unlocked; back to the janitor's loop, which is told
+ * 1. repair_key_start() moves from the janitor's event loop to the worker's.
+ * 2. try_lock() locks the key, reads its record and starts removing the garbage that is due.
+ * 3. cleared() starts creating the missing replicas.
+ * 4. placed() commits the record.
+ * 5. finish() unlocks the key and sends the result back to the janitor's loop.
  *
- * A step that could do nothing is passed over, and what it left to be done stays in the record.
- * Only what has changed is written: a key that cannot be repaired now is looked at often.
+ * A step that cannot be done now is skipped, and its work stays in the record. The record is
+ * committed only if it has changed, because a key that cannot be repaired is retried often.
  */
 #include "master/repair/repair_key.h"
 
@@ -25,21 +24,22 @@
 #include "master/repair/census.h"
 #include "master/repair/locked_record.h"
 
-/* A key that clients overwrite all the time is free for moments only. While it has little garbage,
- * the next round does as well. */
+/* A locked key is normally left for the next round. But a key that clients overwrite constantly is
+ * unlocked only briefly, and its garbage would keep growing. Above MUCH_GARBAGE entries, its lock
+ * is therefore polled for about a second. */
 enum { MUCH_GARBAGE = 200, TRIES = 200, PAUSE_MS = 5 };
 
-/* Owns itself. It goes from the janitor's loop to the worker's and back; only one of them has it at
- * a time. */
+/* The work on one key. The struct moves from the janitor's event loop to the worker's and back, and
+ * only one loop uses it at a time. notify_caller() frees it. */
 struct repair {
     struct locked_record entry;
-    struct loop *home; /* the janitor's */
+    struct loop *home; /* The janitor's event loop. */
     struct loop_message message;
     bool fix_replicas;
-    struct buf before; /* as it was read, so that what has not changed is not written again */
+    struct buf before; /* The encoded record as it was read, for has_changed(). */
     struct bad_replicas bad_before;
-    bool checked_replicas; /* its copies were looked at, and may have changed */
-    bool no_progress;      /* … and it is no better than before */
+    bool checked_replicas; /* The replicas were checked, and may have changed. */
+    bool no_progress;      /* Checking the replicas did not improve anything. */
     enum repair_key_end end;
     void (*done)(void *arg, enum repair_key_end end);
     void *arg;
@@ -49,10 +49,10 @@ static void cleared(void *arg);
 static void placed(void *arg, enum status st, uint64_t moved);
 static void committed(void *arg, enum status st);
 
-/* For the logs of what it calls: there is no request of a client behind it. */
+/* The request ID in log lines, since there is no client request. */
 static const char request[] = "janitor";
 
-/* On the janitor's loop. */
+/* Reports the result. Runs on the janitor's event loop. */
 static void notify_caller(void *arg)
 {
     struct repair *repair = arg;
@@ -60,7 +60,8 @@ static void notify_caller(void *arg)
     free(repair);
 }
 
-/* Everything of the worker's loop is freed on it; only the message goes back. */
+/* Frees everything that belongs to the worker's loop, and then posts the result to the
+ * janitor's. */
 static void finish(struct repair *repair, enum repair_key_end end)
 {
     if (end == REPAIR_KEY_LATER && repair->fix_replicas &&
@@ -73,7 +74,8 @@ static void finish(struct repair *repair, enum repair_key_end end)
     loop_post(repair->home, &repair->message);
 }
 
-/* The record as the index keeps it, appended to `out`; false where there is no work in it. */
+/* Appends the record and its work to `out`, encoded as in the index. Returns false if the record
+ * has no work. */
 static bool encode_record(const struct repair *repair, struct buf *out)
 {
     if (record_encode(&repair->entry.rec, &repair->entry.key, out))
@@ -104,8 +106,8 @@ static void try_lock(void *arg)
     }
     repair->bad_before = repair->entry.rec.bad;
     bool has_work = encode_record(repair, &repair->before);
-    /* After a failed write what the index says may be another thing soon: nothing is erased by it.
-     */
+    /* After a failed commit, the record that was read may still change. Nothing may be deleted on
+     * the basis of such a record. */
     if (st || !buf_ok(&repair->before) || index_health(entry->worker->master->index))
         finish(repair, REPAIR_KEY_LATER);
     else if (!has_work)
@@ -154,7 +156,8 @@ static void cleared(void *arg)
         placed(repair, st, 0);
 }
 
-/* Where memory is short it counts as changed: writing too much does no harm. */
+/* Returns true if the record differs from the one that was read. Also returns true if out of
+ * memory, because an unnecessary commit is harmless. */
 static bool has_changed(const struct repair *repair)
 {
     struct buf now = BUF_INIT;
@@ -165,8 +168,8 @@ static bool has_changed(const struct repair *repair)
     return changed;
 }
 
-/* The end of all work on the record. A record that says nothing any more becomes absent, and so
- * leaves the index with this commit. */
+/* Commits the record after all work on it has ended. A record that has nothing left in it becomes
+ * KEY_ABSENT, which removes it from the index. */
 static void placed(void *arg, enum status st, uint64_t moved)
 {
     struct repair *repair = arg;
@@ -177,7 +180,7 @@ static void placed(void *arg, enum status st, uint64_t moved)
     if ((rec->state == KEY_DELETED && !rec->has_tombstone) ||
         (rec->state == KEY_PENDING && rec->garbage.count == 0))
         record_move(rec, KEY_ABSENT);
-    /* Looking did not help: volumes are away, or no copy is good. */
+    /* A repair makes no progress if volumes are offline or no replica is intact. */
     repair->no_progress =
         repair->checked_replicas && (st || (!moved && (rec->suspect || rec->few_copies)));
     /* If only garbage was removed, the commit can be lazy: should it be lost, the next round finds

@@ -1,5 +1,7 @@
-/* What the janitor does for one key: removes its garbage, settles its tombstones, fills up its
- * copies. */
+/*
+ * Does the janitor's work for one key: removes its garbage, finishes its deletion, and creates its
+ * missing replicas.
+ */
 #ifndef LARDER_MASTER_REPAIR_KEY_H
 #define LARDER_MASTER_REPAIR_KEY_H
 
@@ -12,17 +14,22 @@ struct loop;
 struct worker;
 
 enum repair_key_end {
-    REPAIR_KEY_DONE,  /* nothing is left to do for the key */
-    REPAIR_KEY_MORE,  /* what was to be done now is done; more is to come */
-    REPAIR_KEY_LATER, /* nothing could be done: a volume is away, no copy is good, or it is not due
-                         yet */
-    REPAIR_KEY_HOPELESS, /* see place_copies_is_hopeless() */
-    REPAIR_KEY_BUSY      /* somebody else works on the key now */
+    REPAIR_KEY_DONE, /* The key has no work left. */
+    REPAIR_KEY_MORE, /* The work that was due is done, but more remains. */
+    /* No progress was possible: a volume is offline, no replica is intact, or nothing is due
+     * yet. */
+    REPAIR_KEY_LATER,
+    REPAIR_KEY_HOPELESS, /* See place_copies_is_hopeless(). */
+    REPAIR_KEY_BUSY      /* The key's lock was not available. */
 };
 
-/* Works on the loop of `worker`; from any thread. `copies`: also on its copies, where they are few,
- * suspect or bad; else on garbage and tombstones only. `done` is called once, on the loop `home`,
- * never before repair_key_start() returned; false: nothing will be called (no memory). */
+/*
+ * Starts work on the key, on `worker`'s event loop. May be called from any thread.
+ *
+ * Garbage and tombstones are always handled. If `fix_replicas` is set, a key that is
+ * under-replicated, suspect or has bad replicas is also repaired. `done` is called once, on the
+ * loop `home`. Returns false if out of memory, in which case `done` is not called.
+ */
 bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key,
                       bool fix_replicas, void (*done)(void *arg, enum repair_key_end end),
                       void *arg) MUST_CHECK;

@@ -1,17 +1,19 @@
 /*
- * The path: sweep_tick → settled → (needs_repair → begin_key → flagged) for each key (key_walk.h) →
- * swept.
+ * Implements the sweep, which flags the keys that need repair. See sweep.h.
  *
- * A key that somebody else has locked for long is put on a short list. It is tried again after the
- * sweep, since waiting for it would hold up the others; where the list is full the sweep counts as
- * failed, and is begun anew.
+ * sweep_tick() starts a walk over all keys (key_walk.h). needs_repair() selects keys, begin_key()
+ * flags them, and swept() ends the sweep.
  *
- * What must not happen: a reason for a sweep comes while one runs, and is taken for done with it.
- * So the loss_count of the volumes is read before the sweep begins, and counts as done only at its
- * end. Nor may it overtake a write: one that judged its copies by the volumes of before, and whose
- * record comes to a part of the index that was looked through already, would keep a copy that does
- * not count, without a flag. So what was decided before the loss_count was read is waited for
- * (flush_loops.h).
+ * A key that stays locked is put on a short list and retried after the sweep, so that it does not
+ * delay the others. If that list is full, the sweep fails and is repeated.
+ *
+ * Two races must be avoided:
+ *
+ * - A volume may be lost during a sweep, after some of its keys have been passed. The sweep
+ *   therefore reads the volumes' loss count before it starts, and records only that count as done.
+ * - A write may choose its replicas before a volume is lost, and commit after the sweep has passed
+ *   its key. The key would then never be flagged. The sweep therefore waits for such commits before
+ *   it starts the walk (flush_loops.h).
  */
 #include "master/repair/sweep.h"
 
@@ -33,21 +35,22 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    CONCURRENCY = 128,   /* flags under way: they share the syncs of the index */
-    LOCKED_MAX = 256,    /* keys on the list of those that were locked */
-    RETRY_MS = 1000,     /* until a failed sweep is begun anew, */
-    RETRY_MAX_MS = 60000 /* growing while it fails */
+    CONCURRENCY = 128,   /* Flags in progress at a time. Their commits share syncs. */
+    LOCKED_MAX = 256,    /* The maximum length of the list of locked keys. */
+    RETRY_MS = 1000,     /* The initial delay before a failed sweep is repeated. */
+    RETRY_MAX_MS = 60000 /* The limit to which the retry delay grows. */
 };
 
-/* Why a key is flagged. */
+/* The reasons for flagging a key: it has too few replicas that count, or a replica may be
+ * missing. */
 enum { FEW = KEY_WALK_FIRST, IN_DOUBT };
 
-/* The flag of one key. */
+/* A flag that is being set, or is waiting to be retried. */
 struct pending_flag {
     struct sweep *sweep;
     struct key key;
     enum flag_reason reason;
-    struct pending_flag *next; /* in sweep->locked */
+    struct pending_flag *next; /* The next entry in sweep->locked. */
 };
 
 struct sweep {
@@ -55,24 +58,25 @@ struct sweep {
     struct flush_loops flush;
     struct key_walk walk;
     bool stopped;
-    bool failed;         /* a key that may need the flag did not get it, or it is all to be done
-                            again */
-    bool was_demanded;   /* this sweep */
-    size_t wanted;       /* copies that a key should have on volumes that count */
-    uint64_t loss_count; /* of the volumes, when this sweep began */
-    uint64_t list;       /* settled_list(), when this sweep began */
-    uint64_t loss_count_done;    /* of the last that came to its end */
-    uint64_t retry_at_ms;        /* of loop_now_ms(): none before then; after one that failed */
-    uint64_t pause_ms;           /* the next, where it fails again */
-    struct pending_flag *locked; /* keys to try again */
+    bool failed;              /* A key could not be flagged, or sweep_forget() was called. */
+    bool was_demanded;        /* The current sweep was started by sweep_demand(). */
+    size_t wanted;            /* The number of replicas that a key should have. */
+    uint64_t loss_count;      /* volumes_loss_count() when the current sweep began. */
+    uint64_t list;            /* settled_list() when the current sweep began. */
+    uint64_t loss_count_done; /* The `loss_count` of the last successful sweep. */
+    uint64_t retry_at_ms;     /* The earliest time to repeat a failed sweep, from loop_now_ms(). */
+    uint64_t pause_ms;        /* The delay that follows the next failure. */
+    struct pending_flag *locked; /* The keys to retry because they were locked. */
     size_t locked_count;
-    bool retrying;                     /* one of them, between two sweeps */
-    _Atomic bool demanded, running;    /* who demands one never sees both false before its end */
-    _Atomic uint64_t scanned, flagged; /* keys in this sweep, or the last */
-    _Atomic uint64_t finished_ms;      /* wall clock of the last end, 0: none yet */
+    bool retrying; /* A key from `locked` is being retried. */
+    /* From a request until the end of the requested sweep, at least one of these is true. */
+    _Atomic bool demanded, running;
+    _Atomic uint64_t scanned, flagged; /* Key counts for the current or last sweep. */
+    _Atomic uint64_t finished_ms; /* The wall-clock time at which the last sweep ended, or 0. */
 };
 
-/* Copies that do not count are to be moved; and there are to be as many as can be. On the pool. */
+/* Selects a key if it has too few replicas, or has one that no longer counts or may be missing.
+ * Runs on the thread pool. */
 static unsigned needs_repair(void *arg, const struct index_cursor *entry)
 {
     struct sweep *sweep = arg;
@@ -112,14 +116,15 @@ static void flagged(void *arg, enum status st)
         sweep->locked = pending;
         sweep->locked_count++;
     } else {
-        drop_pending(pending, st && st != ST_WRONG_SHARD); /* who has taken the key sweeps, too */
+        /* The shard that has the key now runs its own sweep. */
+        drop_pending(pending, st && st != ST_WRONG_SHARD);
     }
     if (!sweep->retrying)
         key_walk_done(&sweep->walk);
     sweep->retrying = false;
 }
 
-/* Takes the mark. False: no memory for the flag. */
+/* Starts flagging the key, and takes ownership of `pending`. Returns false if out of memory. */
 static bool flag_key(struct pending_flag *pending)
 {
     bool started =
@@ -142,7 +147,7 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
     return flag_key(pending);
 }
 
-/* One at a tick, between two sweeps. */
+/* Retries one of the locked keys. This happens once per tick while no sweep is running. */
 static void retry_locked(struct sweep *sweep)
 {
     struct pending_flag *pending = sweep->locked;
@@ -164,16 +169,16 @@ static void forget_locked(struct sweep *sweep)
     sweep->locked_count = 0;
 }
 
-/* --- a sweep --- */
+/* --- running a sweep --- */
 
-/* What failed is repeated from the beginning: a flag that is there already costs a read. The
- * wake-up, so that the janitor does not wait out its pause with what was found. */
+/* Ends the sweep, and wakes the janitor to repair the flagged keys. A failed sweep is repeated from
+ * the beginning, which is cheap because an existing flag costs only a read. */
 static void swept(void *arg, enum status st)
 {
     struct sweep *sweep = arg;
     if (st || sweep->failed || sweep->stopped) {
         if (sweep->was_demanded)
-            atomic_store(&sweep->demanded, true); /* who waits for its end waits on */
+            atomic_store(&sweep->demanded, true); /* The request is still outstanding. */
         sweep->retry_at_ms = loop_now_ms() + sweep->pause_ms;
         sweep->pause_ms = 2 * sweep->pause_ms < RETRY_MAX_MS ? 2 * sweep->pause_ms : RETRY_MAX_MS;
     } else {
@@ -188,7 +193,8 @@ static void swept(void *arg, enum status st)
               atomic_load(&sweep->scanned), atomic_load(&sweep->flagged), status_text(st));
 }
 
-/* An index that cannot be written takes no flags either. */
+/* Starts the walk, unless the flush failed. If the index cannot be written, flags would fail
+ * too. */
 static void flushed(void *arg, enum status st)
 {
     struct sweep *sweep = arg;
@@ -200,7 +206,8 @@ static void flushed(void *arg, enum status st)
 
 #define MOVING UINT64_MAX
 
-/* Returns the number of the list of shards, 0 without shards, or MOVING while keys move. */
+/* Returns the number of the shard map, 0 if there are no shards, or MOVING while keys are
+ * moving. */
 static uint64_t settled_list(struct shards *shards)
 {
     if (!shards_active(shards))
@@ -215,12 +222,12 @@ static void begin_sweep(struct sweep *sweep, uint64_t loss_count)
 {
     size_t keeping = volumes_keeping(sweep->worker->master->volumes);
     size_t replicas = sweep->worker->master->config->replicas;
-    /* With fewer volumes than replicas no key can have them all: nothing to be done about it. */
+    /* With fewer volumes than --replicas, a key can have only one replica per volume. */
     sweep->wanted = keeping < replicas ? keeping : replicas;
     sweep->loss_count = loss_count;
     sweep->list = settled_list(sweep->worker->master->shards);
     sweep->failed = false;
-    forget_locked(sweep); /* it comes to them */
+    forget_locked(sweep); /* The new sweep will find these keys again. */
     atomic_store(&sweep->running, true);
     sweep->was_demanded = atomic_exchange(&sweep->demanded, false);
     atomic_store(&sweep->scanned, 0);
@@ -228,9 +235,9 @@ static void begin_sweep(struct sweep *sweep, uint64_t loss_count)
     flush_loops_start(&sweep->flush, sweep->worker->master, sweep->worker->loop, flushed, sweep);
 }
 
-/* Tells the volume table once every key on a replaced disk has its flag. Keys that moved between
- * shards meanwhile may have been missed, so in that case the index is swept again after the move.
- */
+/* Notifies the volume table once every key on a replaced disk has been flagged. If keys moved
+ * between shards during the sweep, some may have been missed, so the index is swept again after the
+ * move. */
 static void report_end(struct sweep *sweep)
 {
     struct master *master = sweep->worker->master;
@@ -256,7 +263,7 @@ void sweep_tick(struct sweep *sweep)
     }
 }
 
-/* Nor does one that runs say anything of what that master has placed. */
+/* A sweep in progress may also have missed the other master's writes, so it is marked as failed. */
 void sweep_forget(struct sweep *sweep)
 {
     sweep->loss_count_done = VOLUMES_FIRST_LOSS_COUNT;
@@ -282,8 +289,9 @@ struct sweep *sweep_new(struct worker *worker)
                                     .arg = sweep,
                                     .at_once = CONCURRENCY};
     sweep->pause_ms = RETRY_MS;
-    /* Volumes that were lost before the start are lost again after --down-after. Where one is
-     * drained or was removed, nobody knows whether the sweep for it came to its end. */
+    /* Volumes that were lost before the start become lost again after --down-after, which triggers
+     * a sweep. For a drained or removed volume, there is no record of whether its sweep
+     * completed. */
     sweep->loss_count_done = VOLUMES_FIRST_LOSS_COUNT;
     if (!key_walk_init(&sweep->walk)) {
         sweep_free(sweep);

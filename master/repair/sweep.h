@@ -1,7 +1,10 @@
 /*
- * Looks through the whole index for keys that have copies on volumes which no longer count (lost,
- * drained, removed) or on disks that were replaced, and flags them for the janitor. Started when
- * there is reason to: a volume was lost, an operator asked. On one loop.
+ * The sweep scans the whole index and flags keys for the janitor to repair. It flags a key that has
+ * a replica on a replaced disk, or on a volume that no longer counts because it is lost, drained or
+ * removed. It also flags a key that has too few replicas.
+ *
+ * A sweep runs when such a change occurs, or when an operator requests one. Call these functions on
+ * the worker's event loop unless stated otherwise.
  */
 #ifndef LARDER_MASTER_SWEEP_H
 #define LARDER_MASTER_SWEEP_H
@@ -15,19 +18,21 @@ struct sweep;
 struct worker;
 
 struct sweep *sweep_new(struct worker *worker) MUST_CHECK;
-/* Called now and then: begins a sweep where the volumes give reason to, or one was demanded; one
- * that failed is begun anew after a pause. Between two, the keys are tried again that somebody else
- * has worked on for long. At the end of each the master's janitor is woken. */
+/* Starts a sweep if the volumes have changed, a sweep was requested, or a failed one is due to be
+ * repeated. Between sweeps, retries the keys that were locked. Call it regularly. Each sweep wakes
+ * the janitor when it ends. */
 void sweep_tick(struct sweep *sweep);
-/* Another master has written meanwhile: what was swept has to be swept again. */
+/* Discards the results of earlier sweeps. Call it when another master may have changed the
+ * index. */
 void sweep_forget(struct sweep *sweep);
-/* A sweep at the next tick, or another one after that which is running. Any thread. */
+/* Requests a sweep at the next tick, or after the one in progress. May be called from any
+ * thread. */
 void sweep_demand(struct sweep *sweep);
-/* Begins no more; sweep_idle() tells when what is under way has ended. */
+/* Stops starting new work. sweep_idle() returns true once the work in progress has ended. */
 void sweep_stop(struct sweep *sweep);
 bool sweep_idle(const struct sweep *sweep);
 void sweep_free(struct sweep *sweep);
-/* Appends "sweep" as a member of a JSON object, with a comma behind it. Any thread. */
+/* Appends the JSON member "sweep", followed by a comma. May be called from any thread. */
 void sweep_json(struct sweep *sweep, struct buf *out);
 
 #endif

@@ -1,3 +1,4 @@
+/* Counts the reachable and the intact replicas of one key. */
 #include "master/repair/tally.h"
 
 #include "common/format/record.h"
@@ -15,7 +16,8 @@ struct replica_tally tally_replicas(struct volumes *volumes, const char *const *
         tally.reachable++;
         tally.intact += !(bad >> i & 1) && !volumes_in_doubt(volumes, places[i], suspect_ms);
     }
-    if (work->suspect && count && tally.intact == count) /* A suspect key lacks at least one. */
+    /* A suspect key is assumed to lack at least one replica. */
+    if (work->suspect && count && tally.intact == count)
         tally.intact--;
     return tally;
 }

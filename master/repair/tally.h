@@ -1,4 +1,6 @@
-/* Counts the replicas of one key. The census and the lists of keys share this, so that they agree.
+/*
+ * Counts the replicas of one key. The census and the key listings both use this, so that their
+ * numbers agree.
  */
 #ifndef LARDER_MASTER_TALLY_H
 #define LARDER_MASTER_TALLY_H
@@ -9,11 +11,12 @@ struct record;
 struct volumes;
 
 struct replica_tally {
-    size_t reachable; /* replicas on disks that can be read */
-    size_t intact;    /* those of them that are known to exist, and were not reported as bad */
+    size_t reachable; /* Replicas on readable disks. */
+    size_t intact;    /* Reachable replicas that are known to exist and were not reported as bad. */
 };
 
-/* Only the key's flags and bad replicas are read from `work`. Asks no volume. Any thread. */
+/* Counts the replicas at the `count` locations in `places`. Reads only the flags and the bad
+ * replicas from `work`, and sends no requests. May be called from any thread. */
 struct replica_tally tally_replicas(struct volumes *volumes, const char *const *places,
                                     size_t count, const struct record *work);
 

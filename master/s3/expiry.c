@@ -1,13 +1,16 @@
 /*
- * The path: tick → read_on → page_read → judge, for each key → what has expired is deleted →
- * read_on …
+ * Deletes the parts of multipart uploads that have ended or were abandoned. An upload is open for
+ * as long as its upload marker exists.
  *
- * The parts come before the marks in the index. Of an upload that is open only one page is read.
+ * tick() starts a scan, read_next_page() lists a page of internal keys, and process_page() decides
+ * which of them to delete. There are two kinds of scan:
  *
- * Every few minutes each shard scans all of its own keys. Only the shard that has an upload's
- * marker judges it by its age. When an upload ends, only its own parts are listed, on all shards,
- * so the cost does not depend on how many other uploads are open. If too many uploads end at once
- * to remember them, the keys of all shards are scanned instead.
+ * - Every few minutes, each shard scans its own parts and upload markers. The parts sort before the
+ *   markers. Only the shard that has an upload's marker decides that the upload is too old. At most
+ *   one page of an open upload's parts is read.
+ * - When an upload ends, only that upload's parts are listed, on all shards, so the cost does not
+ *   depend on how many other uploads are open. If more uploads end than can be remembered, the keys
+ *   of all shards are scanned instead.
  */
 #include "master/s3/expiry.h"
 
@@ -28,25 +31,25 @@ enum {
     TICK_MS = 500,
     ROUND_MS = 10 * 60 * 1000,
     PAGE = 128,
-    UPLOADS_AT_ONCE = 32,   /* whose parts are removed together */
-    ENDED_MAX = 1024 * 1024 /* bytes */
+    UPLOADS_AT_ONCE = 32,   /* The number of ended uploads whose parts are deleted together. */
+    ENDED_MAX = 1024 * 1024 /* The maximum size of `ended`, in bytes. */
 };
 
 struct expiry {
     struct worker *worker;
     struct loop_timer *timer;
     struct catalog page;
-    size_t next;       /* of its entries, to be judged */
-    struct key upload; /* that was looked for last, */
-    bool open;         /* … and may be there */
+    size_t next;       /* The index of the next entry of `page` to process. */
+    struct key upload; /* The upload marker that was checked last. */
+    bool open;         /* That upload may still be open. */
     struct removal removal;
-    pthread_mutex_t lock; /* guards the next two */
-    struct buf ended;     /* the marker keys of uploads that have ended, each followed by a NUL */
+    pthread_mutex_t lock; /* Protects `ended` and `overflowed`. */
+    struct buf ended;     /* The marker keys of uploads that have ended, each followed by a NUL. */
     bool overflowed;
-    struct buf taken; /* an earlier `ended`, which is being worked through */
+    struct buf taken; /* The earlier contents of `ended`, which are now being processed. */
     size_t taken_at;
-    unsigned batched; /* uploads that were listed since the last removal */
-    uint64_t due_ms;  /* of loop_now_ms(): the next round */
+    unsigned batched; /* The number of uploads listed since the last deletion. */
+    uint64_t due_ms;  /* When the next periodic scan is due, from loop_now_ms(). */
     bool running, stopped;
 };
 
@@ -61,7 +64,8 @@ static bool is_abandoned(const struct expiry *expiry, const struct key *upload)
 static void process_page(struct expiry *expiry);
 static void read_next_page(void *arg, enum status st);
 
-/* The index of a master that has ceased to write may lack a new mark. */
+/* If this master is no longer the leader, its index may lack a new marker, so the upload is treated
+ * as open. */
 static void marker_checked(void *arg, enum status st)
 {
     struct expiry *expiry = arg;
@@ -85,7 +89,9 @@ static void process_page(struct expiry *expiry)
         bool open = known && !abandoned && expiry->open;
         if (known && !open)
             removal_add(&expiry->removal, entry->key, "");
-        if (expiry->next + 1 == page->count && page->next.len) /* '0' is behind '/' */
+        /* Set the start of the next page. Since '0' sorts right after '/', this skips the remaining
+         * parts of an open upload. */
+        if (expiry->next + 1 == page->count && page->next.len)
             buf_addf(&page->start, "%.*s0", (int)(open ? upload.len : entry->len), entry->key);
     }
     if (!page->start.len && expiry->taken_at < expiry->taken.len && !expiry->stopped &&
@@ -136,7 +142,8 @@ static void read_next_page(void *arg, enum status st UNUSED)
         catalog_start(&expiry->page, expiry->worker, page_read, expiry);
 }
 
-/* Returns false if the list is incomplete, in which case nothing is taken. */
+/* Moves the list of ended uploads to `taken`. If that list is incomplete, discards it and returns
+ * false. */
 static bool take_ended(struct expiry *expiry)
 {
     buf_free(&expiry->taken);
@@ -162,9 +169,12 @@ static void tick(void *arg)
         !master_may_write(master) || index_restored(master->index))
         return;
     if (shards_active(master->shards) && !master->vouched)
-        return; /* an old copy of this index lacks the marks of other shards' parts */
+        /* An outdated index may lack the markers of open uploads that have parts on other
+         * shards. */
+        return;
     buf_clear(&expiry->page.start);
-    /* Two scans never follow each other, so that a short --abandon-after cannot starve the list. */
+    /* Two periodic scans never run in a row, so that a short --abandon-after cannot starve the list
+     * of ended uploads. */
     expiry->page.here = !expiry->page.here && loop_now_ms() >= expiry->due_ms;
     if (expiry->page.here)
         expiry->due_ms = loop_now_ms() + (max_age_ms < ROUND_MS ? max_age_ms : ROUND_MS);

@@ -1,4 +1,7 @@
-/* Removes the parts of uploads that were completed or aborted, and uploads that were abandoned. */
+/*
+ * A background job that deletes the parts of completed and aborted multipart uploads. It also
+ * deletes uploads that have been open for longer than --abandon-after.
+ */
 #ifndef LARDER_MASTER_S3_EXPIRY_H
 #define LARDER_MASTER_S3_EXPIRY_H
 
@@ -10,11 +13,13 @@ struct expiry;
 struct key;
 struct worker;
 
-/* It runs on that worker's loop. NULL: no memory. */
+/* Creates the job, which runs on `worker`'s event loop. Returns NULL if out of memory. */
 struct expiry *expiry_new(struct worker *worker) MUST_CHECK;
-/* Has the parts of this upload removed soon, provided that its marker is gone. Any thread. */
+/* Schedules the deletion of this upload's parts. They are deleted only if the upload marker is
+ * gone. May be called from any thread. */
 void expiry_upload_ended(struct expiry *expiry, const struct key *upload);
-/* On its loop; NULL is fine. */
+/* expiry_stop() prevents further scans, and expiry_idle() returns true once the current one has
+ * ended. Call both on the job's event loop. Call expiry_free() after that loop has stopped. */
 void expiry_stop(void *job);
 bool expiry_idle(const void *job);
 void expiry_free(void *job);

@@ -1,6 +1,9 @@
 /*
- * --join counts where the index has no list yet. The store is asked before anything is started,
- * since its settings shape the master's parts; the joining itself is heartbeat.c's.
+ * Starts and stops this master's shard, and prepares for --join.
+ *
+ * --join starts a join only if the index has no shard map yet. The master then contacts the store
+ * before it starts its other components, because they depend on the store's settings. The join
+ * itself is done later, by heartbeat.c.
  */
 #include "master/shards/start.h"
 
@@ -28,7 +31,7 @@ struct shards *shards_new(struct master *master)
         return NULL;
     shards->master = master;
     (void)pthread_rwlockattr_init(&attr);
-    /* Many readers must not hold up the committer. */
+    /* Prefer writers, so that a stream of readers cannot block the index's commit thread. */
     (void)pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
     (void)pthread_rwlock_init(&shards->lock, &attr);
     (void)pthread_rwlockattr_destroy(&attr);
@@ -59,7 +62,8 @@ static bool fetch_report(struct http_fetcher *fetcher, const char *address,
     return valid;
 }
 
-/* Signals are blocked, and nobody waits for them yet. */
+/* Returns true if SIGINT or SIGTERM is pending. During startup, signals are blocked and no thread
+ * is waiting for them yet. */
 static bool is_interrupted(void)
 {
     sigset_t pending;
@@ -67,7 +71,8 @@ static bool is_interrupted(void)
            (sigismember(&pending, SIGINT) || sigismember(&pending, SIGTERM));
 }
 
-/* For a while, as it may be starting just now. */
+/* Fetches the report of the master in --join. Retries for up to CONTACT_MS, because that master may
+ * still be starting. */
 static enum status contact_store(const struct shards *shards, struct shard_report *report)
 {
     enum status st = ST_OK;
@@ -95,7 +100,8 @@ static enum status contact_store(const struct shards *shards, struct shard_repor
     return st;
 }
 
-/* As the first shard has them now; where it does not answer, as they were heard last. */
+/* Adopts the first shard's current settings. If that shard does not respond, uses the settings that
+ * are stored in the shard map. */
 static bool adopt_settings(const struct shards *shards, struct config *config)
 {
     const struct shard *first = shard_map_find(shards->map, shard_map_first(shards->map));
@@ -119,7 +125,8 @@ static bool has_entries(struct index *index, const char *prefix)
     return index_cursor_end(&cursor) || found;
 }
 
-/* An index without a list is new, or is the first shard's from before there was a second. */
+/* Checks that this index may join the store, and adopts the store's settings. An index without a
+ * shard map is either new, or belongs to the first shard and predates the second. */
 static enum status prepare_join(struct shards *shards, struct config *config)
 {
     struct index *index = shards->master->index;
@@ -191,7 +198,7 @@ void shards_free(struct shards *shards)
 {
     if (!shards)
         return;
-    shards->master->shards = NULL; /* the loops still deliver what others have begun */
+    shards->master->shards = NULL; /* Messages that are still queued may read this pointer. */
     heartbeat_free(shards->greeter);
     key_sender_free(shards->giver);
     (void)pthread_rwlock_destroy(&shards->lock);

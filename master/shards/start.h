@@ -1,4 +1,7 @@
-/* A shard from its start to its end: for server.c, in this order. */
+/*
+ * Starts and stops this master's shard. server.c calls these functions in the order in which they
+ * are declared.
+ */
 #ifndef LARDER_MASTER_START_H
 #define LARDER_MASTER_START_H
 
@@ -7,21 +10,24 @@
 struct config;
 struct master;
 
-/* NULL: no memory. */
+/* Creates the shard state. Returns NULL if out of memory. */
 struct shards *shards_new(struct master *master) MUST_CHECK;
 
-/* When the index is open: sees to --join, which blocks, and takes the store's settings for the
- * options that were not given. What fails is logged. */
+/* Handles --join, and adopts the store's settings for the options that were not given. Call it once
+ * the index is open. It may block on the network, and it logs any failure. */
 enum status shards_open(struct shards *shards, struct config *config) MUST_CHECK;
 
-/* When the workers listen, before their threads run. */
+/* Starts the heartbeat and the key sender. Call it after the workers are listening, and before
+ * their threads start. */
 enum status shards_start(struct shards *shards) MUST_CHECK;
 
-/* On the first loop. */
+/* shards_stop() stops the heartbeat and the key sender, and shards_idle() returns true once their
+ * work has ended. Call both on the first event loop. */
 void shards_stop(void *job);
 bool shards_idle(const void *job) MUST_CHECK;
 
-/* When the loops have ended, and the index is closed. NULL is fine. */
+/* Frees the shard state. Call it after the loops have stopped and the index is closed. Accepts
+ * NULL. */
 void shards_free(struct shards *shards);
 
 #endif

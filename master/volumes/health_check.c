@@ -1,13 +1,18 @@
 /*
- * The path, for each volume: period_over → ask → volume_answered → claims_look() (whose its disks
- * are) → volumes_checked() (the table) → note_identity or tell_name, where there is reason to.
+ * Sends health checks to the volumes, on the first event loop. This file decides only when to check
+ * a volume. The volume table (volumes_table.c) decides the volume's state.
  *
- * Runs on the first loop. A check is reused for the next question, and there is one under way at a
- * time, so a volume that hangs has one connection waiting and not one more every period. What is
- * decided about a volume is decided in the table (volumes_table.c); here is only who is asked when.
+ * Each check has these steps:
  *
- * Answers may be late: a volume may have moved while it was asked. So a check remembers the address
- * that it asked, and the table ignores what comes from another.
+ * 1. health_tick() calls send_check() for each volume that is due.
+ * 2. check_finished() passes the response to claims_look(), which handles disk ownership, and then
+ *    to volumes_checked(), which updates the table.
+ * 3. If necessary, the volume's ID and disks are saved in the index, and the volume is sent its
+ *    name.
+ *
+ * At most one check per volume is in progress, so a hung volume ties up only one connection. A
+ * volume's address may change during a check. Each check therefore records the address that it
+ * used, and the table ignores a response from an old address.
  */
 #include "master/volumes/health_check.h"
 
@@ -35,54 +40,55 @@
 #include "master/volumes/trust.h"
 #include "master/volumes/volumes.h"
 
-/* A silence must be noticed within about a second, --voltimeout included; a few small requests a
- * second cost a volume nothing. */
+/* An unresponsive volume must be noticed within about a second, including --voltimeout. A few small
+ * requests per second are no burden on a volume. */
 enum {
     PERIOD_MS = 250,
-    UP_PERIODS = 2,              /* volumes that are up are asked every second time */
-    NAME_TIMEOUT_MS = 10 * 1000, /* to take its name: it writes that to a disk */
-    NAME_RETRY_MS = 30 * 1000    /* between two tries */
+    UP_PERIODS = 2, /* A volume that is up is checked on every second tick. */
+    /* The timeout for sending a name, which the volume writes to disk. */
+    NAME_TIMEOUT_MS = 10 * 1000,
+    NAME_RETRY_MS = 30 * 1000 /* The minimum interval between attempts to send a name. */
 };
 
-/* One question under way. */
+/* The state of the health checks of one volume. */
 struct check {
     struct health_check *health;
     size_t volume;
-    char address[VOLUME_NAME_MAX + 1]; /* that was asked */
-    struct http_call *call;            /* NULL: none */
-    struct registry_change change;     /* of its identity, where it was seen first */
+    char address[VOLUME_NAME_MAX + 1]; /* The address to which the last check was sent. */
+    struct http_call *call;            /* The check in progress, or NULL. */
+    struct registry_change change;     /* Saves the volume's ID or disks in the index. */
     char id[IDENTITY_SIZE + 1];
-    bool saving;                 /* `note` is the registry's now */
-    bool decides;                /* see disks_update() */
-    struct http_call *name_call; /* the volume its name; NULL: not now */
-    uint64_t name_sent_ms;       /* of loop_now_ms(); 0: never */
-    bool open;                   /* it takes what is not signed, and the log has that */
-    bool unsaved;                /* its identity is not in the index yet */
-    struct plain_owner *plain;   /* of a volume that is none of larder's */
-    struct claims *claims;       /* of its disks */
+    bool saving;                 /* `change` is in progress. */
+    bool decides;                /* See disks_update(). */
+    struct http_call *name_call; /* The request from send_name() in progress, or NULL. */
+    uint64_t name_sent_ms;       /* When the name was last sent, from loop_now_ms(), or 0. */
+    bool open;                 /* A warning that the volume accepts unsigned requests was logged. */
+    bool unsaved;              /* The volume's ID is not in the index yet. */
+    struct plain_owner *plain; /* Sends the checks, and tracks the owner of a WebDAV volume. */
+    struct claims *claims;     /* The claims on the volume's disks. */
 };
 
 struct health_check {
     struct worker *worker;
     struct loop_timer *timer;
-    struct check **checks; /* one a volume */
+    struct check **checks; /* One for each entry of the volume table. */
     size_t count;
     unsigned periods;
     struct trust *trust;
     struct member_list *members;
     struct disk_saver saver;
-    struct index_change restored;     /* that the index is an older copy */
-    bool stopping;                    /* disks are let go of; nobody is asked any more */
-    struct index_change epoch;        /* of several masters: that this one begins */
-    char epoch_id[IDENTITY_SIZE + 1]; /* … its name */
-    uint64_t epoch_term;              /* … the term that it is for; 0: none is under way */
+    struct index_change restored;     /* Marks the index as restored if it is outdated. */
+    bool stopping;                    /* The disks are being released, and checks have stopped. */
+    struct index_change epoch;        /* Begins this master's epoch in a cluster. */
+    char epoch_id[IDENTITY_SIZE + 1]; /* The ID of the epoch that is being committed. */
+    uint64_t epoch_term; /* The term of that epoch, or 0 if no commit is in progress. */
 };
 
 static void send_check(struct check *check);
 
-/* --- identities --- */
+/* --- saving IDs and disks in the index --- */
 
-/* A conflict is no failure: the next check sees who is there then. */
+/* ST_CONFLICT is not an error, because the next check sees the volume's current state. */
 static void change_saved(void *arg, enum status st)
 {
     struct check *check = arg;
@@ -92,13 +98,14 @@ static void change_saved(void *arg, enum status st)
                   check->change.name, status_text(st));
 }
 
-/* The table has it already. Where it has another by now, an operator was faster. */
+/* Approves saving the ID, which the volume table already has. If the table has a different ID by
+ * now, an operator has changed the volume in the meantime. */
 static enum status decide_identity(void *arg, bool known UNUSED, struct volume_facts *facts)
 {
     const struct check *check = arg;
     if (strcmp(facts->id, check->id) != 0 || facts->removed)
         return ST_CONFLICT;
-    facts->fresh = false; /* it is noted when it is this store's */
+    facts->fresh = false; /* The ID is saved only once the volume belongs to this store. */
     return ST_OK;
 }
 
@@ -122,7 +129,7 @@ static void submit_change(struct check *check, const char *name,
     registry_submit(check->health->worker->master->registry, &check->change);
 }
 
-/* Stores what has changed about the volume's disks. `facts` is a copy, and is changed. */
+/* Saves any changes to the volume's disks. Modifies `facts`, which is the caller's copy. */
 static void save_disks(struct check *check, const char *name, struct volume_facts *facts)
 {
     struct master *master = check->health->worker->master;
@@ -139,22 +146,22 @@ static void save_disks(struct check *check, const char *name, struct volume_fact
 
 /* --- names --- */
 
-/* What was not taken is told again after TELL_AGAIN_MS: the next check sees that the name is
- * another. */
+/* If the request failed, later checks still see the wrong name, and it is sent again after
+ * NAME_RETRY_MS. */
 static void name_sent(void *arg, struct http_call *call, enum status st)
 {
     struct check *check = arg;
     check->name_call = NULL;
     int status = st ? 0 : http_call_status(call);
-    if (status != 200 && status != 404) /* 404: a version that knows of no names */
+    if (status != 200 && status != 404) /* Releases that do not store names return 404. */
         log_event(LOG_WARN, "health", "volume=%s event=name-not-taken status=%d error=\"%s\"",
                   volumes_name(check->health->worker->master->volumes, check->volume), status,
                   status_text(st ? st : ST_PEER));
 }
 
-/* The volume keeps its name beside its values, so that an index made anew from volumes knows it
- * even if it is reached at another address then. Tried again now and then, as its disk may be full,
- * or two masters may be at odds. */
+/* Sends the volume its name. The volume stores the name with its objects, so that a rebuilt index
+ * can use it even if the volume's address has changed. Attempts are rate-limited, because the
+ * volume's disk may be full or two masters may disagree about the name. */
 static void send_name(struct check *check, const char *name)
 {
     uint64_t now = loop_now_ms();
@@ -176,7 +183,7 @@ static void send_name(struct check *check, const char *name)
     buf_free(&url);
 }
 
-/* --- an older copy of the index --- */
+/* --- detecting an outdated index --- */
 
 static void restored_saved(void *arg, enum status st)
 {
@@ -189,9 +196,9 @@ static void restored_saved(void *arg, enum status st)
                   "verify --repair'\"");
 }
 
-/* An old index that comes back must neither write nor clean up; that is what one that was restored
- * from a backup does. Only at the start: later it is the volume that has gone astray. `shards`:
- * what to say where they are the reason. */
+/* Marks an outdated index as restored, which prevents it from writing or deleting anything. This
+ * happens only until a volume has accepted the index. After that, a mismatch is attributed to the
+ * volume. `shards` is the message to log if unknown shards are the reason, and NULL otherwise. */
 static void mark_restored(struct health_check *health, const char *shards)
 {
     struct master *master = health->worker->master;
@@ -205,10 +212,11 @@ static void mark_restored(struct health_check *health, const char *shards)
     index_commit(master->index, &health->restored);
 }
 
-/* --- asking --- */
+/* --- checking --- */
 
-/* A volume without the store's secret is used all the same. A plain server cannot have one, so that
- * is no problem for the status. */
+/* Logs a warning if the master has a cluster secret and the volume does not. The volume is still
+ * used. For a larder volume, the problem also appears in the status. For a WebDAV volume it does
+ * not, because such a volume cannot have a secret. */
 static void warn_if_open(struct check *check, const char *name, struct volume_report *report)
 {
     if (!secret_is_set() || !report->answered || report->foreign)
@@ -224,7 +232,7 @@ static void warn_if_open(struct check *check, const char *name, struct volume_re
         (void)snprintf(report->why, sizeof report->why, "%s", why);
 }
 
-/* The identity is copied first: volumes_checked() takes the report over. */
+/* Handles the response to a health check, or its failure. */
 static void check_finished(void *arg, struct http_call *call, enum status st)
 {
     struct check *check = arg;
@@ -240,13 +248,14 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     }
     char id[IDENTITY_SIZE + 1];
     memcpy(id, report.id, sizeof id);
-    bool removed = volumes_is_removed(volumes, name); /* meanwhile */
+    /* The volume may have been removed during the check. */
+    bool removed = volumes_is_removed(volumes, name);
     claims_hold(check->claims, trust_hold(check->health->trust));
     bool ours = !removed && claims_look(check->claims, name, &report, !master->vouched);
     if (claims_found_newer(check->claims))
         mark_restored(check->health, report.unknown_shards ? report.why : NULL);
     if (!removed && trust_note(check->health->trust, check->volume, claims_vote(check->claims)))
-        loop_timer_set(check->health->timer, 0); /* the disks may be claimed now */
+        loop_timer_set(check->health->timer, 0); /* The disks may be claimed now. */
     if (ours && report.owners && !trust_hold(check->health->trust))
         master->vouched = true;
     sharing_free(&sharing);
@@ -254,7 +263,7 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     check->unsaved |= volumes_checked(volumes, check->volume, &report);
     struct volume_facts facts;
     check->unsaved |= volumes_facts(volumes, name, &facts) && facts.fresh;
-    /* Of several masters the one that writes notes it, if need be when it becomes that. */
+    /* Only the leader saves the ID. A follower saves it if it becomes the leader later. */
     if (check->unsaved && ours && id[0] && master_may_write(master)) {
         check->unsaved = false;
         /* With the ID in the index, a replaced volume is detected even after a restart. */
@@ -266,7 +275,8 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     save_disks(check, name, &facts);
     free(report.owners);
     free(report.subvolumes);
-    /* Unknown is one that has moved since it was asked: who answered is another. */
+    /* If the state is VOLUME_UNKNOWN, the volume's address changed during the check, and the
+     * response came from a different server. */
     enum volume_state state = volumes_state(volumes, name);
     if (report.kind == VOLUME_LARDER && strcmp(report.name, name) != 0 && state != VOLUME_UNKNOWN &&
         state < VOLUME_DOWN)
@@ -275,7 +285,7 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
         send_check(check);
 }
 
-/* By the address of this moment; without memory the volume is just asked a period later. */
+/* Sends a check to the volume's current address. If out of memory, a later tick tries again. */
 static void send_check(struct check *check)
 {
     struct worker *worker = check->health->worker;
@@ -289,7 +299,8 @@ static void send_check(struct check *check)
         volumes_asked(worker->master->volumes, check->volume);
 }
 
-/* What was claimed is seen to be ours by the next look; what was let go of is no more. */
+/* Checks the volume again after a claim or a release, so that the table shows the new owner
+ * promptly. */
 static void claims_settled(void *arg)
 {
     struct check *check = arg;
@@ -297,19 +308,20 @@ static void claims_settled(void *arg)
         send_check(check);
 }
 
-/* --- turns of several masters --- */
+/* --- epochs in a cluster --- */
 
 static void epoch_committed(void *arg, enum status st)
 {
     struct health_check *health = arg;
     if (!st) {
         index_hold_epoch(health->worker->master->index, health->epoch_id, health->epoch_term);
-        loop_timer_set(health->timer, 0); /* disks are claimed at once */
+        loop_timer_set(health->timer, 0); /* Claim the disks immediately. */
     }
     health->epoch_term = 0;
 }
 
-/* One master has a turn from its start on. */
+/* Begins an epoch if this master is the leader of a cluster and has none yet. A single master has
+ * an epoch from the time it starts. */
 static void begin_epoch(struct health_check *health)
 {
     struct epoch epoch;
@@ -325,7 +337,7 @@ static void begin_epoch(struct health_check *health)
     index_commit(master->index, &health->epoch);
 }
 
-/* There may be more volumes than at the last time. */
+/* Creates the check state for any volumes that have been added since the last tick. */
 static void add_checks(struct health_check *health, size_t count)
 {
     struct check **more = realloc(health->checks, (count + 1) * sizeof(struct check *));
@@ -350,7 +362,8 @@ static void add_checks(struct health_check *health, size_t count)
     }
 }
 
-/* Removed volumes keep their position in the table, and are passed over. */
+/* Sends the checks that are due. Removed volumes keep their position in the table, but are not
+ * checked. */
 static void health_tick(void *arg)
 {
     struct health_check *health = arg;
@@ -370,7 +383,7 @@ static void health_tick(void *arg)
             member_list_send(health->members, i);
         if (check->call) /* For a removed volume, this request may still be writing an owner. */
             continue;
-        if (removed) /* does nothing where none of its disks is ours */
+        if (removed) /* claims_end() does nothing if this store owns none of the disks. */
             claims_end(check->claims);
         else if ((all || !up) && plain_owner_is_due(check->plain))
             send_check(check);
@@ -395,8 +408,8 @@ struct health_check *health_check_new(struct worker *worker)
     return health;
 }
 
-/* After all loops have ended: only then a note may be freed that is still under way (registry.h).
- */
+/* A registry change that is still in progress may be freed only after all loops have stopped
+ * (registry.h). */
 void health_check_free(void *job)
 {
     struct health_check *health = job;
@@ -428,7 +441,7 @@ void health_check_release_disks(struct health_check *health)
     for (size_t i = 0; i < health->count; i++) {
         struct check *check = health->checks[i];
         const char *name = volumes_name(health->worker->master->volumes, check->volume);
-        if (check->call) /* its answer would have disks claimed again */
+        if (check->call) /* Its response would cause the disks to be claimed again. */
             http_call_cancel(check->call);
         check->call = NULL;
         if (volumes_state(health->worker->master->volumes, name) < VOLUME_DOWN)

@@ -1,5 +1,8 @@
-/* Asks every volume how it is, again and again, on one loop; what it hears goes into the volume
- * table. Tells a volume of ours its name where it does not know it. */
+/*
+ * A background job that checks the health of every volume periodically, and records the results in
+ * the volume table. It also claims the volumes' disks, and sends each larder volume its name if the
+ * volume does not have it.
+ */
 #ifndef LARDER_MASTER_HEALTH_CHECK_H
 #define LARDER_MASTER_HEALTH_CHECK_H
 
@@ -13,9 +16,10 @@ struct worker;
 struct health_check *health_check_new(struct worker *worker) MUST_CHECK;
 void health_check_free(void *job);
 
-/* The master stops, and nothing is under way any more: lets go of all disks, so that the next one
- * need not wait, nor others who know of no owners. health_check_idle(): it is done, or cannot be.
- * On its loop. */
+/* Stops the checks and releases all disks. The next master can then claim the disks without
+ * waiting, and clients that send no epoch can use them. Call it on the job's event loop when the
+ * master stops, after requests have ended. health_check_idle() returns true once every release has
+ * completed or failed. */
 void health_check_release_disks(struct health_check *health);
 bool health_check_idle(const void *job) MUST_CHECK;
 
