@@ -259,7 +259,7 @@ class SetUpTest(ClusterTest):
     def test_other_and_missing_secrets_are_named(self):
         for master, volume, text in (([], SECRET.options, "signed requests only"),
                                      (SECRET.options, Secret().options, "another secret"),
-                                     (SECRET.options, [], "open to all")):
+                                     (SECRET.options, [], "open to anyone")):
             c = self.new_cluster(volumes=1, master_options=master, volume_options=volume, start=False)
             c.volumes[0].start()
             c.master.start()

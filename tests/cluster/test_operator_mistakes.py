@@ -184,7 +184,7 @@ class WrongIndexTest(ToolTest):
         c.master.process = None
         lines = c.master.log_text().splitlines()
         self.assertIn("--subvolumes 10", lines[-2])
-        self.assertIn("an option is wrong", lines[-1])
+        self.assertIn("an option is invalid", lines[-1])
 
 
 class NoRoomTest(ToolTest):

@@ -184,11 +184,11 @@ class Joining(Filled):
     def test_who_cannot_join_ends_and_says_why(self):
         store = self.new_store(shards=2, **SMALL)
         self.assert_refused(store.new_shard(["--replicas", "3"]), "--replicas=1", "--replicas=3")
-        self.assert_refused(store.new_shard(via=store.volumes[0]), "is the port right?")
+        self.assert_refused(store.new_shard(via=store.volumes[0]), "check the port")
         other = self.new_store(Cluster, **SMALL)
         self.fill(other, ["/own"])
         other.master.stop()
-        self.assert_refused(store.new_shard(["--db", other.path("index")]), "a store of its own")
+        self.assert_refused(store.new_shard(["--db", other.path("index")]), "a different store")
         store.lose_index(store.shards[1])
         self.assert_refused(store.shards[1], "larder rebuild")
         self.assertEqual(store.map(store.master)["last"], 2)
