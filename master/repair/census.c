@@ -31,8 +31,8 @@
 enum {
     /* The pause after a page, as a multiple of its reading time. This uses 2% of a core. */
     PAUSE_FACTOR = 49,
-    PAUSE_FACTOR_FAST =
-        4,           /* The factor used instead when the last count is known to be inaccurate. */
+    /* The factor to use instead while the last count is known to be inaccurate. */
+    PAUSE_FACTOR_FAST = 4,
     CHECK_MS = 1000, /* The interval of census_tick(). */
     /* The interval while some replicas are bad, so that repairs show up promptly. */
     CHECK_SOON_MS = 250,
@@ -61,16 +61,14 @@ struct census {
     uint64_t state;           /* index_version() when the latest count began. */
     /* When the latest count began, and the earliest time for the next one, from loop_now_ms(). */
     uint64_t began_ms, next_ms;
-    pthread_mutex_t lock; /* Protects `reach` and the members below from census_look(). */
+    pthread_mutex_t lock; /* Held to change `reach`, `list`, the counts and the report. */
     uint64_t list;        /* sharding.list when the latest count began. */
     struct census_count now, internal_now;
     struct census_report report;      /* The last complete count. Its `age_ms` is not used. */
     uint64_t report_ms, report_state; /* `began_ms` and `state` of the count in `report`. */
     _Atomic uint64_t findings;        /* The number of calls to census_outdate(). */
-    uint64_t findings_now,
-        /* The value of `findings` when the latest count began, and when the count in `report`
-         * began. */
-        findings_reported;
+    /* The value of `findings` at the start of the latest count, and of the count in `report`. */
+    uint64_t findings_now, findings_reported;
 };
 
 /* Moves `cursor` to the entry under `prefix` that belongs to the same key as `entry`. Returns false

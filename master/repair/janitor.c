@@ -47,7 +47,7 @@ enum {
     IDLE_SCAN_FACTOR = 19,
 
     WATCH_MS = 250,        /* The interval of watch_tick(). */
-    SETTLED_MS = 3100,     /* How long after a volume returns its garbage can be removed. */
+    SETTLED_MS = 3100,     /* The delay until a returned volume's garbage can be removed. */
     NEW_LEADER_MS = 10000, /* How long a new leader waits before its first round. */
 };
 

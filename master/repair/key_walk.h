@@ -38,8 +38,8 @@ struct key_walk {
      * a time, possibly while the loop works on earlier keys. If it is NULL, all keys are
      * selected. */
     unsigned (*judge)(void *arg, const struct index_cursor *at);
-    /* Starts work on a key, and returns false if that is not possible. After returning true, the
-     * caller must call key_walk_done() when the work ends. */
+    /* Starts work on a key, and returns false if that is not possible. If it returns true,
+     * key_walk_done() must be called later, when the work has ended. */
     bool (*begin)(void *arg, const struct key *key, unsigned reason);
     /* Called when the walk has finished or was stopped, and no key is in progress. The status is an
      * error if some keys could not be read. */
