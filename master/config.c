@@ -71,7 +71,8 @@ static const struct option_spec specs[] = {
     {"protect", 0, OPTION_FLAG, &parsed.protect, 0, 0, NULL, NULL,
      "require an UNLINK (a soft delete) before a DELETE"},
     {"overwrite", 0, OPTION_SWITCH, &overwrite, 0, 0, NULL, NULL,
-     "let any PUT replace an object; --no-overwrite lets none (default: only S3 PUTs)"},
+     "let any PUT replace an object (default: only S3 PUTs can)\n"
+     "      --no-overwrite           reject any PUT of an existing key with 403"},
     {"md5sum", 0, OPTION_FLAG, &parsed.md5sum, 0, 0, NULL, NULL,
      "store each object's MD5 (default: on; --no-md5sum disables it)"},
     {"voltimeout", 0, OPTION_DURATION, &parsed.voltimeout_ms, 1, 600000, NULL, "TIME",
