@@ -1,16 +1,19 @@
 #!/bin/bash
-# Each option of a program has a row of its own in a table of its page, and the other way round.
-# Pages that are named anywhere, as in larder-api(7), are there. LARDER_BIN: the programs (default: bin/)
+# Checks the manual pages:
+# - The options in a page's tables are exactly those in the --help of its program.
+# - Every page that is mentioned anywhere, as in larder-api(7), exists.
+# - Every page has NAME, SYNOPSIS and DESCRIPTION, and formats in 80 columns without warnings.
+# LARDER_BIN is the directory of the programs (default: bin/). Needs lowdown and groff.
 cd "$(dirname "$0")/.." || exit 1
 bin=${LARDER_BIN:-bin}
 bad=0
 
-# check PAGE: of the program whose --help is standard input. `--no-NAME` goes with `--NAME`.
+# check PAGE: compares the page with the --help on standard input. --no-NAME counts as --NAME.
 check()
 {
     diff <(sed -nE 's/^ +(-., )? *(--[a-z0-9-]+).*/\2/p' | sort -u) \
         <(sed -n 's/^| \(`-[^|]*\)|.*/\1/p' "$1" | grep -oE -- '--[a-z0-9-]+' | grep -v '^--no-' | sort -u) |
-        sed -n "s|^< |$1 lacks |p; s|^> |$1 has what the program does not: |p" | grep . && bad=1
+        sed -n "s|^< |$1 lacks |p; s|^> |$1 lists an option that the program lacks: |p" | grep . && bad=1
 }
 commands=$("$bin/larder" help | sed -nE 's/^  ([a-z-]+) .*/\1/p' | grep -vx -e help -e bench -e console)
 check tools/larder/larder.1.md < <(for command in $commands; do "$bin/larder" "$command" --help; done)
@@ -23,5 +26,22 @@ pages=$(find common master volume tools -name '*.[1-8].md')
 for named in $(grep -rhoE 'larder(-[a-z]+)?\([1-8]\)' README.md common master volume tools tests | sort -u); do
     file=$(echo "$named" | sed 's/(\(.\))/.\1.md/')
     echo "$pages" | grep -q "/$file$" || { echo "there is no page $named ($file)"; bad=1; }
+done
+
+formatted=$(mktemp -d)
+trap 'rm -rf "$formatted"' EXIT
+tools/man.sh "$formatted" $pages || exit 1
+for page in $pages; do
+    name=$(basename "$page" .md)
+    head -n 1 "$page" | grep -q "^# ${name%.*} - ." ||
+        { echo "$page must start with '# ${name%.*} - SUMMARY', which becomes its NAME section"; bad=1; }
+    for section in SYNOPSIS DESCRIPTION; do
+        grep -qx "## $section" "$page" || { echo "$page has no $section section"; bad=1; }
+    done
+    # On a terminal of 80 columns, man formats for 78. groff does not warn of long lines in examples.
+    groff -K utf8 -t -man -T utf8 -ww -r LL=78n -P -cbou "$formatted"/*/"$name" 2>&1 >"$formatted/text" |
+        sed "s|^|$page: |" | grep . && bad=1
+    LC_ALL=C.UTF-8 grep -E '.{81}' "$formatted/text" | sed "s|^ *|$page: wider than 80 columns: |" |
+        grep . && bad=1
 done
 exit $bad

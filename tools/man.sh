@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes manual pages of the Markdown pages, below DIR as `man -M DIR` finds them. Needs lowdown.
+# Converts Markdown pages to manual pages, which `man -M DIR` can then find. Needs lowdown.
 # Usage: man.sh DIR PAGE.SECTION.md...
 set -euo pipefail
 if ! command -v lowdown >/dev/null; then
@@ -9,7 +9,8 @@ fi
 version=$(sed -n 's/^#define LARDER_VERSION "\(.*\)"/\1/p' "$(dirname "$0")/../common/base/version.h")
 dir=$1
 shift
-# No hyphens within names. lowdown has framed tables with columns alike: here the last one gets the room.
+# The last sed turns off hyphenation, which would split names. It also removes the frames of lowdown's
+# tables, and gives the remaining width to their last column.
 for page; do
     name=$(basename "$page" .md) section=${page%.md}
     section=${section##*.}
