@@ -1,5 +1,6 @@
 """make install, uninstall and deb; what the servers tell a service manager."""
 import os
+import re
 import signal
 import socket
 import time
@@ -23,6 +24,16 @@ class InstallTest(CloneTest):
                       (self.home / "a b/usr/local/lib/systemd/system/larder-volume@.service").read_text())
         self.shell("rm -r bin; touch ~/'a b/usr/local/bin/other'; make uninstall DESTDIR='~/a b'")
         self.assertEqual(self.files("a b"), {"usr/local/bin/other"})
+
+    def test_the_links_of_the_installed_pages_resolve(self):
+        self.shell("make install DESTDIR=~/root")
+        doc = self.home / "root/usr/local/share/doc/larder"
+        links = [page.parent / link for page in doc.rglob("*.md")
+                 for link in re.findall(r"\]\(([^):#]+)[)#]", page.read_text())]
+        self.assertIn(doc / "tools/package/larder-production.7.md", links)
+        self.assertEqual([link for link in links if not link.is_file()], [])
+        self.shell("make uninstall DESTDIR=~/root")
+        self.assertFalse(doc.exists())
 
     def test_a_changed_configuration_stays(self):
         self.shell("""mkdir -p ~/root/etc/larder; echo 'db = mine' >~/root/etc/larder/master.conf

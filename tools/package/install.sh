@@ -1,5 +1,5 @@
 #!/bin/bash
-# `make install` and `make uninstall`: both go through the one list of files at the end.
+# Implements `make install` and `make uninstall`. Both use the list of files at the end.
 # Usage: install.sh install|uninstall, with BIN, PAGES, DESTDIR, PREFIX and SYSCONFDIR from the Makefile
 set -euo pipefail
 shopt -s nullglob
@@ -10,7 +10,7 @@ top=$DESTDIR$PREFIX
 etc=$DESTDIR$SYSCONFDIR/larder
 doc=$top/share/doc/larder
 
-# place TARGET MODE COMMAND...: a file with what the command prints.
+# place TARGET MODE COMMAND...: installs the output of the command as TARGET, or removes TARGET.
 place()
 {
     if [ "$action" = install ]; then
@@ -20,17 +20,18 @@ place()
     fi
 }
 
-# configuration NAME: one that was changed is neither replaced nor removed.
+# configuration NAME: installs or removes a configuration file, unless the user has changed it.
 configuration()
 {
     if [ -L "$etc/$1" ] || { [ -e "$etc/$1" ] && ! cmp -s "$etc/$1" "$here/$1"; }; then
-        echo "$etc/$1 is not the example, and stays as it is."
+        echo "$etc/$1 differs from the example, so it was left unchanged."
     elif [ "$action" = uninstall ] || [ ! -e "$etc/$1" ]; then
         place "$etc/$1" 644 cat "$here/$1"
     fi
 }
 
-# unit PART TITLE CONFIG. Lines of the template that begin with "PART: " are for that part alone.
+# unit PART TITLE CONFIG: prints a systemd unit. PART is "master" or "volume". A line of the template
+# that starts with "master: " or "volume: " goes only into that unit.
 unit()
 {
     sed -e "s/^$1: //; /^[a-z]*: /d; s/@PART@/$1/; s/@TITLE@/$2/; s/@CONFIG@/$3/" \
@@ -48,7 +49,11 @@ place "$top/lib/systemd/system/larder-master.service" 644 unit master master mas
 place "$top/lib/systemd/system/larder-volume.service" 644 unit volume volume volume
 place "$top/lib/systemd/system/larder-volume@.service" 644 unit volume "volume %i" volume-%i
 place "$top/lib/sysusers.d/larder.conf" 644 cat $here/sysusers.conf
-place "$doc/README.md" 644 cat README.md
+# The pages keep their paths, so that the links in the README and between the pages resolve.
+place "$doc/README.md" 644 sed -E '/^\| \[Tests\]/d; s|\[([^]]*)\]\(tests/README.md\)|\1|' README.md
+for page in $PAGES tools/larder/console/console.png; do
+    place "$doc/$page" 644 cat "$page"
+done
 place "$doc/copyright" 644 cat LICENSE
 for example in "$here"/{master,volume}.conf tools/monitoring/*; do
     [[ -d $example || $example == *.[1-8].md ]] || place "$doc/examples/${example##*/}" 644 cat "$example"
@@ -61,9 +66,10 @@ if [ "$action" = uninstall ]; then
         page=$(basename "$page" .md)
         rm -f "$top/share/man/man${page##*.}/$page"
     done
-    rmdir "$doc/examples" "$doc" "$etc" 2>/dev/null || true
+    find "$doc" -type d -empty -delete 2>/dev/null || true
+    rmdir "$etc" 2>/dev/null || true
 elif command -v lowdown >/dev/null; then
     tools/man.sh "$top/share/man" $PAGES
 else
-    echo "The manual pages are left out, since lowdown is missing (apt-get install lowdown)"
+    echo "The manual pages were not installed, because lowdown is missing (apt-get install lowdown)."
 fi
