@@ -1,4 +1,5 @@
-# Completion of larder, larder-master and larder-volume. Commands and options are read from --help.
+# Bash completion for larder, larder-master and larder-volume.
+# The commands and options are taken from the output of --help.
 # shellcheck shell=bash
 
 _larder()
@@ -17,7 +18,7 @@ _larder()
         done
     fi
 
-    # Bash makes three words of --name=value.
+    # Bash splits --name=value into three words.
     [[ $before != = ]] || before=${COMP_WORDS[COMP_CWORD - 2]}
     [[ ! $before =~ ^-[a-zA-Z0-9-]+$ ]] ||
         argument=$(sed -nE "s/^ {2,6}($before, --[a-z0-9-]+|(-., )?$before) ([^ ]+).*/\\3/p" <<<"$help")

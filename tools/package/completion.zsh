@@ -1,5 +1,6 @@
 #compdef larder larder-master larder-volume
-# Commands and options are read from --help.
+# Zsh completion for larder, larder-master and larder-volume.
+# The commands and options are taken from the output of --help.
 
 local program=${${(Q)words[1]}/#\~/$HOME} curcontext=$curcontext state state_descr help row text action
 local MATCH MBEGIN MEND
@@ -8,7 +9,7 @@ local -A opt_args
 help=$($program --help 2>/dev/null) || return
 
 if [[ $service == larder ]]; then
-    _arguments -C {-m,--master=}'[the master]:URL: ' --{tls-ca,credentials,secret}'=:FILE:_files' \
+    _arguments -C {-m,--master=}'[address of the master]:URL: ' --{tls-ca,credentials,secret}'=:FILE:_files' \
         '--proxy=[HTTP or SOCKS proxy]:URL: ' --help --version '(-): :->command' '(-)*:: :->arguments' && return
     if [[ $state == command || $words[1] == help ]]; then
         for row in ${(f)help}; do
@@ -21,7 +22,8 @@ if [[ $service == larder ]]; then
     specs=('*:file:_files')
 fi
 
-# "  -p, --port PORT   what it does"; of a long option the last part stands on the next line.
+# Each option has a line such as "  -p, --port PORT   description". If the option is long, its
+# description is on the next line, so join the two lines first.
 help=${help//$'\n'        /  }
 for row in ${(f)help}; do
     [[ $row =~ '^ {2,6}((-.), )?(--[a-z0-9-]+)( ([^ ]+))? +(.*)' ]] || continue

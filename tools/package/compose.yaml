@@ -1,4 +1,5 @@
-# A master and three volumes: docker compose -f tools/package/compose.yaml up -d --wait
+# A store with one master and three volume servers. To start it, run:
+#   docker compose -f tools/package/compose.yaml up -d --wait
 name: larder
 
 x-server: &server
@@ -13,11 +14,11 @@ x-server: &server
 services:
   master:
     <<: *server
-    # --relay: the host could not follow a redirect to a volume.
+    # The host cannot reach the volume servers, so the master relays objects instead of redirecting.
     command: >-
       larder-master --db index --listen 0.0.0.0 --s3 9000 --relay
       --volumes volume1:3001,volume2:3001,volume3:3001
-    # The store has no credentials, so it is for this machine only.
+    # The store has no credentials, so its ports are published only on loopback.
     ports: ["127.0.0.1:3000:3000", "127.0.0.1:9000:9000"]
     volumes: ["index:/var/lib/larder"]
     depends_on: [volume1, volume2, volume3]

@@ -1,10 +1,10 @@
 #!/bin/bash
-# `make deb`: what `make install` brings, as a package for the Debian that it is built on.
+# Implements `make deb`: packages the files of `make install` for the running release of Debian.
 # Usage: deb.sh DIR, with BIN and PAGES from the Makefile. DEBFULLNAME and DEBEMAIL name the maintainer.
 set -euo pipefail
 umask 022
 for tool in dpkg-shlibdeps lowdown; do
-    command -v $tool >/dev/null || { echo "deb.sh: $tool is missing (tools/deps.sh build)" >&2; exit 1; }
+    command -v $tool >/dev/null || { echo "deb.sh: $tool is missing; install it with tools/deps.sh build" >&2; exit 1; }
 done
 version=$("$BIN/larder" --version | cut -d ' ' -f 2)
 architecture=$(dpkg --print-architecture)
@@ -15,7 +15,7 @@ export SOURCE_DATE_EPOCH
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-root=$work/debian/larder # where dpkg-shlibdeps expects it
+root=$work/debian/larder # dpkg-shlibdeps expects this layout
 doc=$root/usr/share/doc/larder
 DESTDIR=$root PREFIX=/usr SYSCONFDIR=/etc tools/package/install.sh install
 install -D -m 755 -t "$root/DEBIAN" tools/package/debian/{postinst,prerm,postrm}
@@ -46,11 +46,12 @@ Recommends: ca-certificates
 Suggests: bash-completion, etcd-server
 Section: net
 Priority: optional
-Description: replicated blob store that speaks HTTP and S3
- A master keeps an index of keys; volumes keep each value as one plain file,
- in as many copies as are wanted. Lost and damaged copies are made anew.
+Description: replicated object store with an S3 endpoint
+ A master keeps the index of keys, and volume servers store each replica of an
+ object as an ordinary file. Lost and corrupt replicas are repaired
+ automatically.
  .
- This package has both servers and the command-line tool.
+ This package contains both servers and the larder command.
 END
 mkdir -p "$1"
 dpkg-deb --root-owner-group --build "$root" "$package" >/dev/null
