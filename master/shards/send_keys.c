@@ -72,8 +72,8 @@ struct key_sender {
     struct shards *shards;
     struct loop_timer *pause, *lock_timer;
     bool pausing, stopped;
-    bool busy;                   /* true if clients were busy during the last batch and its pause */
-    uint64_t requests, began_ms; /* the request count and the time when this batch began */
+    bool busy;         /* true if clients were busy when this batch began */
+    uint64_t began_ms; /* the time when this batch began */
     uint64_t warned_ms;
 
     /* The current batch: */
@@ -452,10 +452,8 @@ static void collected(void *arg)
 
 static void measure_load(struct key_sender *sender)
 {
-    uint64_t requests = master_requests(sender->worker->master), now = loop_now_ms();
-    sender->busy = (requests - sender->requests) * 1000 > BUSY_RATE * (now - sender->began_ms);
-    sender->requests = requests;
-    sender->began_ms = now;
+    sender->busy = sender->worker->master->client_rate > BUSY_RATE;
+    sender->began_ms = loop_now_ms();
 }
 
 /* Returns true if the move can no longer be cancelled. The first shard can cancel a join until it

@@ -33,12 +33,12 @@ class UnsupportedTest(ClusterTest):
         for method, query in (("PUT", "partNumber=1&uploadId=x"), ("POST", "uploads"),
                               ("POST", "uploadId=x"), ("DELETE", "uploadId=x")):
             answer = c.request(method, self.name, None if method == "DELETE" else b"part", {}, query)
-            self.refused(answer, 501, b"parts", b"PUT the value whole")
+            self.refused(answer, 501, b"multipart", b"Send the object in one PUT")
 
     def test_what_s3_keeps_beside_a_value(self):
         for query in ("acl", "tagging", "retention", "legal-hold"):
             self.refused(self.cluster.request("PUT", self.name, b"<xml/>", {}, query), 501,
-                         b"nothing but its value")
+                         b"S3 subresources")
         self.refused(self.cluster.request("DELETE", self.name, query="tagging"), 501)
 
     def test_frames(self):

@@ -1,4 +1,4 @@
-"""Runs every procedure of larder-volume(8) as written, and then looks at the disks."""
+"""Runs every procedure of larder-volume(8), and three of larder-runbooks(7), and then looks at the disks."""
 import os
 import shutil
 import unittest
@@ -7,7 +7,7 @@ import procedures
 import replicas
 from harness import ClusterTest, free_port, poll
 
-PAGE = "volume/larder-volume.8.md"
+PAGE, RUNBOOKS = "volume/larder-volume.8.md", "tools/package/larder-runbooks.7.md"
 STOP, START = "systemctl stop larder-volume", "systemctl start larder-volume"
 
 
@@ -26,8 +26,9 @@ class ProceduresTest(ClusterTest):
 
     def follow(self, instead=None, without=None, **fill):
         """Runs the procedure that this test is named after. `without` is a volume that has left."""
-        heading, = [h for h in procedures.headings(PAGE) if test_name(h) == self._testMethodName]
-        output = procedures.run(self.c, PAGE, heading, dict(self.fill, **fill), instead)
+        (page, heading), = [(p, h) for p in (PAGE, RUNBOOKS) for h in procedures.headings(p)
+                            if test_name(h) == self._testMethodName]
+        output = procedures.run(self.c, page, heading, dict(self.fill, **fill), instead)
         replicas.confirm(self.c, self.objects, [v for v in self.c.volumes if v is not without])
         return output
 
@@ -40,9 +41,10 @@ class ProceduresTest(ClusterTest):
         self.follow({1: new.start}, NEW=new.address)
         self.assertTrue(c.files(new))
 
-    def test_retire_a_volume(self):
+    def test_retire_a_machine(self):
         _, volume = self.store()
-        self.assertNotIn(volume.address, self.follow(without=volume))
+        output = self.follow({"systemctl disable --now larder-volume": volume.stop}, without=volume)
+        self.assertNotIn(volume.address, output)
 
     def test_give_up_a_lost_volume(self):
         _, volume = self.store()
@@ -53,7 +55,11 @@ class ProceduresTest(ClusterTest):
         c, volume = self.store()
         shutil.rmtree(volume.dir + "/sv01")
         self.assertTrue(replicas.short(c, self.objects))
-        self.follow({STOP: volume.stop, 3: lambda: os.mkdir(volume.dir + "/sv01"), START: volume.start})
+        os.mkdir(volume.dir + "/sv01")
+        # The commands that format and mount a device run only in clients/test_production.py.
+        skipped = {line: lambda: None for step in procedures.steps(RUNBOOKS, "Replace a failed disk")
+                   for line in step if not line.startswith(("larder ", "rm DIR/"))}
+        self.follow({**skipped, STOP: volume.stop, START: volume.start})
 
     def test_give_up_a_failed_disk(self):
         c, volume = self.store()
@@ -98,7 +104,7 @@ class ProceduresTest(ClusterTest):
         new = c.new_volume(nginx=True, start=False)
         self.follow({1: new.start}, volume, NEW=new.address)
 
-    def test_refill_a_volume_that_lost_its_data(self):
+    def test_replace_a_dead_machine(self):
         c, volume = self.store(2)
         volume.kill()
         shutil.rmtree(volume.dir)
