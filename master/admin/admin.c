@@ -40,11 +40,11 @@ void admin_health(struct worker *worker UNUSED, struct http_request *req)
 /* For load balancers: ready is a master that would accept a PUT. */
 void admin_ready(struct worker *worker, struct http_request *req)
 {
-    struct health verdict;
+    struct health health;
     char text[HEALTH_TEXT];
-    health_assess(worker->master, &verdict);
-    health_sentence(&verdict, text);
-    http_reply_status(req, health_is_ready(&verdict) ? ST_OK : ST_UNAVAILABLE, text);
+    health_assess(worker->master, &health);
+    health_sentence(&health, text);
+    http_reply_status(req, health_is_ready(&health) ? ST_OK : ST_UNAVAILABLE, text);
 }
 
 /* To a shard that was removed they all look read-only. */
@@ -60,24 +60,24 @@ void admin_volumes(struct worker *worker, struct http_request *req)
     buf_free(&text);
 }
 
-static void demanded(void *req, const struct shard_answers *all)
+static void broadcast_done(void *req, const struct shard_answers *responses)
 {
-    if (!all)
+    if (!responses)
         http_reply_status(req, ST_NO_MEMORY, NULL);
-    else if (all->why[0])
-        http_reply_status(req, ST_SHARD_UNAVAILABLE, all->why);
+    else if (responses->why[0])
+        http_reply_status(req, ST_SHARD_UNAVAILABLE, responses->why);
     else
         http_reply(req, 204, NULL, 0);
 }
 
 /* Of this janitor, or by `own_path` of each shard's. PUT is sent again where a kept connection
  * turns out to be closed. */
-static void demand(struct worker *worker, struct http_request *req, const char *own_path,
-                   void (*begin)(struct janitor *janitor))
+static void start_janitor_job(struct worker *worker, struct http_request *req,
+                              const char *local_path, void (*begin)(struct janitor *janitor))
 {
-    enum { ANSWER_MS = 4000 };
+    enum { TIMEOUT_MS = 4000 };
     if (shards_are_meant(worker, req)) {
-        shards_broadcast(worker, "PUT", own_path, ANSWER_MS, demanded, req);
+        shards_broadcast(worker, "PUT", local_path, TIMEOUT_MS, broadcast_done, req);
         return;
     }
     begin(worker->master->janitor);
@@ -89,13 +89,13 @@ static void demand(struct worker *worker, struct http_request *req, const char *
 void admin_repair(struct worker *worker, struct http_request *req)
 {
     census_hurry(worker->master->census); /* `larder repair --wait` waits for the count. */
-    demand(worker, req, "/admin/repair?own", janitor_demand_sweep);
+    start_janitor_job(worker, req, "/admin/repair?own", janitor_demand_sweep);
 }
 
 /* An audit now: index and volumes are compared, and what differs is repaired. */
 void admin_scrub(struct worker *worker, struct http_request *req)
 {
-    demand(worker, req, "/admin/scrub?own", janitor_demand_audit);
+    start_janitor_job(worker, req, "/admin/scrub?own", janitor_demand_audit);
 }
 
 /* --- GET /admin/digest: a digest of this index at one moment, with its sequence, by which those of
@@ -117,7 +117,7 @@ static void digest_read(void *arg)
     digest->st = index_digest(digest->index, &digest->sequence, &digest->keys, digest->text);
 }
 
-static void digest_known(void *arg)
+static void digest_reply(void *arg)
 {
     struct digest *digest = arg;
     struct buf text = BUF_INIT;
@@ -138,7 +138,7 @@ void admin_digest(struct worker *worker, struct http_request *req)
         *digest = (struct digest){
             .index = worker->master->index,
             .req = req,
-            .job = {.run = digest_read, .done = digest_known, .arg = digest, .loop = worker->loop}};
+            .job = {.run = digest_read, .done = digest_reply, .arg = digest, .loop = worker->loop}};
     if (!digest || !pool_submit(worker->master->pool, &digest->job)) {
         http_reply_status(req, digest ? ST_BUSY : ST_NO_MEMORY, NULL);
         free(digest);
@@ -173,7 +173,7 @@ static void damage_flag(struct worker *worker, struct http_request *req, const s
 }
 
 static void damage_read(struct worker *worker, struct http_request *req, enum status st,
-                        const struct buf *text, int what UNUSED)
+                        const struct buf *text, int context UNUSED)
 {
     struct key key;
     uint64_t generation;

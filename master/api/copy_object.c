@@ -18,7 +18,7 @@
 #include "master/objects/stored.h"
 #include "master/shards/route.h"
 
-struct duplicate {
+struct copy_request {
     struct worker *worker;
     struct http_request *req;
     struct key key;
@@ -30,7 +30,7 @@ struct duplicate {
 
 static void copy_object_stored(void *arg, enum status st, const char *why, const char *md5)
 {
-    struct duplicate *copy = arg;
+    struct copy_request *copy = arg;
     char text[SHARDS_WHY];
     if (st == ST_LAGGING && !why)
         why = shards_why_untrusted(copy->worker->master->shards, text);
@@ -58,15 +58,15 @@ static bool is_default_type(const char *type)
 }
 
 /* Each stored header that the request names replaces the original's. */
-static enum status apply_headers(struct duplicate *copy)
+static enum status apply_headers(struct copy_request *copy)
 {
     const struct http_head *head = http_request_head(copy->req);
     const char *type = http_head_header(head, "Content-Type");
     char *at = copy->fields.data;
     enum status st = put_read_headers(&copy->merged, head);
     for (const char *name, *value; !st && stored_headers_next(&at, &name, &value);) {
-        const char *named = http_head_header(head, name);
-        if (!named || !*named || stored_headers_is_internal(name))
+        const char *override = http_head_header(head, name);
+        if (!override || !*override || stored_headers_is_internal(name))
             st = stored_headers_add(&copy->merged, name, value);
     }
     copy->put.fields = buf_text(&copy->merged);
@@ -77,11 +77,11 @@ static enum status apply_headers(struct duplicate *copy)
 
 static void copy_object_found(void *arg, enum status st)
 {
-    struct duplicate *copy = arg;
-    struct edit_operation order = edit_operation_of(copy->req, copy_object_stored, copy);
-    order.put = &copy->put;
+    struct copy_request *copy = arg;
+    struct edit_operation op = edit_operation_of(copy->req, copy_object_stored, copy);
+    op.put = &copy->put;
     const struct reader_spec spec = {.worker = copy->worker,
-                                     .request = order.request,
+                                     .request = op.request,
                                      .value = &copy->original,
                                      .length = copy->original.meta.size,
                                      .failure = &copy->failure};
@@ -102,19 +102,19 @@ static void copy_object_found(void *arg, enum status st)
     if (!st && !(copy->put.source = reader_new(&spec)))
         st = ST_NO_MEMORY;
     if (!st)
-        st = edit_submit(copy->worker, &copy->key, &put_flow, &order);
+        st = edit_submit(copy->worker, &copy->key, &put_flow, &op);
     if (st)
         copy_object_stored(copy, st, NULL, NULL);
 }
 
 void copy_object_start(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    struct duplicate *copy = malloc(sizeof *copy);
+    struct copy_request *copy = malloc(sizeof *copy);
     if (!copy) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *copy = (struct duplicate){.worker = worker, .req = req, .key = *key};
+    *copy = (struct copy_request){.worker = worker, .req = req, .key = *key};
     const char *md5 = http_request_header(req, "Content-MD5");
     if (!input_key(req, "from", &copy->original.key))
         copy_object_stored(copy, ST_BAD_REQUEST, "from= takes the key that is to be copied", NULL);

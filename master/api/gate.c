@@ -23,7 +23,7 @@ struct gate {
     struct read_index_wait wait;
 };
 
-static bool reads(const struct http_request *req)
+static bool is_read(const struct http_request *req)
 {
     enum http_method method = http_request_method(req);
     return method == HTTP_GET || method == HTTP_HEAD;
@@ -32,10 +32,10 @@ static bool reads(const struct http_request *req)
 /* True where there is another master that writes, and the client was sent there. */
 static bool redirect(struct worker *worker, struct http_request *req)
 {
-    char writer[CLUSTER_ADDRESS_MAX];
-    if (!cluster_leader(worker->master->cluster, writer))
+    char leader[CLUSTER_ADDRESS_MAX];
+    if (!cluster_leader(worker->master->cluster, leader))
         return false;
-    route_to_master(worker, req, writer);
+    route_to_master(worker, req, leader);
     return true;
 }
 
@@ -53,17 +53,17 @@ static void add_sequence(const struct master *master, struct http_request *req, 
 static bool read_sequence(const struct master *master, const char *text, uint64_t *sequence)
 {
     const char *colon = strchr(text, ':');
-    bool sound = input_is_number(colon ? colon + 1 : text, sequence);
+    bool valid = input_is_number(colon ? colon + 1 : text, sequence);
     if ((colon ? strtoul(text, NULL, 10) : 1) != shards_self(master->shards))
         *sequence = 0;
-    return sound;
+    return valid;
 }
 
 /* Answers of reads have the field already: what they have seen may be older than what is there
  * by now. */
 void gate_answering(const struct master *master, struct http_request *req)
 {
-    if (master->cluster && !reads(req))
+    if (master->cluster && !is_read(req))
         add_sequence(master, req, index_logged(master->index));
 }
 
@@ -72,8 +72,8 @@ void gate_answering(const struct master *master, struct http_request *req)
 /* What keeps etcd from answering says more than what follows from it. */
 static void refuse(struct http_request *req, enum status st, const char *otherwise)
 {
-    char trouble[ETCD_TROUBLE_MAX];
-    http_reply_status(req, st, etcd_trouble(trouble) ? trouble : otherwise);
+    char error[ETCD_TROUBLE_MAX];
+    http_reply_status(req, st, etcd_trouble(error) ? error : otherwise);
 }
 
 /* The field before the reading: what that sees is at least as new. */
@@ -95,7 +95,7 @@ static void gate_passed(void *arg, enum status st)
 }
 
 /* For the read index, or, where a stale read brings a sequence of its own, for that alone. */
-static void wait_for(const struct gate *read, uint64_t least, bool stale)
+static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
 {
     struct cluster *cluster = read->worker->master->cluster;
     struct gate *gate = malloc(sizeof *gate);
@@ -107,9 +107,9 @@ static void wait_for(const struct gate *read, uint64_t least, bool stale)
     gate->wait =
         (struct read_index_wait){.loop = read->worker->loop, .through = gate_passed, .arg = gate};
     if (stale)
-        read_index_reach(cluster, &gate->wait, least);
+        read_index_reach(cluster, &gate->wait, min_sequence);
     else
-        read_index_pass(cluster, &gate->wait, least);
+        read_index_pass(cluster, &gate->wait, min_sequence);
 }
 
 /* From what costs nothing to what waits. */
@@ -117,25 +117,26 @@ static void pass_read(const struct gate *gate)
 {
     const struct master *master = gate->worker->master;
     struct http_request *req = gate->req;
-    const char *seen = http_request_header(req, "Larder-Sequence"); /* and is to be seen again */
-    const char *empty = cluster_why_void(master->cluster);
+    const char *requested =
+        http_request_header(req, "Larder-Sequence"); /* and is to be seen again */
+    const char *why_void = cluster_why_void(master->cluster);
     /* Stale rows could lack keys that their giver has no more. */
     bool stale = (master->config->stale_reads || http_request_has(req, "stale")) &&
                  !http_request_has(req, "rows");
-    uint64_t least = 0;
-    if (seen && !read_sequence(master, seen, &least))
+    uint64_t min_sequence = 0;
+    if (requested && !read_sequence(master, requested, &min_sequence))
         http_reply_status(req, ST_BAD_REQUEST, "Larder-Sequence takes a number");
-    else if (empty)
-        http_reply_status(req, ST_LAGGING, empty);
+    else if (why_void)
+        http_reply_status(req, ST_LAGGING, why_void);
     else if (http_request_has(req, "avoid") && !cluster_may_write(master->cluster) &&
              redirect(gate->worker, req))
         return; /* a copy is missing: who writes has to know of it */
     else if (!stale && cluster_is_attaching(master->cluster))
         refuse(req, ST_LAGGING, "this master has not compared its index with the log in etcd yet");
-    else if (stale && least <= index_sequence(master->index))
+    else if (stale && min_sequence <= index_sequence(master->index))
         read_now(gate);
     else
-        wait_for(gate, least, stale);
+        wait_for(gate, min_sequence, stale);
 }
 
 /* Pages below /admin/ that are POSTed change the store, or demand work of the one janitor that
@@ -145,9 +146,9 @@ void gate_start_eager(struct worker *worker, struct http_request *req, bool loca
 {
     struct master *master = worker->master;
     char text[HEALTH_TEXT];
-    if (reads(req) && !local)
+    if (is_read(req) && !local)
         pass_read(&(struct gate){.worker = worker, .req = req, .serve = serve, .route = route});
-    else if (reads(req) || cluster_may_write(master->cluster))
+    else if (is_read(req) || cluster_may_write(master->cluster))
         serve(worker, req, route);
     else if (!redirect(worker, req))
         http_reply_status(req, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));

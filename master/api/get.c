@@ -41,33 +41,33 @@ struct found {
 
 /* True where the copy is at one of the comma-separated places in `avoid`: they are what the reader
  * was sent to, so the name of a volume that has moved means nothing there. */
-static bool is_avoided(const struct found *found, const struct volume_copy *copy)
+static bool is_avoided(const struct found *found, const struct volume_copy *replica)
 {
-    return input_lists(found->avoid, found->places->data + copy->at, copy->len);
+    return input_lists(found->avoid, found->places->data + replica->at, replica->len);
 }
 
 /* One of the copies that are up, at random, and not to be avoided; NULL where there is none. One
  * that may be standing still just now comes last: its reader would hang, and come back to us only
  * when his patience ends. */
-static const struct volume_copy *choose_copy(struct worker *worker, const struct found *found)
+static const struct volume_copy *choose_replica(struct worker *worker, const struct found *found)
 {
     for (int late = 0; late < 2; late++) {
-        const struct volume_copy *good[RECORD_COPIES_MAX];
+        const struct volume_copy *usable[RECORD_COPIES_MAX];
         size_t count = 0;
         for (size_t i = 0; i < found->view.place_count; i++) {
-            const struct volume_copy *copy = &found->copies[i];
-            if ((copy->state == VOLUME_SLOW || copy->hesitates) == late &&
-                (found->allowed >> i & 1) && volume_readable(copy->state) &&
-                !is_avoided(found, copy))
-                good[count++] = copy;
+            const struct volume_copy *replica = &found->copies[i];
+            if ((replica->state == VOLUME_SLOW || replica->hesitates) == late &&
+                (found->allowed >> i & 1) && volume_readable(replica->state) &&
+                !is_avoided(found, replica))
+                usable[count++] = replica;
         }
         if (count)
-            return good[worker_random(worker, count)];
+            return usable[worker_random(worker, count)];
     }
     return NULL;
 }
 
-static bool avoids_copy(const struct found *found)
+static bool avoids_replica(const struct found *found)
 {
     for (size_t i = 0; found->avoid[0] && i < found->view.place_count; i++)
         if (is_avoided(found, &found->copies[i]))
@@ -114,11 +114,11 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
 
 /* Appends where the reader is sent; `text` is emptied before. */
 static enum status write_location(struct buf *text, const struct found *found,
-                                  const struct volume_copy *copy, const struct key *key)
+                                  const struct volume_copy *replica, const struct key *key)
 {
     buf_clear(text);
     buf_adds(text, url_scheme());
-    buf_add(text, found->places->data + copy->at, copy->len);
+    buf_add(text, found->places->data + replica->at, replica->len);
     const struct record_view *view = &found->view;
     enum status st = view->has_dirs
                          ? name_path_in(text, view->dirs, key, view->generation, view->naming)
@@ -133,21 +133,21 @@ static enum status write_location(struct buf *text, const struct found *found,
 static void reply_found(struct worker *worker, struct http_request *req, const struct key *key,
                         const struct found *found)
 {
-    const struct volume_copy *copy = choose_copy(worker, found);
+    const struct volume_copy *replica = choose_replica(worker, found);
     if (found->view.md5[0])
         http_reply_header(req, "Content-Md5", found->view.md5);
     http_reply_header(req, "Key-Volumes", buf_text(found->places));
     http_reply_header(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
-    if (!copy) {
+    if (!replica) {
         http_reply_status(req, ST_UNAVAILABLE,
-                          avoids_copy(found)
+                          avoids_replica(found)
                               ? "a copy of it is missing or damaged, and no other is within reach"
                               : "no volume with a copy of it is up; try again later");
         return;
     }
     /* The view is not looked at any more, so the text beneath it may go. */
     struct buf *url = &worker->texts[0];
-    enum status st = write_location(url, found, copy, key);
+    enum status st = write_location(url, found, replica, key);
     if (!st && worker->master->config->secret)
         secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req));
     redirect(req, st, url);
@@ -155,8 +155,8 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
 
 /* Two texts are enough for all of it, and they stay with the worker: a GET allocates nothing that
  * LevelDB does not. */
-static void look_up(struct worker *worker, struct http_request *req, const struct key *key,
-                    struct found *found)
+static void locate_replicas(struct worker *worker, struct http_request *req, const struct key *key,
+                            struct found *found)
 {
     struct buf *places = &worker->texts[1];
     size_t query_len;
@@ -223,22 +223,22 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         return;
     }
     if (!st) {
-        look_up(worker, req, key, &found);
+        locate_replicas(worker, req, key, &found);
         st = buf_ok(found.places) ? ST_OK : ST_NO_MEMORY;
     }
     if (st) {
         http_reply_status(req, st, NULL);
         return;
     }
-    if (avoids_copy(&found)) /* a volume has sent this reader back: it lacks its copy */
+    if (avoids_replica(&found)) /* a volume has sent this reader back: it lacks its copy */
         (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
     bool changed = checked && !has_same_replicas(checked, &found.view);
     bool must_confirm = changed && index_restored(index);
     uint64_t doubtful = checked && !changed ? 0 : doubtful_replicas(worker->master, key, &found);
     found.allowed = (changed ? UINT64_MAX : replicas) & ~doubtful;
-    if (doubtful && !choose_copy(worker, &found)) {
+    if (doubtful && !choose_replica(worker, &found)) {
         found.allowed = doubtful;
-        must_confirm = choose_copy(worker, &found) != NULL;
+        must_confirm = choose_replica(worker, &found) != NULL;
     }
     if (must_confirm)
         confirm_first(worker, req, key);
@@ -247,14 +247,14 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
 }
 
 /* A request that waits for the volumes to confirm its object. */
-struct pending {
+struct pending_get {
     struct worker *worker;
     struct http_request *req;
     struct key key;
     struct record rec; /* as it was when the check began */
 };
 
-static bool has_changed(const struct pending *get)
+static bool has_changed(const struct pending_get *get)
 {
     struct record_view view;
     struct record_cache_ticket ticket;
@@ -267,7 +267,7 @@ static bool has_changed(const struct pending *get)
 
 static void confirmed(void *arg, enum status st, uint64_t replicas)
 {
-    struct pending *get = arg;
+    struct pending_get *get = arg;
     if (!index_restored(get->worker->master->index) &&
         (st == ST_LAGGING || (st == ST_UNAVAILABLE && has_changed(get))))
         serve(get->worker, get->req, &get->key, NULL, UINT64_MAX);
@@ -287,12 +287,12 @@ static void confirm_first(struct worker *worker, struct http_request *req, const
             "the object kept changing while its replicas were being checked. Try again");
         return;
     }
-    struct pending *get = malloc(sizeof *get);
+    struct pending_get *get = malloc(sizeof *get);
     if (!get) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *get = (struct pending){.worker = worker, .req = req, .key = *key};
+    *get = (struct pending_get){.worker = worker, .req = req, .key = *key};
     enum status st = index_get(worker->master->index, key, &get->rec);
     if (!st || st == ST_NOT_FOUND)
         st = confirm_start(worker, key, confirmed, get);

@@ -14,7 +14,7 @@
 #include "master/objects/stored.h"
 #include "master/shards/route.h"
 
-struct plain {
+struct relayed_get {
     struct worker *worker;
     struct http_request *req;
     struct key key;
@@ -28,35 +28,35 @@ bool relay_is_wanted(const struct config *config, const struct http_request *req
            http_request_has(req, "relay") || cors_origin(config, req);
 }
 
-static void plain_describe(void *arg, const struct stored *value, char *lines, int status)
+static void add_headers(void *arg, const struct stored *object, char *lines, int status)
 {
-    struct http_request *req = ((struct plain *)arg)->req;
-    if (status == 200 && value->rec.md5[0])
-        http_reply_header(req, "Content-MD5", value->rec.md5);
+    struct http_request *req = ((struct relayed_get *)arg)->req;
+    if (status == 200 && object->rec.md5[0])
+        http_reply_header(req, "Content-MD5", object->rec.md5);
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
         if (stored_headers_has(name) || !strcmp(name, "Content-Type"))
             http_reply_header(req, name, text);
 }
 
-static void plain_over(void *arg, enum status st)
+static void finished(void *arg, enum status st)
 {
-    struct plain *plain = arg;
-    if (st == ST_NOT_FOUND && plain->worker->master->config->fallback_url[0])
-        route_by_key(plain->worker, plain->req, &plain->key, get_start);
+    struct relayed_get *get = arg;
+    if (st == ST_NOT_FOUND && get->worker->master->config->fallback_url[0])
+        route_by_key(get->worker, get->req, &get->key, get_start);
     else if (st)
-        get_refuse(plain->worker, plain->req, st);
-    free(plain);
+        get_refuse(get->worker, get->req, st);
+    free(get);
 }
 
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    static const struct relay_endpoint door = {
-        .describe = plain_describe, .over = plain_over, .asks_for_password = true};
-    struct plain *plain = malloc(sizeof *plain);
-    if (!plain) {
+    static const struct relay_endpoint endpoint = {
+        .describe = add_headers, .over = finished, .asks_for_password = true};
+    struct relayed_get *get = malloc(sizeof *get);
+    if (!get) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *plain = (struct plain){worker, req, *key};
-    relay_start(worker, req, key, &door, plain);
+    *get = (struct relayed_get){worker, req, *key};
+    relay_start(worker, req, key, &endpoint, get);
 }

@@ -14,14 +14,14 @@
 #include "master/http/input.h"
 #include "master/http/sandbox.h"
 
-static bool is_page(const struct http_head *head, const char *page)
+static bool is_path(const struct http_head *head, const char *path)
 {
-    return head->path_len == strlen(page) && memcmp(head->path, page, head->path_len) == 0;
+    return head->path_len == strlen(path) && memcmp(head->path, path, head->path_len) == 0;
 }
 
 /* What the account lacks, for people; NULL: nothing. The path is a key, or a list's prefix. */
-static const char *lack(const struct account *account, const struct http_request *req,
-                        enum permission permission, const char *path, size_t len)
+static const char *missing_permission(const struct account *account, const struct http_request *req,
+                                      enum permission permission, const char *path, size_t len)
 {
     struct key from;
     if ((permission != PERMIT_READ && permission != PERMIT_WRITE) || key_is_admin(path, len))
@@ -62,7 +62,7 @@ static enum status check_account(struct credentials *credentials, const struct h
     } else if (len < 0) {
         st = ST_BAD_REQUEST;
         *why = INVALID_KEY;
-    } else if ((*why = lack(signer.account, req, permission, path, (size_t)len))) {
+    } else if ((*why = missing_permission(signer.account, req, permission, path, (size_t)len))) {
         st = account_is_anonymous(signer.account) ? ST_UNSIGNED : ST_DENIED;
     }
     account_release(signer.account);
@@ -72,10 +72,10 @@ static enum status check_account(struct credentials *credentials, const struct h
 /* For the requests that servers send, which have no access keys; else NULL. */
 static const char *advice_to_unsigned(const struct http_head *head)
 {
-    if (is_page(head, "/admin/add-volume") && http_head_header(head, "Larder-Identity"))
+    if (is_path(head, "/admin/add-volume") && http_head_header(head, "Larder-Identity"))
         return "it has --credentials: give master and volume the same --secret FILE, or use "
                "'larder add-volume'";
-    if (is_page(head, "/admin/checkpoint"))
+    if (is_path(head, "/admin/checkpoint"))
         return "this store wants credentials: give all masters the same --secret FILE; for the "
                "tool set LARDER_ACCESS_KEY and LARDER_SECRET_KEY";
     return NULL;

@@ -18,10 +18,10 @@
 #include "master/repair/flag.h"
 #include "master/shards/route.h"
 
-struct visit {
+struct rpc {
     struct worker *worker;
     struct http_request *req;
-    struct stored value;
+    struct stored object;
     struct read_index_wait wait;
     struct put_operation put;
     struct buf text; /* the fields of that, or the answer */
@@ -35,86 +35,85 @@ static void reply(struct http_request *req, enum status st, const char *text)
     http_reply(req, status_http(st), text, strlen(text));
 }
 
-static void visit_end(void *arg, enum status st, const char *text, const char *md5 UNUSED)
+static void rpc_end(void *arg, enum status st, const char *text, const char *md5 UNUSED)
 {
-    struct visit *visit = arg;
+    struct rpc *rpc = arg;
     bool may_have_moved = st == ST_WRONG_SHARD || st == ST_SHARD_UNAVAILABLE;
-    if (!may_have_moved || !route_if_gone(visit->worker, visit->req, &visit->value.key))
-        reply(visit->req, st, text);
-    stored_free(&visit->value);
-    buf_free(&visit->text);
-    free(visit);
+    if (!may_have_moved || !route_if_gone(rpc->worker, rpc->req, &rpc->object.key))
+        reply(rpc->req, st, text);
+    stored_free(&rpc->object);
+    buf_free(&rpc->text);
+    free(rpc);
 }
 
 /* An index that no volume has accepted may be an old copy, which lacks the marks of open uploads.
  */
 static void found(void *arg, enum status st)
 {
-    struct visit *visit = arg;
-    const struct key *key = &visit->value.key;
-    if (st == ST_NOT_FOUND && !visit->worker->master->vouched &&
+    struct rpc *rpc = arg;
+    const struct key *key = &rpc->object.key;
+    if (st == ST_NOT_FOUND && !rpc->worker->master->vouched &&
         !strncmp(key->bytes, KEY_UPLOADS, strlen(KEY_UPLOADS)))
         st = ST_SHARD_UNAVAILABLE;
     if (!st)
-        st = stored_encode(&visit->value, &visit->text);
-    visit_end(visit, st, st ? NULL : visit->text.data, NULL);
+        st = stored_encode(&rpc->object, &rpc->text);
+    rpc_end(rpc, st, st ? NULL : rpc->text.data, NULL);
 }
 
 static void find(void *arg, enum status st)
 {
-    struct visit *visit = arg;
+    struct rpc *rpc = arg;
     if (st)
-        found(visit, st);
+        found(rpc, st);
     else
-        stored_find(visit->worker, &visit->value, found, visit);
+        stored_find(rpc->worker, &rpc->object, found, rpc);
 }
 
 /* Also with --stale-reads: parts are removed on the word that their upload is gone. */
-static void read_fresh(struct visit *visit)
+static void read_fresh(struct rpc *rpc)
 {
-    struct cluster *cluster = visit->worker->master->cluster;
-    visit->wait =
-        (struct read_index_wait){.loop = visit->worker->loop, .through = find, .arg = visit};
+    struct cluster *cluster = rpc->worker->master->cluster;
+    rpc->wait = (struct read_index_wait){.loop = rpc->worker->loop, .through = find, .arg = rpc};
     if (!cluster)
-        find(visit, ST_OK);
+        find(rpc, ST_OK);
     else if (cluster_why_void(cluster) || cluster_is_attaching(cluster))
-        find(visit, ST_LAGGING);
+        find(rpc, ST_LAGGING);
     else
-        read_index_pass(cluster, &visit->wait, 0);
+        read_index_pass(cluster, &rpc->wait, 0);
 }
 
-static void change(struct visit *visit)
+static void submit_edit(struct rpc *rpc)
 {
-    const struct http_head *head = http_request_head(visit->req);
-    struct edit_operation order = edit_operation_of(visit->req, visit_end, visit);
+    const struct http_head *head = http_request_head(rpc->req);
+    struct edit_operation op = edit_operation_of(rpc->req, rpc_end, rpc);
     for (size_t i = 0; i < head->header_count; i++)
-        stored_headers_collect(&visit->text, head->fields[i].name, head->fields[i].value);
-    visit->put.type = http_head_header(head, "Content-Type");
-    visit->put.fields = visit->text.data;
-    order.put = head->method == HTTP_PUT ? &visit->put : NULL;
-    if (!buf_ok(&visit->text) ||
-        edit_submit(visit->worker, &visit->value.key, order.put ? &put_flow : &delete_flow, &order))
-        visit_end(visit, ST_NO_MEMORY, NULL, NULL);
+        stored_headers_collect(&rpc->text, head->fields[i].name, head->fields[i].value);
+    rpc->put.type = http_head_header(head, "Content-Type");
+    rpc->put.fields = rpc->text.data;
+    op.put = head->method == HTTP_PUT ? &rpc->put : NULL;
+    if (!buf_ok(&rpc->text) ||
+        edit_submit(rpc->worker, &rpc->object.key, op.put ? &put_flow : &delete_flow, &op))
+        rpc_end(rpc, ST_NO_MEMORY, NULL, NULL);
 }
 
 static void serve(struct worker *worker, struct http_request *req, const struct key *key)
 {
     enum http_method method = http_request_method(req);
-    struct visit *visit = malloc(sizeof *visit);
-    if (!visit) {
+    struct rpc *rpc = malloc(sizeof *rpc);
+    if (!rpc) {
         reply(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *visit = (struct visit){.worker = worker, .req = req, .value.key = *key};
+    *rpc = (struct rpc){.worker = worker, .req = req, .object.key = *key};
     if (method == HTTP_GET)
-        read_fresh(visit);
+        read_fresh(rpc);
     else if (method == HTTP_DELETE || (method == HTTP_PUT && key_is_internal(key->bytes, key->len)))
-        change(visit);
+        submit_edit(rpc);
     else if (method == HTTP_POST)
-        visit_end(visit, flag_start(worker, key, FLAG_SUSPECT, NULL, NULL) ? ST_OK : ST_NO_MEMORY,
-                  NULL, NULL);
+        rpc_end(rpc, flag_start(worker, key, FLAG_SUSPECT, NULL, NULL) ? ST_OK : ST_NO_MEMORY, NULL,
+                NULL);
     else
-        visit_end(visit, ST_BAD_REQUEST, NULL, NULL);
+        rpc_end(rpc, ST_BAD_REQUEST, NULL, NULL);
 }
 
 void shard_rpc_handle(struct worker *worker, struct http_request *req)

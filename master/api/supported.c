@@ -64,7 +64,7 @@ static bool check_s3_features(struct http_request *req)
 }
 
 /* S3 clients say it in one of two places, or in both. */
-static bool has_own_chunks(const struct http_request *req)
+static bool is_aws_chunked(const struct http_request *req)
 {
     const char *digest = http_request_header(req, "x-amz-content-sha256");
     const char *encoding = http_request_header(req, "Content-Encoding");
@@ -85,19 +85,19 @@ static bool check_headers(struct http_request *req)
         return refuse(req, ST_BAD_REQUEST, /* RFC 9110, 14.5 */
                       "a value can only be written whole, and this is a part of one "
                       "(Content-Range or Range): send all of it (curl: without -C and -r)");
-    if (has_own_chunks(req))
+    if (is_aws_chunked(req))
         return refuse(req, ST_NOT_IMPLEMENTED,
                       "the body has a framing of its own (aws-chunked), which is not known here: "
                       "send the value as it is (S3 clients: x-amz-content-sha256: "
                       "UNSIGNED-PAYLOAD)");
-    for (const struct http_header *at = head->fields; at < head->fields + head->header_count;
-         at++) {
-        if (!allow_is_amz(at->name, strlen(at->name)) || allow_header("", at))
+    for (size_t i = 0; i < head->header_count; i++) {
+        const struct http_header *header = &head->fields[i];
+        if (!allow_is_amz(header->name, strlen(header->name)) || allow_header("", header))
             continue;
         (void)snprintf(why, sizeof why,
                        "the header '%.*s' is not supported on this port, so nothing was changed. "
                        "Leave it out, or send S3 requests to the port of --s3",
-                       ALLOW_NAME_SHOWN, at->name);
+                       ALLOW_NAME_SHOWN, header->name);
         return refuse(req, ST_NOT_IMPLEMENTED, why);
     }
     return true;

@@ -47,7 +47,7 @@ bool cors_answer(const struct config *config, struct http_request *req)
     if (!config->cors.count)
         return false;
     const char *origin = cors_origin(config, req);
-    const char *fields = http_request_header(req, "Access-Control-Request-Headers");
+    const char *headers = http_request_header(req, "Access-Control-Request-Headers");
     http_reply_header(req, "Vary", "Origin");
     if (origin) {
         http_reply_header(req, "Access-Control-Allow-Origin", origin);
@@ -64,8 +64,8 @@ bool cors_answer(const struct config *config, struct http_request *req)
         return true;
     }
     http_reply_header(req, "Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, UNLINK");
-    if (fields)
-        http_reply_header(req, "Access-Control-Allow-Headers", fields);
+    if (headers)
+        http_reply_header(req, "Access-Control-Allow-Headers", headers);
     http_reply_header(req, "Access-Control-Max-Age", "600");
     http_reply(req, 200, NULL, 0);
     return true;

@@ -77,18 +77,18 @@ enum status input_prefix(const struct http_request *req, struct buf *out)
 struct body {
     struct worker *worker;
     struct http_request *req;
-    size_t most;
+    size_t limit;
     bool too_long;
     struct buf text;
     input_reader *read;
-    int what;
+    int context;
 };
 
 /* What is too long is read to its end all the same, so that the answer can be. */
 static size_t body_data(void *arg, const char *data, size_t len)
 {
     struct body *body = arg;
-    body->too_long = body->too_long || len > body->most - body->text.len;
+    body->too_long = body->too_long || len > body->limit - body->text.len;
     if (!body->too_long)
         buf_add(&body->text, data, len);
     return len;
@@ -101,13 +101,13 @@ static void body_ended(void *arg, enum status st)
         st = ST_TOO_LARGE;
     if (!st && !buf_ok(&body->text))
         st = ST_NO_MEMORY;
-    body->read(body->worker, body->req, st, &body->text, body->what);
+    body->read(body->worker, body->req, st, &body->text, body->context);
     buf_free(&body->text);
     free(body);
 }
 
-void input_body(struct worker *worker, struct http_request *req, size_t most, input_reader *read,
-                int what, const char *expected)
+void input_body(struct worker *worker, struct http_request *req, size_t limit, input_reader *read,
+                int context, const char *expected)
 {
     static const struct http_body_sink sink = {body_data, body_ended};
     bool has_body = http_request_has_body(req);
@@ -117,6 +117,7 @@ void input_body(struct worker *worker, struct http_request *req, size_t most, in
                           has_body ? NULL : expected);
         return;
     }
-    *body = (struct body){.worker = worker, .req = req, .most = most, .read = read, .what = what};
+    *body = (struct body){
+        .worker = worker, .req = req, .limit = limit, .read = read, .context = context};
     http_request_read_body(req, &sink, body);
 }

@@ -33,8 +33,8 @@ enum status input_prefix(const struct http_request *req, struct buf *out) MUST_C
  * broke it off. The text is only to look at, and gone afterwards. `what` is the reader's own;
  * `expected`: what a request without a body is told. */
 typedef void input_reader(struct worker *worker, struct http_request *req, enum status st,
-                          const struct buf *text, int what);
-void input_body(struct worker *worker, struct http_request *req, size_t most, input_reader *read,
-                int what, const char *expected);
+                          const struct buf *text, int context);
+void input_body(struct worker *worker, struct http_request *req, size_t limit, input_reader *read,
+                int context, const char *expected);
 
 #endif

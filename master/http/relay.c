@@ -20,9 +20,9 @@ enum { TRIES = 3 }; /* with a key that is replaced under the reader's hands */
 struct relay {
     struct worker *worker;
     struct http_request *req;
-    const struct relay_endpoint *door;
+    const struct relay_endpoint *endpoint;
     void *arg;
-    struct stored value;
+    struct stored object;
     char etag[META_ETAG];
     int status;
     uint64_t offset, length;
@@ -38,16 +38,16 @@ static void relay_end(struct relay *relay, enum status st)
 {
     if (relay->started)
         http_reply_end(relay->req, !st);
-    relay->door->over(relay->arg, relay->started ? ST_OK : st);
+    relay->endpoint->over(relay->arg, relay->started ? ST_OK : st);
     reader_free(relay->source);
-    stored_free(&relay->value);
+    stored_free(&relay->object);
     free(relay);
 }
 
-static enum status start_answer(struct relay *relay)
+static enum status start_response(struct relay *relay)
 {
     struct http_request *req = relay->req;
-    const struct meta *meta = &relay->value.meta;
+    const struct meta *meta = &relay->object.meta;
     struct buf lines = BUF_INIT;
     char date[DATE_SIZE];
     size_t len;
@@ -63,8 +63,9 @@ static enum status start_answer(struct relay *relay)
         if (relay->status == 206)
             http_reply_headerf(req, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
                                relay->offset, relay->offset + relay->length - 1, meta->size);
-        sandbox_response(relay->worker->master, req, lines.data, relay->door->asks_for_password);
-        relay->door->describe(relay->arg, &relay->value, lines.data, relay->status);
+        sandbox_response(relay->worker->master, req, lines.data,
+                         relay->endpoint->asks_for_password);
+        relay->endpoint->describe(relay->arg, &relay->object, lines.data, relay->status);
         http_reply_start_length(req, relay->status, relay->length);
     }
     buf_free(&lines);
@@ -86,7 +87,7 @@ static size_t relay_data(void *arg, const char *data, size_t len)
     struct relay *relay = arg;
     if (relay->full)
         return 0;
-    if (!relay->started && start_answer(relay)) {
+    if (!relay->started && start_response(relay)) {
         relay_end(relay, ST_NO_MEMORY);
         return len;
     }
@@ -99,24 +100,25 @@ static void relay_ended(void *arg, enum status st)
 {
     struct relay *relay = arg;
     if (relay->started || ++relay->tries == TRIES ||
-        !stored_may_be_outdated(relay->worker->master, &relay->value)) {
+        !stored_may_be_outdated(relay->worker->master, &relay->object)) {
         relay_end(relay, st);
         return;
     }
     reader_free(relay->source);
     relay->source = NULL;
-    stored_find(relay->worker, &relay->value, relay_found, relay);
+    stored_find(relay->worker, &relay->object, relay_found, relay);
 }
 
-static enum status plan(struct relay *relay)
+static enum status plan_response(struct relay *relay)
 {
-    const struct meta *meta = &relay->value.meta;
+    const struct meta *meta = &relay->object.meta;
     struct conditions conditions = conditions_of(http_request_head(relay->req));
-    enum status st =
-        relay->door->narrow ? relay->door->narrow(relay->arg, &relay->value, &conditions) : ST_OK;
+    enum status st = relay->endpoint->narrow
+                         ? relay->endpoint->narrow(relay->arg, &relay->object, &conditions)
+                         : ST_OK;
     if (st)
         return st;
-    meta_etag(meta, relay->value.rec.md5, relay->etag);
+    meta_etag(meta, relay->object.rec.md5, relay->etag);
     relay->offset = 0;
     relay->length = meta->size;
     relay->status = conditions_status(&conditions, relay->etag, (time_t)(meta->time_ms / 1000),
@@ -131,15 +133,15 @@ static void relay_found(void *arg, enum status st)
     static const struct http_body_sink sink = {relay_data, relay_ended};
     struct relay *relay = arg;
     if (!st)
-        st = plan(relay);
+        st = plan_response(relay);
     if (st || relay->status == 304 || !relay->length ||
         http_request_method(relay->req) == HTTP_HEAD) {
-        relay_end(relay, st ? st : start_answer(relay));
+        relay_end(relay, st ? st : start_response(relay));
         return;
     }
     relay->source = reader_new(&(struct reader_spec){.worker = relay->worker,
                                                      .request = http_request_id(relay->req),
-                                                     .value = &relay->value,
+                                                     .value = &relay->object,
                                                      .offset = relay->offset,
                                                      .length = relay->length});
     if (relay->source)
@@ -149,14 +151,14 @@ static void relay_found(void *arg, enum status st)
 }
 
 void relay_start(struct worker *worker, struct http_request *req, const struct key *key,
-                 const struct relay_endpoint *door, void *arg)
+                 const struct relay_endpoint *endpoint, void *arg)
 {
     struct relay *relay = malloc(sizeof *relay);
     if (!relay) {
-        door->over(arg, ST_NO_MEMORY);
+        endpoint->over(arg, ST_NO_MEMORY);
         return;
     }
-    *relay =
-        (struct relay){.worker = worker, .req = req, .door = door, .arg = arg, .value.key = *key};
-    stored_find(worker, &relay->value, relay_found, relay);
+    *relay = (struct relay){
+        .worker = worker, .req = req, .endpoint = endpoint, .arg = arg, .object.key = *key};
+    stored_find(worker, &relay->object, relay_found, relay);
 }

@@ -23,20 +23,20 @@
 #include "master/volumes/disks.h"
 #include "master/volumes/reach.h"
 
-enum { ANSWER_MS = 5000 };
+enum { TIMEOUT_MS = 5000 };
 
-enum step { LIST_NEWER, LIST_OWN, HEAD_OWN };
+enum step { LIST_NEWER, LIST_CURRENT, HEAD_CURRENT };
 
 struct confirmation {
     struct worker *worker;
     struct stored object;
-    struct buf own;   /* the path of the object's file */
-    struct buf newer; /* the path that a newer version would have, up to its generation */
-    struct buf path;  /* begins with the directory that is being listed */
+    struct buf current; /* the path of the object's file */
+    struct buf newer;   /* the path that a newer version would have, up to its generation */
+    struct buf path;    /* begins with the directory that is being listed */
     size_t directory_len;
     const char *place; /* the replica that is being checked */
     enum step step;
-    uint64_t tried, asking, holding, unreadable; /* bits for the places of the record */
+    uint64_t tried, place_bit, holding, unreadable; /* bits for the places of the record */
     uint64_t emptied; /* places that lack the replica, and whose tombstones are still to be read */
     bool restored;    /* the index was a restored one when the check began */
     bool missing;     /* a replica is gone */
@@ -51,7 +51,7 @@ static void finish(struct confirmation *check, enum status st)
 {
     check->done(check->arg, st, check->holding);
     stored_free(&check->object);
-    buf_free(&check->own);
+    buf_free(&check->current);
     buf_free(&check->newer);
     buf_free(&check->path);
     free(check);
@@ -60,7 +60,7 @@ static void finish(struct confirmation *check, enum status st)
 /* If only some replicas are missing, they may have been moved or lost, or the object may have been
  * deleted without leaving a tombstone there. A restored index serves the object anyway, because
  * the operator chose to restore it. An index that turned out to be outdated does not. */
-static enum status judge(const struct confirmation *check)
+static enum status conclusion(const struct confirmation *check)
 {
     if (check->restored &&
         (check->changed ||
@@ -82,7 +82,7 @@ static void read_entry(struct confirmation *check, const struct json *entry)
     /* A long name may be cut into directories in the middle of its generation. */
     if (strncmp(buf_text(&check->path), check->newer.data, check->newer.len) == 0 &&
         check->path.data[check->path.len - 1] == '-' &&
-        strcmp(check->path.data, check->own.data) > 0)
+        strcmp(check->path.data, check->current.data) > 0)
         check->changed = true;
     if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) ||
         strcmp(key.bytes, object->key.bytes) != 0 || generation < object->rec.generation)
@@ -90,10 +90,10 @@ static void read_entry(struct confirmation *check, const struct json *entry)
     if (generation > object->rec.generation || json_bool(json_member(entry, "unlinked"), false) ||
         (md5 && *md5 && *object->rec.md5 && strcmp(md5, object->rec.md5) != 0))
         check->changed = true;
-    else if (check->step == LIST_OWN && json_bool(json_member(entry, "unreadable"), false))
-        check->unreadable |= check->asking;
-    else if (check->step == LIST_OWN)
-        check->holding |= check->asking;
+    else if (check->step == LIST_CURRENT && json_bool(json_member(entry, "unreadable"), false))
+        check->unreadable |= check->place_bit;
+    else if (check->step == LIST_CURRENT)
+        check->holding |= check->place_bit;
 }
 
 static size_t directory_len(const struct buf *path)
@@ -115,9 +115,9 @@ static bool covers_object(struct confirmation *check, const struct json *tombsto
                check->object.rec.generation;
 }
 
-static void ask_for_tombstones(struct confirmation *check);
+static void check_tombstones(struct confirmation *check);
 
-static void tombstones_listed(void *arg, struct http_call *call, enum status st)
+static void tombstones_done(void *arg, struct http_call *call, enum status st)
 {
     struct confirmation *check = arg;
     size_t len = 0;
@@ -129,15 +129,15 @@ static void tombstones_listed(void *arg, struct http_call *call, enum status st)
     for (size_t i = 0; i < json_count(list) && !check->changed; i++)
         check->changed = covers_object(check, json_item(list, i)) || !buf_ok(&check->path);
     json_free(json);
-    ask_for_tombstones(check);
+    check_tombstones(check);
 }
 
-static void ask_for_tombstones(struct confirmation *check)
+static void check_tombstones(struct confirmation *check)
 {
     const struct http_call_spec spec = {
-        .method = "GET", .done = tombstones_listed, .arg = check, .timeout_ms = ANSWER_MS};
-    if (!check->restored || !check->emptied || judge(check)) {
-        finish(check, judge(check));
+        .method = "GET", .done = tombstones_done, .arg = check, .timeout_ms = TIMEOUT_MS};
+    if (!check->restored || !check->emptied || conclusion(check)) {
+        finish(check, conclusion(check));
         return;
     }
     const char *place = check->object.rec.places[__builtin_ctzll(check->emptied)];
@@ -153,23 +153,23 @@ static void ask_for_tombstones(struct confirmation *check)
         finish(check, ST_NO_MEMORY);
 }
 
-static void ask(struct confirmation *check, enum step step);
+static void send_step(struct confirmation *check, enum step step);
 
-static void ask_next(struct confirmation *check)
+static void check_next_replica(struct confirmation *check)
 {
     uint64_t before = check->tried;
-    size_t len = directory_len(&check->own);
+    size_t len = directory_len(&check->current);
     bool same =
-        len == directory_len(&check->newer) && !memcmp(check->own.data, check->newer.data, len);
+        len == directory_len(&check->newer) && !memcmp(check->current.data, check->newer.data, len);
     check->place = stored_next_place(check->worker, &check->object, false, &check->tried);
-    check->asking = check->tried ^ before;
+    check->place_bit = check->tried ^ before;
     if (!check->place)
-        ask_for_tombstones(check);
+        check_tombstones(check);
     else
-        ask(check, same ? LIST_OWN : LIST_NEWER);
+        send_step(check, same ? LIST_CURRENT : LIST_NEWER);
 }
 
-static void listed(void *arg, struct http_call *call, enum status st)
+static void listing_done(void *arg, struct http_call *call, enum status st)
 {
     struct confirmation *check = arg;
     size_t len = 0;
@@ -186,38 +186,38 @@ static void listed(void *arg, struct http_call *call, enum status st)
     } else if (cannot_list && check->restored && index_outdated(check->worker->master->index)) {
         finish(check, ST_LAGGING);
     } else if (cannot_list) {
-        ask(check, HEAD_OWN);
+        send_step(check, HEAD_CURRENT);
     } else if (known && check->step == LIST_NEWER) {
-        ask(check, LIST_OWN);
+        send_step(check, LIST_CURRENT);
     } else {
-        if (known && !((check->holding | check->unreadable) & check->asking)) {
+        if (known && !((check->holding | check->unreadable) & check->place_bit)) {
             check->missing = true;
             if (volumes_kind(check->worker->master->volumes, check->place) == VOLUME_LARDER)
-                check->emptied |= check->asking;
+                check->emptied |= check->place_bit;
         }
-        ask_next(check);
+        check_next_replica(check);
     }
 }
 
-static void headed(void *arg, struct http_call *call, enum status st)
+static void head_done(void *arg, struct http_call *call, enum status st)
 {
     struct confirmation *check = arg;
     int status = st ? 0 : http_call_status(call);
     if (status == 200)
-        check->holding |= check->asking;
+        check->holding |= check->place_bit;
     else if (status == 404)
         check->missing = true;
-    ask_next(check);
+    check_next_replica(check);
 }
 
-static void ask(struct confirmation *check, enum step step)
+static void send_step(struct confirmation *check, enum step step)
 {
-    bool head = step == HEAD_OWN;
+    bool head = step == HEAD_CURRENT;
     const struct http_call_spec spec = {.method = head ? "HEAD" : "GET",
-                                        .done = head ? headed : listed,
+                                        .done = head ? head_done : listing_done,
                                         .arg = check,
-                                        .timeout_ms = ANSWER_MS};
-    const struct buf *file = step == LIST_NEWER ? &check->newer : &check->own;
+                                        .timeout_ms = TIMEOUT_MS};
+    const struct buf *file = step == LIST_NEWER ? &check->newer : &check->current;
     check->step = step;
     check->directory_len = directory_len(file);
     buf_clear(&check->path);
@@ -234,7 +234,7 @@ static void begin(void *arg)
     if (check->lookup)
         finish(check, check->lookup);
     else
-        ask_next(check);
+        check_next_replica(check);
 }
 
 enum status confirm_start(struct worker *worker, const struct key *key, confirm_done *done,
@@ -250,7 +250,7 @@ enum status confirm_start(struct worker *worker, const struct key *key, confirm_
     if (!st && rec->state != KEY_LIVE)
         st = ST_NOT_FOUND;
     if (!st)
-        st = name_path(&check->own, key, rec->generation, rec->naming);
+        st = name_path(&check->current, key, rec->generation, rec->naming);
     if (!st)
         st = name_path(&check->newer, key, loop_wall_ms(), NAMING_LARDER);
     if (!st)

@@ -31,68 +31,74 @@
 
 /* LOCKED_MS, CLAIMED_MS: what a write waits at most, for a key and for disks: of a volume with very
  * many, they take a while. ORDERED_MS: for other clients; less than S3's wait for an answer. */
-enum { LOOK_MS = 5, LOCKED_MS = 2000, CLAIMED_MS = 10000, ORDERED_MS = 20000, ANSWER_MS = 5000 };
+enum {
+    RETRY_MS = 5,
+    BACKGROUND_WAIT_MS = 2000,
+    VOLUMES_WAIT_MS = 10000,
+    CLIENT_WAIT_MS = 20000,
+    HEAD_TIMEOUT_MS = 5000
+};
 
-static void edit_look(void *arg);
+static void edit_try(void *arg);
 static void edit_lock(struct edit *edit);
-static void edit_check(struct edit *edit);
-static void edit_answered(void *arg, const struct fanout_answer *answers, size_t count);
+static void edit_check_conditions(struct edit *edit);
+static void edit_heads_done(void *arg, const struct fanout_answer *responses, size_t count);
 static void edit_begin(struct edit *edit, enum status st);
 
 static enum status edit_new(struct worker *worker, const struct key *key,
-                            const struct edit_flow *flow, const struct edit_operation *order,
+                            const struct edit_flow *flow, const struct edit_operation *op,
                             bool eager)
 {
     struct edit *edit = calloc(1, flow->size);
     if (!edit)
         return ST_NO_MEMORY;
     edit->worker = worker;
-    edit->order = *order;
+    edit->op = *op;
     edit->key = *key;
     edit->flow = flow;
     record_init(&edit->rec);
     if (eager)
-        edit_look(edit);
+        edit_try(edit);
     else
         edit_again(edit);
     return ST_OK;
 }
 
 enum status edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
-                        const struct edit_operation *order)
+                        const struct edit_operation *op)
 {
-    return edit_new(worker, key, flow, order, false);
+    return edit_new(worker, key, flow, op, false);
 }
 
 enum status edit_submit_eager(struct worker *worker, const struct key *key,
-                              const struct edit_flow *flow, const struct edit_operation *order)
+                              const struct edit_flow *flow, const struct edit_operation *op)
 {
-    return edit_new(worker, key, flow, order, true);
+    return edit_new(worker, key, flow, op, true);
 }
 
 void edit_again(struct edit *edit)
 {
-    edit->began_ms = loop_now_ms();
-    edit->message = (struct loop_message){.fn = edit_look, .arg = edit};
+    edit->wait_start_ms = loop_now_ms();
+    edit->message = (struct loop_message){.fn = edit_try, .arg = edit};
     loop_post(edit->worker->loop, &edit->message);
 }
 
 /* False where it is to go on: when it has waited long enough, and without memory for a timer. */
-static bool waits(struct edit *edit, uint64_t most_ms)
+static bool retry_later(struct edit *edit, uint64_t limit_ms)
 {
     if (!edit->timer) {
-        edit->timer = loop_timer_new(edit->worker->loop, edit_look, edit);
-        edit->began_ms = loop_now_ms();
+        edit->timer = loop_timer_new(edit->worker->loop, edit_try, edit);
+        edit->wait_start_ms = loop_now_ms();
     }
-    if (!edit->timer || loop_now_ms() - edit->began_ms >= most_ms)
+    if (!edit->timer || loop_now_ms() - edit->wait_start_ms >= limit_ms)
         return false;
-    loop_timer_set(edit->timer, LOOK_MS);
+    loop_timer_set(edit->timer, RETRY_MS);
     return true;
 }
 
 /* An index that was restored does not know what it would overwrite, or bring back, until it has
  * been brought together with the volumes. That it is one may turn out while this waits. */
-static void edit_look(void *arg)
+static void edit_try(void *arg)
 {
     struct edit *edit = arg;
     const struct master *master = edit->worker->master;
@@ -101,15 +107,16 @@ static void edit_look(void *arg)
         return;
     }
     bool settling = volumes_settling(master->volumes, master->config->replicas);
-    bool in_the_way = settling || keylock_is_quiet(master->locks, &edit->key);
-    if (!in_the_way || !waits(edit, settling ? CLAIMED_MS : LOCKED_MS))
+    bool blocked = settling || keylock_is_quiet(master->locks, &edit->key);
+    if (!blocked || !retry_later(edit, settling ? VOLUMES_WAIT_MS : BACKGROUND_WAIT_MS))
         edit_lock(edit);
 }
 
 /* The key has left this shard, or is about to: the client follows it when it has arrived. */
-static void edit_elsewhere(struct edit *edit)
+static void edit_wrong_shard(struct edit *edit)
 {
-    if (shards_other(edit->worker->master->shards, &edit->key) || !waits(edit, SHARDS_WAIT_MS))
+    if (shards_other(edit->worker->master->shards, &edit->key) ||
+        !retry_later(edit, SHARDS_WAIT_MS))
         edit_end(edit, ST_WRONG_SHARD, status_text(ST_WRONG_SHARD));
 }
 
@@ -123,10 +130,10 @@ static void edit_lock(struct edit *edit)
     }
     edit->locked = keylock_try(master->locks, &edit->key);
     if (!edit->locked && !shards_may_change(master->shards, &edit->key)) {
-        edit_elsewhere(edit);
+        edit_wrong_shard(edit);
         return;
     }
-    if (!edit->locked && !edit->order.exclusive && waits(edit, ORDERED_MS))
+    if (!edit->locked && !edit->op.exclusive && retry_later(edit, CLIENT_WAIT_MS))
         return;
     enum status st = edit->locked ? ST_OK : ST_CONFLICT;
     if (!st)
@@ -138,7 +145,7 @@ static void edit_lock(struct edit *edit)
     if (st)
         edit_end(edit, st, NULL);
     else
-        edit_check(edit);
+        edit_check_conditions(edit);
 }
 
 /* --- conditions: If-Match, If-None-Match, If-Unmodified-Since (RFC 9110, section 13) ---
@@ -164,27 +171,27 @@ static void add_condition(struct edit *edit, const char *name, const char *value
 }
 
 /* Asks each copy about each condition, all copies about the first one first. */
-static enum status ask_volumes(struct edit *edit)
+static enum status send_heads(struct edit *edit)
 {
     struct volumes *volumes = edit->worker->master->volumes;
     struct fanout_item items[2 * RECORD_COPIES_MAX];
     const char *places[RECORD_COPIES_MAX];
-    size_t copies = 0;
+    size_t replicas = 0;
     size_t count = 0;
     for (size_t i = 0; i < edit->rec.place_count; i++)
         if (volume_readable(volumes_state(volumes, edit->rec.places[i])))
-            places[copies++] = edit->rec.places[i];
-    if (!copies)
+            places[replicas++] = edit->rec.places[i];
+    if (!replicas)
         return ST_UNAVAILABLE;
     const char *end = edit->conditions.data + edit->conditions.len;
-    for (const char *field = edit->conditions.data; field < end; field += strlen(field) + 1)
-        for (size_t i = 0; i < copies; i++)
+    for (const char *header = edit->conditions.data; header < end; header += strlen(header) + 1)
+        for (size_t i = 0; i < replicas; i++)
             items[count++] = (struct fanout_item){.place = places[i],
                                                   .generation = edit->rec.generation,
                                                   .naming = edit->rec.naming,
-                                                  .field = field};
-    return fanout_start(edit->worker, edit->order.request, "HEAD", &edit->key, items, count,
-                        ANSWER_MS, edit_answered, edit);
+                                                  .field = header};
+    return fanout_start(edit->worker, edit->op.request, "HEAD", &edit->key, items, count,
+                        HEAD_TIMEOUT_MS, edit_heads_done, edit);
 }
 
 static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
@@ -201,10 +208,10 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
     return known && conditions_name(tags, etag, weak);
 }
 
-static void edit_check(struct edit *edit)
+static void edit_check_conditions(struct edit *edit)
 {
-    const char *match = edit->order.match;
-    const char *none_match = edit->order.none_match;
+    const char *match = edit->op.match;
+    const char *none_match = edit->op.none_match;
     bool exists = edit->rec.state == KEY_LIVE;
     bool fails = exists ? index_has_tag(edit, none_match, true) : match != NULL;
     enum status st = fails ? ST_CONDITION : ST_OK;
@@ -212,14 +219,14 @@ static void edit_check(struct edit *edit)
         st = ST_LAGGING;
     if (!st && exists) {
         if (!match)
-            add_condition(edit, "If-Unmodified-Since", edit->order.unmodified);
+            add_condition(edit, "If-Unmodified-Since", edit->op.unmodified);
         else if (!index_has_tag(edit, match, false))
             add_condition(edit, "If-Match", match);
         add_condition(edit, "If-None-Match", none_match);
         st = buf_ok(&edit->conditions) ? ST_OK : ST_NO_MEMORY;
     }
     if (!st && edit->conditions.len) {
-        st = ask_volumes(edit);
+        st = send_heads(edit);
         if (!st)
             return; /* edit_answered() follows */
     }
@@ -227,12 +234,12 @@ static void edit_check(struct edit *edit)
 }
 
 /* `excluded`: the value must not be what the field names; else it must be. */
-static enum status judge(const struct fanout_answer *answers, size_t count, bool excluded)
+static enum status evaluate(const struct fanout_answer *responses, size_t count, bool excluded)
 {
     size_t holds = 0;
     size_t fails = 0;
     for (size_t i = 0; i < count; i++) {
-        int http = answers[i].st ? 0 : answers[i].http;
+        int http = responses[i].st ? 0 : responses[i].http;
         holds += http == 200;
         fails += http == 412 || http == 304;
     }
@@ -241,16 +248,17 @@ static enum status judge(const struct fanout_answer *answers, size_t count, bool
     return (excluded ? fails > 0 : holds == 0) ? ST_CONDITION : ST_OK;
 }
 
-static void edit_answered(void *arg, const struct fanout_answer *answers, size_t count)
+static void edit_heads_done(void *arg, const struct fanout_answer *responses, size_t count)
 {
     struct edit *edit = arg;
-    const char *field = edit->conditions.data;
-    size_t fields = strlen(field) + 1 < edit->conditions.len ? 2 : 1;
+    const char *header = edit->conditions.data;
+    size_t headers = strlen(header) + 1 < edit->conditions.len ? 2 : 1;
     enum status st = ST_OK;
-    for (size_t i = 0; i < fields && !st; i++) {
-        size_t part = count / fields;
-        st = judge(answers + i * part, part, strncmp(field, "If-None-Match", 13) == 0);
-        field += strlen(field) + 1;
+    for (size_t i = 0; i < headers && !st; i++) {
+        size_t replicas = count / headers;
+        st =
+            evaluate(responses + i * replicas, replicas, strncmp(header, "If-None-Match", 13) == 0);
+        header += strlen(header) + 1;
     }
     edit_begin(edit, st);
 }
@@ -310,12 +318,12 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     if (!st)
         shards_note_write(master->shards);
     /* The verdict would begin with the volumes that are down, though the rest might be enough. */
-    bool held = st == ST_UNAVAILABLE && shards_doubt(master->shards) == DOUBT_NO_QUORUM;
-    if (!why && (held || st == ST_LAGGING))
+    bool no_quorum = st == ST_UNAVAILABLE && shards_doubt(master->shards) == DOUBT_NO_QUORUM;
+    if (!why && (no_quorum || st == ST_LAGGING))
         why = shards_why_untrusted(master->shards, text);
     if (st && !why)
         why = health_explain(master, st, text);
-    edit->order.done(edit->order.arg, st, why, edit->rec.md5);
+    edit->op.done(edit->op.arg, st, why, edit->rec.md5);
     if (edit->flow->free)
         edit->flow->free(edit);
     loop_timer_free(edit->timer);

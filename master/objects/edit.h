@@ -47,7 +47,7 @@ struct edit_operation {
 
 struct edit {
     struct worker *worker;
-    struct edit_operation order;
+    struct edit_operation op;
     struct key key;
     struct record rec; /* of the key, as the index has it or is to have it */
     /* edit.c's own: */
@@ -55,7 +55,7 @@ struct edit {
     bool locked; /* the key */
     struct loop_message message;
     struct loop_timer *timer;
-    uint64_t began_ms;     /* of loop_now_ms(): to wait */
+    uint64_t wait_start_ms; /* of loop_now_ms(): to wait */
     struct buf conditions; /* that the volumes are asked about: fields, each with a NUL behind it */
     struct index_change change;
 };
@@ -76,11 +76,11 @@ extern const struct edit_flow put_flow, delete_flow, unlink_flow, rebalance_flow
 /* An edit for who answers by himself, or not at all: with put_flow or delete_flow. It waits for
  * other changes of the key. Never calls `done` before it returns; after an error not at all. */
 enum status edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
-                        const struct edit_operation *order) MUST_CHECK;
+                        const struct edit_operation *op) MUST_CHECK;
 /* Works like edit_submit(), but starts at once, and so may call `done` before it returns. */
 enum status edit_submit_eager(struct worker *worker, const struct key *key,
                               const struct edit_flow *flow,
-                              const struct edit_operation *order) MUST_CHECK;
+                              const struct edit_operation *op) MUST_CHECK;
 
 /* Has the index take the record as it is now, then calls committed(edit). `lazy`: it may get lost
  * with the machine's power. */

@@ -45,14 +45,14 @@
 enum {
     PAUSE_MS = 1000,   /* without a byte, after which an order gives way */
     MOVE_PAUSES = 5,   /* of those in a row, where a move waits for the key */
-    RETURN_MS = 60000, /* that it may need to get its key back */
+    RELOCK_MS = 60000, /* that it may need to get its key back */
     SPARES = 2,        /* candidates beyond --replicas, for those that fail */
     GARBAGE_MAX = 2000 /* copies that wait to be removed; with more a key has to come to rest */
 };
 
 struct put {
     struct edit edit;
-    struct put_operation value;
+    struct put_operation op;
     int64_t length;      /* -1: not known */
     uint64_t generation; /* of the new version */
     enum naming naming;  /* of its files */
@@ -63,30 +63,30 @@ struct put {
     struct buf why; /* of a refusal that is this key's, or value's; empty: none */
     uint64_t received;
     /* Of an order, which gives way while its source pauses: */
-    enum { HOLDING, LEAVING, AWAY, RETURNING } lock;
+    enum { LOCKED, YIELDING, YIELDED, RELOCKING } lock;
     struct loop_timer *pause;
-    uint64_t received_then; /* when that was set */
-    unsigned pauses;        /* in a row */
-    bool starved;           /* it is the volumes that make it pause, not the client */
-    uint64_t due;           /* of its intent */
-    bool called, ended;     /* the source has gone on meanwhile; to its end */
-    enum status failure;    /* that waits for the end of LEAVING or RETURNING */
-    bool overtaken;         /* the key has got a later generation */
-    struct buf part;        /* then: its files, as a list of one part, */
-    struct record part_at;  /* and their places */
+    uint64_t received_before; /* when that was set */
+    unsigned pauses;          /* in a row */
+    bool backpressure;        /* it is the volumes that make it pause, not the client */
+    uint64_t due;             /* of its intent */
+    bool wants_lock, ended;   /* the source has gone on meanwhile; to its end */
+    enum status failure;      /* that waits for the end of LEAVING or RETURNING */
+    bool overtaken;           /* the key has got a later generation */
+    struct buf part;          /* then: its files, as a list of one part, */
+    struct record part_at;    /* and their places */
     /* If the key was unlinked: */
     struct stored *staged; /* what the upload stored under a later generation */
     enum replica_end staged_ends[RECORD_COPIES_MAX]; /* each candidate's result for `staged` */
     struct http_source *reader; /* set while `rep` copies `staged` to generation 0 */
 };
 
-static void put_cleared(struct put *put, enum status st);
+static void put_save_intent(struct put *put, enum status st);
 static void put_intent_saved(void *arg, enum status st);
 static size_t put_body_data(void *arg, const char *data, size_t len);
 static void put_body_ended(void *arg, enum status st);
 static void watch_pauses(struct put *put);
-static void call_back(struct put *put);
-static void put_returned(struct put *put);
+static void request_lock(struct put *put);
+static void put_relocked(struct put *put);
 static void put_replicated(void *arg, enum status st);
 static void put_publish(struct put *put);
 static void put_committed(void *arg, enum status st);
@@ -94,12 +94,12 @@ static void put_end(struct put *put, enum status st);
 
 static const struct http_body_sink put_body = {put_body_data, put_body_ended};
 
-enum status copy_object_headers(struct put_operation *put, const struct stored *of,
+enum status copy_object_headers(struct put_operation *put, const struct stored *original,
                                 const struct checksum_value *checksum, struct buf *text)
 {
     size_t len = 0;
-    const char *type = stored_headers_find(of->meta.fields, "Content-Type", &len);
-    char *lines = strdup(of->meta.fields);
+    const char *type = stored_headers_find(original->meta.fields, "Content-Type", &len);
+    char *lines = strdup(original->meta.fields);
     char *at = lines;
     buf_clear(text);
     for (const char *name, *value; stored_headers_next(&at, &name, &value);)
@@ -120,28 +120,29 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
 
 static bool undoes_change(const struct put *put)
 {
-    const struct stored *of = put->value.original;
-    return of && !strcmp(of->key.bytes, put->edit.key.bytes) && !stored_is_in(of, &put->edit.rec);
+    const struct stored *original = put->op.original;
+    return original && !strcmp(original->key.bytes, put->edit.key.bytes) &&
+           !stored_is_in(original, &put->edit.rec);
 }
 
 static enum status put_check(void *arg)
 {
     struct put *put = arg;
     const struct config *config = put->edit.worker->master->config;
-    if (put->lock != RETURNING)
-        put->value = *put->edit.order.put;
-    put->length = put->value.source ? put->value.source->length : 0;
-    enum status st = undoes_change(put) ? ST_CONFLICT : put->value.refusal;
+    if (put->lock != RELOCKING)
+        put->op = *put->edit.op.put;
+    put->length = put->op.source ? put->op.source->length : 0;
+    enum status st = undoes_change(put) ? ST_CONFLICT : put->op.refusal;
     bool too_large =
         config->max_value && put->length > 0 && (uint64_t)put->length > config->max_value;
     return too_large ? ST_TOO_LARGE : st;
 }
 
-static bool can_take(const struct put *put, const struct ranked *at)
+static bool can_store(const struct put *put, const struct ranked *volume)
 {
-    return volume_writable(at->state) &&
-           (!put->value.parts ||
-            (at->kind == VOLUME_LARDER && record_has_place(put->value.parts_at, at->place)));
+    return volume_writable(volume->state) &&
+           (!put->op.parts ||
+            (volume->kind == VOLUME_LARDER && record_has_place(put->op.parts_at, volume->place)));
 }
 
 /* The volumes that can take a copy now, best first; those that are slow come last. */
@@ -150,15 +151,15 @@ static enum status choose_candidates(struct put *put)
     const struct master *master = put->edit.worker->master;
     size_t count;
     bool full = false;
-    const struct key *key = put->value.beside ? put->value.beside : &put->edit.key;
+    const struct key *key = put->op.beside ? put->op.beside : &put->edit.key;
     enum status st = volumes_rank(master->volumes, key, &put->ranked, &count);
     if (st || !put->ranked)
         return st ? st : ST_UNAVAILABLE;
-    size_t most = master->config->replicas + SPARES;
+    size_t limit = master->config->replicas + SPARES;
     for (int slow = 0; slow < 2; slow++)
-        for (size_t i = 0; i < count && put->candidate_count < most; i++) {
+        for (size_t i = 0; i < count && put->candidate_count < limit; i++) {
             enum volume_state state = put->ranked[i].state;
-            if (can_take(put, &put->ranked[i]) && (state == VOLUME_SLOW) == slow)
+            if (can_store(put, &put->ranked[i]) && (state == VOLUME_SLOW) == slow)
                 put->candidates[put->candidate_count++] = put->ranked[i].place;
             full = full || state == VOLUME_FULL;
         }
@@ -172,16 +173,16 @@ static void put_begin(void *arg)
     struct put *put = arg;
     const struct record *rec = &put->edit.rec;
     enum status st = ST_OK;
-    if (put->lock == RETURNING) {
-        put_returned(put);
+    if (put->lock == RELOCKING) {
+        put_relocked(put);
         return;
     }
-    if (rec->state == KEY_LIVE && !put->value.overwrite) {
+    if (rec->state == KEY_LIVE && !put->op.overwrite) {
         st = ST_EXISTS;
     } else if (rec->garbage.count > GARBAGE_MAX) {
         /* Every version makes more, faster than the janitor could remove them. */
-        log_event(LOG_WARN, "put", "request=%s event=much-garbage copies=%zu",
-                  put->edit.order.request, rec->garbage.count);
+        log_event(LOG_WARN, "put", "request=%s event=much-garbage copies=%zu", put->edit.op.request,
+                  rec->garbage.count);
         buf_addf(&put->why,
                  "%zu copies of earlier values of this key wait to be removed; try later",
                  rec->garbage.count);
@@ -189,7 +190,7 @@ static void put_begin(void *arg)
     } else {
         st = choose_candidates(put);
     }
-    put_cleared(put, st);
+    put_save_intent(put, st);
 }
 
 /* Everything that may come to hold a file of the new version is in the index before it does. */
@@ -203,7 +204,7 @@ static enum status add_intent(struct put *put, uint64_t generation)
     return st;
 }
 
-static void put_cleared(struct put *put, enum status st)
+static void put_save_intent(struct put *put, enum status st)
 {
     struct record *rec = &put->edit.rec;
     if (!st)
@@ -218,10 +219,10 @@ static void put_cleared(struct put *put, enum status st)
 
 /* --- the body --- */
 
-static void put_room(void *arg)
+static void put_resume(void *arg)
 {
     const struct put *put = arg;
-    struct http_source *source = put->reader ? put->reader : put->value.source;
+    struct http_source *source = put->reader ? put->reader : put->op.source;
     source->resume(source);
 }
 
@@ -229,27 +230,27 @@ static enum status start_replicas(struct put *put)
 {
     const struct config *config = put->edit.worker->master->config;
     /* The last byte is held back if the source may still be rejected or the key be unlocked. */
-    bool may_complete_early = put->value.unverified && put->edit.order.exclusive;
+    bool may_complete_early = put->op.unverified && put->edit.op.exclusive;
     struct buf *path = &put->edit.worker->texts[0]; /* This scratch buffer saves an allocation. */
     buf_clear(path);
     enum status st = name_path(path, &put->edit.key, put->generation, put->naming);
     const struct replicate_spec spec = {
         .worker = put->edit.worker,
-        .request = put->edit.order.request,
+        .request = put->edit.op.request,
         .path = buf_text(path),
         .candidates = put->candidates,
         .candidate_count = put->candidate_count,
         .wanted = config->replicas,
         .minimum = config->min_replicas,
         .length = put->length,
-        .type = put->value.type,
-        .fields = put->value.fields,
-        .last_headers = put->value.last_headers ? &put->value.fields : NULL,
-        .digest = !put->value.skip_md5,
-        .expected_md5 = put->value.md5[0] ? put->value.md5 : NULL,
-        .checked_late = put->reader || (put->value.source && !may_complete_early),
-        .parts = put->value.parts,
-        .room = put_room,
+        .type = put->op.type,
+        .fields = put->op.fields,
+        .last_headers = put->op.last_headers ? &put->op.fields : NULL,
+        .digest = !put->op.skip_md5,
+        .expected_md5 = put->op.md5[0] ? put->op.md5 : NULL,
+        .checked_late = put->reader || (put->op.source && !may_complete_early),
+        .parts = put->op.parts,
+        .room = put_resume,
         .done = put_replicated,
         .arg = put,
     };
@@ -265,10 +266,10 @@ static void put_intent_saved(void *arg, enum status st)
         st = start_replicas(put);
     if (st) {
         put_end(put, st);
-    } else if (put->value.source && !put->value.parts) {
-        if (!put->edit.order.exclusive)
+    } else if (put->op.source && !put->op.parts) {
+        if (!put->edit.op.exclusive)
             watch_pauses(put);
-        put->value.source->read(put->value.source, &put_body, put);
+        put->op.source->read(put->op.source, &put_body, put);
     } else {
         replicate_end(put->rep);
     }
@@ -278,13 +279,13 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
 {
     struct put *put = arg;
     unsigned long long limit = put->edit.worker->master->config->max_value;
-    if (put->lock != HOLDING) {
-        call_back(put);
+    if (put->lock != LOCKED) {
+        request_lock(put);
         return 0;
     }
     size_t taken = replicate_data(put->rep, data, len);
     put->received += taken;
-    put->starved = taken < len;
+    put->backpressure = taken < len;
     if (limit && put->received > limit) { /* a chunked body did not say so before */
         put_end(put, ST_TOO_LARGE);
         return len;
@@ -295,8 +296,8 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
 /* Adding the trailer may move the stored headers, so `rep` must learn of it at once. */
 static void end_replicas(struct put *put)
 {
-    if (put->value.last_headers)
-        put->value.fields = put->value.last_headers(put->edit.order.arg);
+    if (put->op.last_headers)
+        put->op.fields = put->op.last_headers(put->edit.op.arg);
     replicate_end(put->rep);
 }
 
@@ -306,8 +307,8 @@ static void put_body_ended(void *arg, enum status st)
     put->ended = true;
     if (st)
         put_end(put, st);
-    else if (put->lock != HOLDING)
-        call_back(put);
+    else if (put->lock != LOCKED)
+        request_lock(put);
     else
         end_replicas(put);
 }
@@ -322,15 +323,15 @@ static void put_body_ended(void *arg, enum status st)
  *   put_returned   locked, the conditions hold still, and nobody has touched the intent
  *   put_anew       where it was overtaken, the volumes copy its files to the next generation */
 
-static void put_left(void *arg, enum status st)
+static void put_yielded(void *arg, enum status st)
 {
     struct put *put = arg;
-    put->lock = AWAY;
+    put->lock = YIELDED;
     edit_yield(&put->edit);
     if (st || put->failure)
         put_end(put, st ? st : put->failure);
-    else if (put->called)
-        call_back(put);
+    else if (put->wants_lock)
+        request_lock(put);
 }
 
 /* Returns how many copies of the intent had the time that was set before. */
@@ -352,57 +353,57 @@ static void put_paused(void *arg)
 {
     struct put *put = arg;
     bool stays = shards_may_change(put->edit.worker->master->shards, &put->edit.key);
-    bool silent = put->received == put->received_then && (stays || !put->starved);
-    put->pauses = silent ? put->pauses + 1 : 0;
+    bool stalled = put->received == put->received_before && (stays || !put->backpressure);
+    put->pauses = stalled ? put->pauses + 1 : 0;
     if (put->pauses < (stays ? 1 : MOVE_PAUSES)) {
         watch_pauses(put);
     } else if (!put->ended) {
         (void)set_due(put, loop_wall_ms() + put->edit.worker->master->config->upload_pause_ms +
-                               RETURN_MS);
-        put->lock = LEAVING;
-        put->called = false;
-        edit_commit(&put->edit, true, put_left);
+                               RELOCK_MS);
+        put->lock = YIELDING;
+        put->wants_lock = false;
+        edit_commit(&put->edit, true, put_yielded);
     }
 }
 
 /* Without memory for that it keeps its key. */
 static void watch_pauses(struct put *put)
 {
-    put->received_then = put->received;
+    put->received_before = put->received;
     if (put->pause || (put->pause = loop_timer_new(put->edit.worker->loop, put_paused, put)))
         loop_timer_set(put->pause, PAUSE_MS);
 }
 
-static void call_back(struct put *put)
+static void request_lock(struct put *put)
 {
-    put->called = true;
-    if (put->lock == AWAY) {
-        put->lock = RETURNING;
+    put->wants_lock = true;
+    if (put->lock == YIELDED) {
+        put->lock = RELOCKING;
         edit_again(&put->edit);
     }
 }
 
-static void put_returned(struct put *put)
+static void put_relocked(struct put *put)
 {
     const struct record *rec = &put->edit.rec;
     bool intact = loop_wall_ms() < put->due && set_due(put, 0) == put->candidate_count &&
                   !(rec->has_tombstone && rec->tombstone >= put->generation);
-    put->lock = HOLDING;
+    put->lock = LOCKED;
     put->overtaken = record_next_generation(rec, 0) > put->generation + 1;
     if (put->failure || !intact) {
         put_end(put, put->failure ? put->failure : ST_CONFLICT);
-    } else if (rec->state == KEY_LIVE && !put->value.overwrite) {
+    } else if (rec->state == KEY_LIVE && !put->op.overwrite) {
         put_end(put, ST_EXISTS);
     } else if (put->ended) {
         end_replicas(put);
     } else {
         watch_pauses(put);
-        put_room(put);
+        put_resume(put);
     }
 }
 
 /* The first files stay garbage. Plain servers cannot do it: ST_UNAVAILABLE. */
-static void put_anew(struct put *put)
+static void put_to_next_generation(struct put *put)
 {
     buf_addf(&put->part, "%s ", replicate_md5(put->rep));
     enum status st = name_path(&put->part, &put->edit.key, put->generation, put->naming);
@@ -416,9 +417,9 @@ static void put_anew(struct put *put)
     put->candidate_count = 0;
     put->overtaken = false;
     put->length = (int64_t)put->received;
-    put->value.parts = put->part.data;
-    put->value.parts_at = &put->part_at;
-    put_cleared(put, st ? st : choose_candidates(put));
+    put->op.parts = put->part.data;
+    put->op.parts_at = &put->part_at;
+    put_save_intent(put, st ? st : choose_candidates(put));
 }
 
 /* --- replacing a hidden object ---
@@ -463,7 +464,7 @@ static void put_copy_staged(void *arg, enum status st)
     static const struct http_body_sink sink = {staged_data, staged_ended};
     struct put *put = arg;
     const struct reader_spec spec = {.worker = put->edit.worker,
-                                     .request = put->edit.order.request,
+                                     .request = put->edit.op.request,
                                      .value = put->staged,
                                      .length = put->received};
     if (st || !(put->reader = reader_new(&spec)) || start_replicas(put))
@@ -490,7 +491,7 @@ static void put_hidden_dropped(void *arg, enum status st)
     struct edit *edit = &put->edit;
     (void)set_due(put, UINT64_MAX); /* The purge must spare the staged files. */
     if (!st)
-        st = purge_start(edit->worker, edit->order.request, &edit->key, &edit->rec, false,
+        st = purge_start(edit->worker, edit->op.request, &edit->key, &edit->rec, false,
                          put_hidden_purged, put);
     if (st) {
         (void)set_due(put, 0);
@@ -501,12 +502,12 @@ static void put_hidden_dropped(void *arg, enum status st)
 static enum status describe_staged(struct put *put)
 {
     enum status st = ST_OK;
-    if (put->value.parts)
+    if (put->op.parts)
         put->received = (uint64_t)put->length;
     put->length = (int64_t)put->received;
-    put->value.parts = NULL;
-    (void)snprintf(put->value.md5, sizeof put->value.md5, "%s",
-                   put->value.skip_md5 ? "" : replicate_md5(put->rep));
+    put->op.parts = NULL;
+    (void)snprintf(put->op.md5, sizeof put->op.md5, "%s",
+                   put->op.skip_md5 ? "" : replicate_md5(put->rep));
     if (!(put->staged = calloc(1, sizeof *put->staged)))
         return ST_NO_MEMORY;
     struct record *rec = &put->staged->rec;
@@ -514,7 +515,7 @@ static enum status describe_staged(struct put *put)
     put->staged->meta.size = put->received;
     rec->generation = put->generation;
     rec->naming = put->naming;
-    memcpy(rec->md5, put->value.md5, sizeof rec->md5);
+    memcpy(rec->md5, put->op.md5, sizeof rec->md5);
     for (size_t i = 0; i < put->candidate_count && !st; i++) {
         put->staged_ends[i] = replicate_result(put->rep, i);
         if (put->staged_ends[i] == REPLICA_STORED)
@@ -594,7 +595,7 @@ static enum status retire_old_version(struct put *put)
 /* Makes the record what it is to be: the new version live, the intent resolved. A copy counts where
  * its volume still keeps copies: one that began to drain, or was lost, while the value came in has
  * one that is to be replaced, and a sweep that is over by now has not seen this key there. */
-static enum status note_result(struct put *put)
+static enum status update_record(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
     struct record *rec = &put->edit.rec;
@@ -621,21 +622,21 @@ static enum status note_result(struct put *put)
     rec->suspect = false;
     rec->since = rec->few_copies ? loop_wall_ms() : 0;
     const char *md5 = put->rep ? replicate_md5(put->rep) : put->staged->rec.md5;
-    (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->value.skip_md5 ? "" : md5);
+    (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->op.skip_md5 ? "" : md5);
     return st;
 }
 
 static void put_publish(struct put *put)
 {
     enum changes_event event = put->edit.rec.state == KEY_LIVE ? CHANGES_OVERWRITE : CHANGES_PUT;
-    enum status st = note_result(put);
+    enum status st = update_record(put);
     struct buf lines = BUF_INIT;
-    meta_add_type(&lines, put->value.type);
-    if (put->value.fields)
-        buf_adds(&lines, put->value.fields);
-    if (!st && put->value.note)
-        put->value.note(put->edit.order.arg, &lines);
-    const struct meta meta = {.size = put->value.parts ? (uint64_t)put->length : put->received,
+    meta_add_type(&lines, put->op.type);
+    if (put->op.fields)
+        buf_adds(&lines, put->op.fields);
+    if (!st && put->op.note)
+        put->op.note(put->edit.op.arg, &lines);
+    const struct meta meta = {.size = put->op.parts ? (uint64_t)put->length : put->received,
                               .time_ms = loop_wall_ms(),
                               .fields = buf_text(&lines)};
     if (st || !buf_ok(&lines))
@@ -658,7 +659,7 @@ static void put_replicated(void *arg, enum status st)
                                        : "");
         put_end(put, st);
     } else if (put->overtaken) {
-        put_anew(put);
+        put_to_next_generation(put);
     } else if (should_stage(put)) {
         put_staged(put);
     } else {
@@ -672,17 +673,17 @@ static void put_committed(void *arg, enum status st)
     const struct record *rec = &put->edit.rec;
     if (!st && rec->few_copies)
         log_event(LOG_WARN, "put", "request=%s event=few-copies stored=%zu wanted=%u",
-                  put->edit.order.request, rec->place_count,
+                  put->edit.op.request, rec->place_count,
                   put->edit.worker->master->config->replicas);
     if (st || !put->reader ||
-        purge_start(put->edit.worker, put->edit.order.request, &put->edit.key, &put->edit.rec,
-                    false, put_staged_purged, put))
+        purge_start(put->edit.worker, put->edit.op.request, &put->edit.key, &put->edit.rec, false,
+                    put_staged_purged, put))
         put_end(put, st);
 }
 
 static void put_end(struct put *put, enum status st)
 {
-    if (put->lock == LEAVING || put->lock == RETURNING)
+    if (put->lock == YIELDING || put->lock == RELOCKING)
         put->failure = st;
     else
         edit_end(&put->edit, st, put->why.len ? buf_text(&put->why) : NULL);

@@ -42,13 +42,13 @@ struct reader {
     /* Of the value that is being read: */
     struct http_call *call;
     const char *place;
-    uint64_t tried;    /* its places */
-    size_t absent;     /* those that responded with 404 */
-    uint64_t received; /* of spec.length */
-    struct md5 *md5;   /* of those, with spec.next */
-    uint64_t left;     /* of all values */
-    struct buf rest;   /* what came in while the sink was full */
-    size_t rest_used;
+    uint64_t tried;     /* its places */
+    size_t absent;      /* those that responded with 404 */
+    uint64_t received;  /* of spec.length */
+    struct md5 *md5;    /* of those, with spec.next */
+    uint64_t remaining; /* of all values */
+    struct buf pending; /* what came in while the sink was full */
+    size_t pending_sent;
     enum status md5_error; /* set if the MD5 could not be computed; the copy is not to blame */
     bool responded;        /* the current call has delivered bytes */
     bool declined;         /* its replica may be intact, but cannot continue a read */
@@ -68,11 +68,11 @@ void reader_free(struct http_source *source)
         http_call_cancel(reader->call);
     loop_timer_free(reader->timer);
     md5_free(reader->md5);
-    buf_free(&reader->rest);
+    buf_free(&reader->pending);
     free(reader);
 }
 
-static size_t pass_on(struct reader *reader, const char *data, size_t len)
+static size_t send_to_sink(struct reader *reader, const char *data, size_t len)
 {
     reader->in_sink = true;
     size_t taken = reader->sink->data(reader->arg, data, len);
@@ -80,15 +80,15 @@ static size_t pass_on(struct reader *reader, const char *data, size_t len)
     return taken;
 }
 
-static bool is_whole(const struct reader *reader)
+static bool reads_entire_object(const struct reader *reader)
 {
     return !reader->received && reader->spec.length == reader->spec.value->meta.size;
 }
 
-static bool is_wanted(const struct reader *reader, const struct http_call *call)
+static bool is_expected_response(const struct reader *reader, const struct http_call *call)
 {
     const char *length = http_call_header(call, "Content-Length");
-    return http_call_status(call) == (is_whole(reader) ? 200 : 206) && length &&
+    return http_call_status(call) == (reads_entire_object(reader) ? 200 : 206) && length &&
            strtoull(length, NULL, 10) == reader->spec.length - reader->received &&
            stored_is_answered(reader->spec.value, call);
 }
@@ -96,7 +96,7 @@ static bool is_wanted(const struct reader *reader, const struct http_call *call)
 /* An object made of several others gets its own MD5, which would hide a corrupt source from every
  * later check, and nginx volumes do not verify what they send. Returns false if these bytes
  * complete a corrupt object, or if the MD5 cannot be computed. */
-static bool is_sound(struct reader *reader, const char *data, size_t len)
+static bool verify_md5(struct reader *reader, const char *data, size_t len)
 {
     unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
@@ -118,12 +118,12 @@ static bool is_sound(struct reader *reader, const char *data, size_t len)
     return !strcmp(hex, reader->spec.value->rec.md5);
 }
 
-static bool arrived(void *arg, const char *data, size_t len)
+static bool data_received(void *arg, const char *data, size_t len)
 {
     struct reader *reader = arg;
     if (!reader->responded) {
         bool verified = http_call_header(reader->call, "Larder-Verified") != NULL;
-        if (!is_wanted(reader, reader->call))
+        if (!is_expected_response(reader, reader->call))
             return false;
         reader->declined = reader->received && !verified;
         if (reader->declined)
@@ -131,21 +131,21 @@ static bool arrived(void *arg, const char *data, size_t len)
         reader->responded = true;
         reader->resumable = verified && reader->spec.value->rec.md5[0];
     }
-    if (reader->spec.next && !is_sound(reader, data, len)) {
+    if (reader->spec.next && !verify_md5(reader, data, len)) {
         reader->resumable = false;
         return false;
     }
     reader->received += len;
-    reader->left -= len;
-    size_t taken = reader->rest.len ? 0 : pass_on(reader, data, len);
+    reader->remaining -= len;
+    size_t taken = reader->pending.len ? 0 : send_to_sink(reader, data, len);
     if (taken < len)
-        buf_add(&reader->rest, data + taken, len - taken);
+        buf_add(&reader->pending, data + taken, len - taken);
     else
         http_call_resume(reader->call);
-    return !reader->freed && buf_ok(&reader->rest);
+    return !reader->freed && buf_ok(&reader->pending);
 }
 
-static void turned(void *arg);
+static void advance(void *arg);
 
 static void report_failure(const struct reader *reader, int http, enum status st)
 {
@@ -165,7 +165,7 @@ static void report_failure(const struct reader *reader, int http, enum status st
         (void)flag_start(spec->worker, &spec->value->key, FLAG_SUSPECT, NULL, NULL);
 }
 
-static void answered(void *arg, struct http_call *call, enum status st)
+static void call_done(void *arg, struct http_call *call, enum status st)
 {
     struct reader *reader = arg;
     reader->call = NULL;
@@ -176,7 +176,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
     reader->absent += http_call_status(call) == 404;
     if (reader->received < reader->spec.length && !reader->md5_error && !reader->declined)
         report_failure(reader, http_call_status(call), st);
-    turned(reader);
+    advance(reader);
 }
 
 static enum status give_up(const struct reader *reader)
@@ -188,33 +188,33 @@ static enum status give_up(const struct reader *reader)
     return ST_UNAVAILABLE;
 }
 
-static enum status ask_next(struct reader *reader)
+static enum status request_next_replica(struct reader *reader)
 {
-    const struct reader_spec *of = &reader->spec;
-    uint64_t verify_ms = of->value->meta.size / VERIFIED_BYTES_PER_MS;
+    const struct reader_spec *read = &reader->spec;
+    uint64_t verify_ms = read->value->meta.size / VERIFIED_BYTES_PER_MS;
     char range[64];
-    const char *const fields[] = {is_whole(reader) ? NULL : range, NULL};
+    const char *const headers[] = {reads_entire_object(reader) ? NULL : range, NULL};
     const struct http_call_spec spec = {
         .method = "GET",
-        .fields = fields,
-        .small = of->length <= HTTP_BATCH_OBJECT_MAX && verify_ms <= VERIFY_IN_BATCH_MS,
-        .write = arrived,
+        .fields = headers,
+        .small = read->length <= HTTP_BATCH_OBJECT_MAX && verify_ms <= VERIFY_IN_BATCH_MS,
+        .write = data_received,
         .pause_after_write = true,
-        .done = answered,
+        .done = call_done,
         .arg = reader,
         .stall_ms = STALL_MS + (verify_ms < VERIFY_MAX_MS ? (unsigned)verify_ms : VERIFY_MAX_MS)};
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64,
-                   of->offset + reader->received, of->offset + of->length - 1);
+                   read->offset + reader->received, read->offset + read->length - 1);
     reader->responded = reader->declined = false;
-    reader->place = stored_next_place(of->worker, of->value, spec.small, &reader->tried);
+    reader->place = stored_next_place(read->worker, read->value, spec.small, &reader->tried);
     if (!reader->place)
         return give_up(reader);
-    reader->call = stored_call(of->worker, of->value, reader->place, &spec);
+    reader->call = stored_call(read->worker, read->value, reader->place, &spec);
     return reader->call ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Nothing is under way, and more is to come. */
-static enum status go_on(struct reader *reader)
+static enum status continue_reading(struct reader *reader)
 {
     struct reader_spec *spec = &reader->spec;
     while (reader->received == spec->length) {
@@ -224,23 +224,23 @@ static enum status go_on(struct reader *reader)
         reader->absent = 0;
         spec->length = spec->value->meta.size;
     }
-    return reader->received && !reader->resumable ? give_up(reader) : ask_next(reader);
+    return reader->received && !reader->resumable ? give_up(reader) : request_next_replica(reader);
 }
 
 /* False where the sink is full, or has freed the reader. */
-static bool pass_rest(struct reader *reader)
+static bool flush_pending(struct reader *reader)
 {
-    struct buf *rest = &reader->rest;
-    if (reader->rest_used < rest->len)
-        reader->rest_used +=
-            pass_on(reader, rest->data + reader->rest_used, rest->len - reader->rest_used);
+    struct buf *pending = &reader->pending;
+    if (reader->pending_sent < pending->len)
+        reader->pending_sent += send_to_sink(reader, pending->data + reader->pending_sent,
+                                             pending->len - reader->pending_sent);
     if (reader->freed) {
         reader_free(&reader->source);
         return false;
     }
-    if (reader->rest_used < rest->len)
+    if (reader->pending_sent < pending->len)
         return false;
-    buf_truncate(rest, reader->rest_used = 0);
+    buf_truncate(pending, reader->pending_sent = 0);
     return true;
 }
 
@@ -249,22 +249,22 @@ static bool may_change_replica(const struct reader *reader)
     return !reader->received || reader->resumable;
 }
 
-static void turned(void *arg)
+static void advance(void *arg)
 {
     struct reader *reader = arg;
     loop_timer_clear(reader->timer);
-    if (!pass_rest(reader))
+    if (!flush_pending(reader))
         return;
     if (reader->call && may_change_replica(reader) &&
         volumes_lost(reader->spec.worker->master->volumes, reader->place)) {
         http_call_cancel(reader->call);
         reader->call = NULL;
     }
-    enum status st = buf_ok(&reader->rest) ? reader->md5_error : ST_NO_MEMORY;
+    enum status st = buf_ok(&reader->pending) ? reader->md5_error : ST_NO_MEMORY;
     if (reader->call)
         http_call_resume(reader->call);
-    else if (!st && reader->left)
-        st = go_on(reader);
+    else if (!st && reader->remaining)
+        st = continue_reading(reader);
     if (!reader->call) {
         const struct http_body_sink *sink = reader->sink;
         reader->sink = NULL;
@@ -292,13 +292,13 @@ static void reader_read(struct http_source *source, const struct http_body_sink 
 struct http_source *reader_new(const struct reader_spec *spec)
 {
     struct reader *reader = calloc(1, sizeof *reader);
-    if (!reader || !(reader->timer = loop_timer_new(spec->worker->loop, turned, reader))) {
+    if (!reader || !(reader->timer = loop_timer_new(spec->worker->loop, advance, reader))) {
         free(reader);
         return NULL;
     }
     reader->source = (struct http_source){(int64_t)spec->length, reader_read, reader_resume};
     reader->spec = *spec;
-    reader->left = spec->length;
+    reader->remaining = spec->length;
     if (spec->next)
         reader->spec.length = 0;
     return &reader->source;

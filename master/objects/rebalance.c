@@ -17,14 +17,14 @@ static void rebalance_committed(void *arg, enum status st);
 static enum status rebalance_check(void *arg)
 {
     const struct edit *edit = arg;
-    bool kept = edit->rec.state == KEY_LIVE || edit->rec.state == KEY_UNLINKED;
-    return kept ? ST_OK : ST_NOT_FOUND;
+    bool exists = edit->rec.state == KEY_LIVE || edit->rec.state == KEY_UNLINKED;
+    return exists ? ST_OK : ST_NOT_FOUND;
 }
 
 static void rebalance_begin(void *arg)
 {
     struct edit *edit = arg;
-    enum status st = place_copies_start(edit->worker, edit->order.request, &edit->key, &edit->rec,
+    enum status st = place_copies_start(edit->worker, edit->op.request, &edit->key, &edit->rec,
                                         rebalance_placed, edit);
     if (st)
         edit_end(edit, st, NULL);
@@ -39,7 +39,7 @@ const struct edit_flow rebalance_flow = {.size = sizeof(struct edit),
 static void rebalance_placed(void *arg, enum status st, uint64_t moved)
 {
     struct edit *edit = arg;
-    edit->order.rebalance->moved = moved;
+    edit->op.rebalance->moved = moved;
     /* The key itself is known, so this is not a 404. Corruption gets the same response whether
      * the source volume notices it first or the destination does. */
     if (st == ST_NOT_FOUND || (st == ST_CORRUPT && edit->rec.bad.corrupt))
@@ -64,7 +64,7 @@ static bool is_under_replicated(const struct edit *edit)
 static void rebalance_committed(void *arg, enum status st)
 {
     struct edit *edit = arg;
-    edit->order.rebalance->committed = !st;
-    edit->order.rebalance->under_replicated = !st && is_under_replicated(edit);
+    edit->op.rebalance->committed = !st;
+    edit->op.rebalance->under_replicated = !st && is_under_replicated(edit);
     edit_end(edit, st, NULL);
 }

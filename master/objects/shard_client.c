@@ -15,13 +15,13 @@
 
 enum { READ_MS = 8000, CHANGE_MS = 45000 /* longer than an order waits for its key */ };
 
-static const char *const results[] = {
-#define RESULT_NAME(name, http, text) #name,
-    STATUS_LIST(RESULT_NAME)
-#undef RESULT_NAME
+static const char *const status_names[] = {
+#define STATUS_NAME(name, http, text) #name,
+    STATUS_LIST(STATUS_NAME)
+#undef STATUS_NAME
 };
 
-struct question {
+struct shard_request {
     struct worker *worker;
     struct key key;
     struct buf path, lines;
@@ -37,7 +37,7 @@ struct question {
  * changed keeps its old name on the wire. */
 const char *shard_client_status_name(enum status st)
 {
-    static const char *const old_names[sizeof results / sizeof results[0]] = {
+    static const char *const old_names[sizeof status_names / sizeof status_names[0]] = {
         [ST_HEADER_UNSIGNED] = "ST_FIELD_UNSIGNED",
         [ST_METADATA_TOO_LARGE] = "ST_FIELDS_TOO_LARGE",
         [ST_NOT_LEADER] = "ST_NOT_WRITER",
@@ -45,58 +45,58 @@ const char *shard_client_status_name(enum status st)
         [ST_NO_METADATA] = "ST_UNKNOWN",
         [ST_SHARD_UNAVAILABLE] = "ST_SHARD",
         [ST_WRONG_SHARD] = "ST_SHARD"};
-    return old_names[st] ? old_names[st] : results[st];
+    return old_names[st] ? old_names[st] : status_names[st];
 }
 
-static void finish(struct question *question, enum status st, const char *text)
+static void finish(struct shard_request *request, enum status st, const char *text)
 {
     char why[SHARDS_WHY];
     if (!text && st == ST_LAGGING)
-        text = shards_why_untrusted(question->worker->master->shards, why);
+        text = shards_why_untrusted(request->worker->master->shards, why);
     if (!text)
-        text = st == ST_SHARD_UNAVAILABLE && !question->hops
-                   ? shards_why(question->worker->master->shards, question->shard, why)
+        text = st == ST_SHARD_UNAVAILABLE && !request->hops
+                   ? shards_why(request->worker->master->shards, request->shard, why)
                    : status_text(st);
-    question->done(question->arg, st, text);
-    buf_free(&question->path);
-    buf_free(&question->lines);
-    free(question);
+    request->done(request->arg, st, text);
+    buf_free(&request->path);
+    buf_free(&request->lines);
+    free(request);
 }
 
-static void answered(void *arg, struct http_call *call, enum status st)
+static void responded(void *arg, struct http_call *call, enum status st)
 {
-    struct question *question = arg;
+    struct shard_request *request = arg;
     size_t len;
-    bool heard = !st && (question->hops || shards_answered(call, question->shard));
-    const char *result = heard ? http_call_header(call, SHARD_RPC_RESULT) : NULL;
-    for (size_t i = 0; result && i < sizeof results / sizeof results[0]; i++)
+    bool from_shard = !st && (request->hops || shards_answered(call, request->shard));
+    const char *result = from_shard ? http_call_header(call, SHARD_RPC_RESULT) : NULL;
+    for (size_t i = 0; result && i < sizeof status_names / sizeof status_names[0]; i++)
         if (!strcmp(result, shard_client_status_name((enum status)i))) {
-            finish(question, (enum status)i, http_call_body(call, &len));
+            finish(request, (enum status)i, http_call_body(call, &len));
             return;
         }
-    question->spec.url = heard ? http_call_header(call, "Location") : NULL;
-    if (!question->spec.url || ++question->hops == SHARD_RPC_HOPS)
-        finish(question, ST_SHARD_UNAVAILABLE, NULL);
-    else if (!http_call_start(question->worker->client, &question->spec))
-        finish(question, ST_NO_MEMORY, NULL);
+    request->spec.url = from_shard ? http_call_header(call, "Location") : NULL;
+    if (!request->spec.url || ++request->hops == SHARD_RPC_HOPS)
+        finish(request, ST_SHARD_UNAVAILABLE, NULL);
+    else if (!http_call_start(request->worker->client, &request->spec))
+        finish(request, ST_NO_MEMORY, NULL);
 }
 
 /* Where the key has come here meanwhile, this master asks itself. */
 static void located(void *arg, enum status st, unsigned shard)
 {
-    struct question *question = arg;
-    question->shard = shard || st ? shard : shards_self(question->worker->master->shards);
-    if (st || !shards_call(question->worker, question->shard, &question->spec, &st))
-        finish(question, st, NULL);
+    struct shard_request *request = arg;
+    request->shard = shard || st ? shard : shards_self(request->worker->master->shards);
+    if (st || !shards_call(request->worker, request->shard, &request->spec, &st))
+        finish(request, st, NULL);
 }
 
 static void locate(void *arg)
 {
-    struct question *question = arg;
-    if (buf_ok(&question->path) && buf_ok(&question->lines))
-        shards_locate(question->worker, &question->key, located, question);
+    struct shard_request *request = arg;
+    if (buf_ok(&request->path) && buf_ok(&request->lines))
+        shards_locate(request->worker, &request->key, located, request);
     else
-        finish(question, ST_NO_MEMORY, NULL);
+        finish(request, ST_NO_MEMORY, NULL);
 }
 
 static const char *write_path(struct buf *path, const struct key *key)
@@ -109,25 +109,25 @@ static const char *write_path(struct buf *path, const struct key *key)
 enum status shard_client_request(struct worker *worker, const char *method, const struct key *key,
                                  const char *lines, shard_client_done *done, void *arg)
 {
-    struct question *question = malloc(sizeof *question);
-    if (!question)
+    struct shard_request *request = malloc(sizeof *request);
+    if (!request)
         return ST_NO_MEMORY;
-    *question = (struct question){.worker = worker,
-                                  .key = *key,
-                                  .message = {.fn = locate, .arg = question},
-                                  .done = done,
-                                  .arg = arg};
+    *request = (struct shard_request){.worker = worker,
+                                      .key = *key,
+                                      .message = {.fn = locate, .arg = request},
+                                      .done = done,
+                                      .arg = arg};
     for (const char *at = lines, *end; (end = strchr(at, '\n')); at = end + 1)
-        buf_addf(&question->lines, "%s%.*s", at == lines ? "" : "\r\n", (int)(end - at), at);
-    question->fields[0] = question->lines.data;
-    question->spec =
+        buf_addf(&request->lines, "%s%.*s", at == lines ? "" : "\r\n", (int)(end - at), at);
+    request->fields[0] = request->lines.data;
+    request->spec =
         (struct http_call_spec){.method = method,
-                                .url = write_path(&question->path, key),
-                                .fields = question->fields,
-                                .done = answered,
-                                .arg = question,
+                                .url = write_path(&request->path, key),
+                                .fields = request->fields,
+                                .done = responded,
+                                .arg = request,
                                 .timeout_ms = strcmp(method, "GET") ? CHANGE_MS : READ_MS};
-    loop_post(worker->loop, &question->message);
+    loop_post(worker->loop, &request->message);
     return ST_OK;
 }
 
@@ -150,59 +150,59 @@ void shard_client_mark_suspect(struct worker *worker, unsigned shard, const stru
 struct shard_edit {
     struct worker *worker;
     struct key key;
-    struct edit_operation order;
+    struct edit_operation op;
 };
 
-static void order_end(void *arg, enum status st, const char *why)
+static void shard_edit_end(void *arg, enum status st, const char *why)
 {
     struct shard_edit *edit = arg;
-    edit->order.done(edit->order.arg, st, why, "");
+    edit->op.done(edit->op.arg, st, why, "");
     free(edit);
 }
 
-static enum status send_order(struct shard_edit *edit)
+static enum status send_edit(struct shard_edit *edit)
 {
-    const struct edit_operation *order = &edit->order;
+    const struct edit_operation *op = &edit->op;
     struct buf lines = BUF_INIT;
-    if (order->match)
-        buf_addf(&lines, "If-Match: %s\n", order->match);
-    if (order->none_match)
-        buf_addf(&lines, "If-None-Match: %s\n", order->none_match);
-    if (order->unmodified)
-        buf_addf(&lines, "If-Unmodified-Since: %s\n", order->unmodified);
-    if (order->put) {
-        meta_add_type(&lines, order->put->type);
-        buf_adds(&lines, order->put->fields ? order->put->fields : "");
+    if (op->match)
+        buf_addf(&lines, "If-Match: %s\n", op->match);
+    if (op->none_match)
+        buf_addf(&lines, "If-None-Match: %s\n", op->none_match);
+    if (op->unmodified)
+        buf_addf(&lines, "If-Unmodified-Since: %s\n", op->unmodified);
+    if (op->put) {
+        meta_add_type(&lines, op->put->type);
+        buf_adds(&lines, op->put->fields ? op->put->fields : "");
     }
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&lines))
-        st = shard_client_request(edit->worker, order->put ? "PUT" : "DELETE", &edit->key,
-                                  buf_text(&lines), order_end, edit);
+        st = shard_client_request(edit->worker, op->put ? "PUT" : "DELETE", &edit->key,
+                                  buf_text(&lines), shard_edit_end, edit);
     buf_free(&lines);
     return st;
 }
 
-static void tried_here(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void local_edit_done(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     if (st != ST_WRONG_SHARD)
-        order_end(arg, st, why);
-    else if (send_order(arg))
-        order_end(arg, ST_NO_MEMORY, NULL);
+        shard_edit_end(arg, st, why);
+    else if (send_edit(arg))
+        shard_edit_end(arg, ST_NO_MEMORY, NULL);
 }
 
 enum status shard_edit_submit(struct worker *worker, const struct key *key,
-                              const struct edit_operation *order)
+                              const struct edit_operation *op)
 {
     struct shard_edit *edit = malloc(sizeof *edit);
     if (!edit)
         return ST_NO_MEMORY;
-    *edit = (struct shard_edit){worker, *key, *order};
-    struct edit_operation local = *order;
-    local.done = tried_here;
+    *edit = (struct shard_edit){worker, *key, *op};
+    struct edit_operation local = *op;
+    local.done = local_edit_done;
     local.arg = edit;
     enum status st = shards_other(worker->master->shards, key)
-                         ? send_order(edit)
-                         : edit_submit(worker, key, order->put ? &put_flow : &delete_flow, &local);
+                         ? send_edit(edit)
+                         : edit_submit(worker, key, op->put ? &put_flow : &delete_flow, &local);
     if (st)
         free(edit);
     return st;

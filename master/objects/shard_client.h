@@ -23,7 +23,7 @@ const char *shard_client_status_name(enum status st);
 /* edit_submit() at the shard that has the key. Without `order->put` it is deleted; else it is one
  * of the store's own, has no value yet, and gets an empty one. `done` gets no MD5. */
 enum status shard_edit_submit(struct worker *worker, const struct key *key,
-                              const struct edit_operation *order) MUST_CHECK;
+                              const struct edit_operation *op) MUST_CHECK;
 
 /* Has that shard look at the key's copies, if it can be reached. */
 void shard_client_mark_suspect(struct worker *worker, unsigned shard, const struct key *key);

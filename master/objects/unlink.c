@@ -16,19 +16,19 @@
 enum { TIMEOUT_MS = 5000 };
 
 static void unlink_recorded(void *arg, enum status st);
-static void unlink_noted(void *arg, const struct fanout_answer *answers, size_t count);
+static void unlink_marked(void *arg, const struct fanout_answer *responses, size_t count);
 
 static enum status unlink_check(void *arg)
 {
-    const struct edit *un = arg;
-    return un->rec.state == KEY_LIVE ? ST_OK : ST_NOT_FOUND;
+    const struct edit *edit = arg;
+    return edit->rec.state == KEY_LIVE ? ST_OK : ST_NOT_FOUND;
 }
 
 static void unlink_begin(void *arg)
 {
-    struct edit *un = arg;
-    record_move(&un->rec, KEY_UNLINKED);
-    edit_publish(un, CHANGES_UNLINK, NULL, unlink_recorded);
+    struct edit *edit = arg;
+    record_move(&edit->rec, KEY_UNLINKED);
+    edit_publish(edit, CHANGES_UNLINK, NULL, unlink_recorded);
 }
 
 const struct edit_flow unlink_flow = {
@@ -36,9 +36,9 @@ const struct edit_flow unlink_flow = {
 
 static void unlink_recorded(void *arg, enum status st)
 {
-    struct edit *un = arg;
-    const struct record *rec = &un->rec;
-    struct volumes *volumes = un->worker->master->volumes;
+    struct edit *edit = arg;
+    const struct record *rec = &edit->rec;
+    struct volumes *volumes = edit->worker->master->volumes;
     struct fanout_item items[RECORD_COPIES_MAX];
     size_t count = 0;
     for (size_t i = 0; i < rec->place_count; i++)
@@ -47,23 +47,23 @@ static void unlink_recorded(void *arg, enum status st)
             items[count++] =
                 (struct fanout_item){rec->places[i], rec->generation, rec->naming, NULL};
     if (!st)
-        st = fanout_start(un->worker, un->order.request, "UNLINK", &un->key, items, count,
-                          TIMEOUT_MS, unlink_noted, un);
+        st = fanout_start(edit->worker, edit->op.request, "UNLINK", &edit->key, items, count,
+                          TIMEOUT_MS, unlink_marked, edit);
     if (st)
-        edit_end(un, st, NULL);
+        edit_end(edit, st, NULL);
 }
 
 /* Not one note is no failure of the request, but worth a line: the index is all that knows of it.
  */
-static void unlink_noted(void *arg, const struct fanout_answer *answers, size_t count)
+static void unlink_marked(void *arg, const struct fanout_answer *responses, size_t count)
 {
-    struct edit *un = arg;
-    size_t noted = 0;
+    struct edit *edit = arg;
+    size_t marked = 0;
     for (size_t i = 0; i < count; i++)
-        noted += answers[i].st == ST_OK && answers[i].http == 204;
-    if (noted == 0)
+        marked += responses[i].st == ST_OK && responses[i].http == 204;
+    if (marked == 0)
         log_event(LOG_WARN, "unlink",
                   "request=%s event=not-noted-on-volumes advice=\"a rebuild would show the key\"",
-                  un->order.request);
-    edit_end(un, ST_OK, NULL);
+                  edit->op.request);
+    edit_end(edit, ST_OK, NULL);
 }
