@@ -193,7 +193,9 @@ static void damage_read(struct worker *worker, struct http_request *req, enum st
 void admin_damaged(struct worker *worker, struct http_request *req)
 {
     if (index_restored(worker->master->index))
-        http_reply_status(req, ST_BUSY, "nothing is repaired yet; tell it later");
+        http_reply_status(req, ST_BUSY,
+                          "repairs are disabled until the restored index has been verified. Send "
+                          "the report again later");
     else
         input_body(worker, req, 4096, damage_read, 0, DAMAGE_BODY);
 }
@@ -208,5 +210,6 @@ void admin_shards(struct worker *worker, struct http_request *req)
 
 void admin_take(struct worker *worker, struct http_request *req)
 {
-    input_body(worker, req, SHARDS_BODY_MAX, shards_take, 0, "only shards send batches");
+    input_body(worker, req, SHARDS_BODY_MAX, shards_take, 0,
+               "this route expects a batch of keys from another shard");
 }

@@ -19,7 +19,8 @@ struct master;
 struct route;
 struct worker;
 
-#define INVALID_KEY "a key has 2 to 1024 bytes, no NUL, and no broken escapes"
+#define INVALID_KEY                                                                                \
+    "invalid key: it must have 2 to 1024 bytes, and no NUL bytes or malformed escapes"
 
 /* --- Checks, in the order in which they run --- */
 

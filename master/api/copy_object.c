@@ -117,7 +117,8 @@ void copy_object_start(struct worker *worker, struct http_request *req, const st
     *copy = (struct copy_request){.worker = worker, .req = req, .key = *key};
     const char *md5 = http_request_header(req, "Content-MD5");
     if (!input_key(req, "from", &copy->original.key))
-        copy_object_stored(copy, ST_BAD_REQUEST, "from= takes the key that is to be copied", NULL);
+        copy_object_stored(copy, ST_BAD_REQUEST, "from= must be the key of the object to copy",
+                           NULL);
     else if (md5 && md5_parse(md5, copy->put.md5))
         copy_object_stored(copy, ST_BAD_REQUEST, "Content-MD5 must be an MD5 in hex or base64",
                            NULL);

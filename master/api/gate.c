@@ -125,7 +125,7 @@ static void pass_read(const struct gate *gate)
                  !http_request_has(req, "rows");
     uint64_t min_sequence = 0;
     if (requested && !read_sequence(master, requested, &min_sequence))
-        http_reply_status(req, ST_BAD_REQUEST, "Larder-Sequence takes a number");
+        http_reply_status(req, ST_BAD_REQUEST, "Larder-Sequence must be a number");
     else if (why_void)
         http_reply_status(req, ST_LAGGING, why_void);
     else if (http_request_has(req, "avoid") && !cluster_may_write(master->cluster) &&

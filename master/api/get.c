@@ -139,10 +139,12 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
     http_reply_header(req, "Key-Volumes", buf_text(found->places));
     http_reply_header(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
     if (!replica) {
-        http_reply_status(req, ST_UNAVAILABLE,
-                          avoids_replica(found)
-                              ? "a copy of it is missing or damaged, and no other is within reach"
-                              : "no volume with a copy of it is up; try again later");
+        http_reply_status(
+            req, ST_UNAVAILABLE,
+            avoids_replica(found)
+                ? "a replica of this object is missing or corrupt, and no other replica is "
+                  "available"
+                : "all volumes that have a replica of this object are down. Try again later");
         return;
     }
     /* The view is not looked at any more, so the text beneath it may go. */

@@ -27,17 +27,18 @@ static const char *missing_permission(const struct account *account, const struc
     if ((permission != PERMIT_READ && permission != PERMIT_WRITE) || key_is_admin(path, len))
         return account_may(account, RIGHT_ADMIN, "/", 1)
                    ? NULL
-                   : "that needs an access key with the right admin, and no prefixes "
-                     "(--credentials)";
+                   : "this request needs an access key with the admin permission and no prefix "
+                     "restriction (see --credentials)";
     if (permission == PERMIT_READ)
         return account_may(account, RIGHT_READ, path, len)
                    ? NULL
-                   : "this access key may not read that key, or all of that prefix (--credentials)";
+                   : "this access key may not read that key or that entire prefix (see "
+                     "--credentials)";
     if (!account_may(account, RIGHT_WRITE, path, len))
-        return "this access key may not write that key (--credentials)";
+        return "this access key may not write that key (see --credentials)";
     if (http_request_method(req) == HTTP_PUT && input_key(req, "from", &from) &&
         !account_may(account, RIGHT_READ, from.bytes, from.len))
-        return "this access key may not read the key of from= (--credentials)";
+        return "this access key may not read the source key in from= (see --credentials)";
     return NULL;
 }
 
@@ -55,10 +56,11 @@ static enum status check_account(struct credentials *credentials, const struct h
     long len = key_decode(path, sizeof path, head->path, head->path_len);
     if (signer.in_url) {
         st = ST_DENIED;
-        *why = "presigned URLs are taken only on the port of --s3; make one for that";
+        *why =
+            "presigned URLs are accepted only on the S3 port (--s3). Create the URL for that port";
     } else if (signer.version2) {
         st = ST_DENIED;
-        *why = "signatures of version 2 are taken only on the port of --s3; use version 4";
+        *why = "version 2 signatures are accepted only on the S3 port (--s3). Use version 4";
     } else if (len < 0) {
         st = ST_BAD_REQUEST;
         *why = INVALID_KEY;
@@ -73,11 +75,11 @@ static enum status check_account(struct credentials *credentials, const struct h
 static const char *advice_to_unsigned(const struct http_head *head)
 {
     if (is_path(head, "/admin/add-volume") && http_head_header(head, "Larder-Identity"))
-        return "it has --credentials: give master and volume the same --secret FILE, or use "
-               "'larder add-volume'";
+        return "the master has --credentials: start the master and the volume with the same "
+               "--secret FILE, or use 'larder add-volume'";
     if (is_path(head, "/admin/checkpoint"))
-        return "this store wants credentials: give all masters the same --secret FILE; for the "
-               "tool set LARDER_ACCESS_KEY and LARDER_SECRET_KEY";
+        return "this store requires credentials. Start all masters with the same --secret FILE. "
+               "For the larder command, set LARDER_ACCESS_KEY and LARDER_SECRET_KEY";
     return NULL;
 }
 

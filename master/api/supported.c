@@ -17,11 +17,10 @@
 static const struct {
     const char *names, *why;
 } s3_features[] = {
-    {"partNumber uploadId uploads ",
-     "uploads in parts are not known on this port: PUT the value whole, or give S3's clients the "
-     "port of --s3"},
+    {"partNumber uploadId uploads ", "multipart uploads are not supported on this port. Send the "
+                                     "object in one PUT, or use the S3 port (--s3)"},
     {"acl annotation attributes legal-hold retention tagging torrent ",
-     "a key has nothing but its value here: what S3 keeps beside it is not known"},
+     "S3 subresources such as ACLs and tags are not supported on this port"},
     {"versionId ", "larder keeps only the current version of an object, so it cannot act on a "
                    "versionId. Leave the parameter out if you mean the current version"},
 };
@@ -83,20 +82,19 @@ static bool check_headers(struct http_request *req)
     }
     if (http_request_header(req, "Content-Range") || http_request_header(req, "Range"))
         return refuse(req, ST_BAD_REQUEST, /* RFC 9110, 14.5 */
-                      "a value can only be written whole, and this is a part of one "
-                      "(Content-Range or Range): send all of it (curl: without -C and -r)");
+                      "partial writes (Content-Range or Range) are not supported. Send the entire "
+                      "object (with curl, leave out -C and -r)");
     if (is_aws_chunked(req))
         return refuse(req, ST_NOT_IMPLEMENTED,
-                      "the body has a framing of its own (aws-chunked), which is not known here: "
-                      "send the value as it is (S3 clients: x-amz-content-sha256: "
-                      "UNSIGNED-PAYLOAD)");
+                      "aws-chunked bodies are not supported on this port. Send the object "
+                      "unencoded (S3 clients: set x-amz-content-sha256: UNSIGNED-PAYLOAD)");
     for (size_t i = 0; i < head->header_count; i++) {
         const struct http_header *header = &head->fields[i];
         if (!allow_is_amz(header->name, strlen(header->name)) || allow_header("", header))
             continue;
         (void)snprintf(why, sizeof why,
                        "the header '%.*s' is not supported on this port, so nothing was changed. "
-                       "Leave it out, or send S3 requests to the port of --s3",
+                       "Leave it out, or send S3 requests to the S3 port (--s3)",
                        ALLOW_NAME_SHOWN, header->name);
         return refuse(req, ST_NOT_IMPLEMENTED, why);
     }

@@ -18,13 +18,14 @@ static const char page[] =
     "pre { background: #8882; padding: .8rem; border-radius: .4rem; white-space: pre-wrap }\n"
     "</style>\n"
     "<h1>This is a larder</h1>\n"
-    "<p>larder is a blob store. You have reached its master, where programs put and get values\n"
-    "by HTTP.\n"
-    "<p>To see how the store is doing and to browse its keys, run this on your machine:\n"
+    "<p>larder is a blob store. You have reached its master, where programs store and fetch "
+    "objects\n"
+    "over HTTP.\n"
+    "<p>To see the store's status and browse its keys, run this on your machine:\n"
     "<pre>larder console --master <var>URL</var></pre>\n"
     "<p><var>URL</var> is the address of this page. Then open the address that it prints.\n"
     "<p><a href='admin/ready'>Is the store ready?</a> In a terminal, <code>larder status</code>\n"
-    "says more, and <code>larder help</code> lists all commands.\n"
+    "shows more, and <code>larder help</code> lists all commands.\n"
     "</html>\n";
 
 bool welcome_answer(struct http_request *req)

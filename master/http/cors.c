@@ -60,7 +60,7 @@ bool cors_answer(const struct config *config, struct http_request *req)
     if (http_request_method(req) != HTTP_OPTIONS)
         return false;
     if (!origin) {
-        http_reply_status(req, ST_FORBIDDEN, "the page's origin is not among those of --cors");
+        http_reply_status(req, ST_FORBIDDEN, "the page's origin is not allowed by --cors");
         return true;
     }
     http_reply_header(req, "Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, UNLINK");

@@ -184,7 +184,8 @@ static void put_begin(void *arg)
         log_event(LOG_WARN, "put", "request=%s event=much-garbage copies=%zu", put->edit.op.request,
                   rec->garbage.count);
         buf_addf(&put->why,
-                 "%zu copies of earlier values of this key wait to be removed; try later",
+                 "%zu replicas of earlier versions of this object are waiting to be removed. Try "
+                 "again later",
                  rec->garbage.count);
         st = ST_BUSY;
     } else {
@@ -654,8 +655,8 @@ static void put_replicated(void *arg, enum status st)
         put_keep_staged(put);
     } else if (st) {
         if (st != ST_DIGEST && st != ST_NOT_LEADER && failures[0])
-            buf_addf(&put->why, "too few volumes took the value; %s%s", failures,
-                     st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or make room"
+            buf_addf(&put->why, "too few volumes stored the object; %s%s", failures,
+                     st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or free up space"
                                        : "");
         put_end(put, st);
     } else if (put->overtaken) {

@@ -156,7 +156,7 @@ static void report_failure(const struct reader *reader, int http, enum status st
         return;
     log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
               spec->request, reader->place, http, reader->received,
-              st && st != ST_CLOSED ? status_text(st) : "it has not got the value");
+              st && st != ST_CLOSED ? status_text(st) : "the volume did not return the object");
     if (st == ST_UNAVAILABLE)
         volumes_failed(master->volumes, reader->place);
     else if (http && http < 500 && shard)
