@@ -1,10 +1,10 @@
 /*
- * What is below /admin/, apart from the keys: a table of pages, and those of them that need no file
- * of their own. A path is exactly one of the table's; anything else there is 404, also for keys
- * (routes.c), so a page that comes later takes nobody's key away.
+ * The handlers of the /admin/ routes that are too small for a file of their own. router.c has the
+ * table of all routes.
  *
- * Some connections are kept for these requests (ADMIN_RESERVE in server.c): a master that is full
- * can still be looked at. Nothing here blocks the loop but the lock of the volumes' table.
+ * The server reserves some connections for /admin/ (ADMIN_RESERVE in server.c), so that an
+ * overloaded master can still be inspected. These handlers do not block the event loop, except to
+ * wait for the lock on the volume table.
  */
 #include "master/admin/admin.h"
 
@@ -37,7 +37,8 @@ void admin_health(struct worker *worker UNUSED, struct http_request *req)
     http_reply_status(req, ST_OK, NULL);
 }
 
-/* For load balancers: ready is a master that would accept a PUT. */
+/* Responds with 200 if this master would accept a PUT, and with 503 otherwise. Load balancers use
+ * this route. */
 void admin_ready(struct worker *worker, struct http_request *req)
 {
     struct health health;
@@ -47,7 +48,8 @@ void admin_ready(struct worker *worker, struct http_request *req)
     http_reply_status(req, health_is_ready(&health) ? ST_OK : ST_UNAVAILABLE, text);
 }
 
-/* To a shard that was removed they all look read-only. */
+/* Lists the volumes. A shard that has been removed would report all of them as read-only, so it
+ * redirects the request to the first shard. */
 void admin_volumes(struct worker *worker, struct http_request *req)
 {
     struct buf text = BUF_INIT;
@@ -70,8 +72,9 @@ static void broadcast_done(void *req, const struct shard_answers *responses)
         http_reply(req, 204, NULL, 0);
 }
 
-/* Of this janitor, or by `own_path` of each shard's. PUT is sent again where a kept connection
- * turns out to be closed. */
+/* Starts a job of this master's janitor. If the request is meant for all shards, this sends
+ * `local_path` to each shard instead. The method is PUT because the HTTP client retries a PUT if a
+ * reused connection turns out to be closed. */
 static void start_janitor_job(struct worker *worker, struct http_request *req,
                               const char *local_path, void (*begin)(struct janitor *janitor))
 {
@@ -84,22 +87,26 @@ static void start_janitor_job(struct worker *worker, struct http_request *req,
     http_reply(req, 204, NULL, 0);
 }
 
-/* A sweep of the index now: keys with copies on volumes that no longer count are found and
- * repaired. */
+/* Starts a sweep of the index, which finds and repairs keys that have replicas on volumes that no
+ * longer count. */
 void admin_repair(struct worker *worker, struct http_request *req)
 {
     census_hurry(worker->master->census); /* `larder repair --wait` waits for the count. */
     start_janitor_job(worker, req, "/admin/repair?own", janitor_demand_sweep);
 }
 
-/* An audit now: index and volumes are compared, and what differs is repaired. */
+/* Starts an audit, which compares the index with the volumes and repairs any differences. */
 void admin_scrub(struct worker *worker, struct http_request *req)
 {
     start_janitor_job(worker, req, "/admin/scrub?own", janitor_demand_audit);
 }
 
-/* --- GET /admin/digest: a digest of this index at one moment, with its sequence, by which those of
- * several masters are compared: digest_start → digest_read (pool) → digest_known --- */
+/*
+ * --- GET /admin/digest ---
+ *
+ * Responds with a digest of the index and the sequence number at which it was computed. This allows
+ * the indexes of the members of a master cluster to be compared.
+ */
 
 struct digest {
     struct index *index;
@@ -110,7 +117,8 @@ struct digest {
     enum status st;
 };
 
-/* All of the index: a second for a few million keys. */
+/* Runs on the thread pool, because it reads the entire index. That takes about a second for a few
+ * million keys. */
 static void digest_read(void *arg)
 {
     struct digest *digest = arg;
@@ -145,13 +153,16 @@ void admin_digest(struct worker *worker, struct http_request *req)
     }
 }
 
-/* --- POST /admin/damaged: a volume tells of a value that it found damaged and has laid aside. The
- * path: damage_start → damage_read (the file's name tells the key) → damage_flagged: the key is
- * suspect now, and the janitor looks at its copies.
+/*
+ * --- POST /admin/damaged ---
  *
- * The volume is believed that there is something to look at, and no more: what is asked of the
- * copies afterwards decides. So a report can do no harm, whoever sends it, and need not name the
- * place. It is answered when the flag is durable; until then the volume reports it again. --- */
+ * A volume server reports a corrupt replica that it has quarantined. The key is derived from the
+ * file's name and flagged as suspect, and the janitor later checks all of its replicas.
+ *
+ * A report only triggers that check. It can therefore do no harm, whoever sends it, and it need not
+ * name the replica's location. The response is sent when the flag is durable. The volume server
+ * repeats the report until it gets that response.
+ */
 
 #define DAMAGE_BODY "expected {\"path\":\"aa/bb/NAME\"}"
 
@@ -200,7 +211,7 @@ void admin_damaged(struct worker *worker, struct http_request *req)
         input_body(worker, req, 4096, damage_read, 0, DAMAGE_BODY);
 }
 
-/* --- of shards --- */
+/* --- Shard membership and key moves --- */
 
 void admin_shards(struct worker *worker, struct http_request *req)
 {

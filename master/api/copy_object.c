@@ -1,6 +1,7 @@
 /*
- * The path: copy_object_start → copy_object_found: the original is known → a PUT that reads it →
- * copy_object_stored.
+ * Handles PUT /KEY?from=SOURCE, which copies an object within the store. The source object is
+ * looked up on whichever shard has it. It is then stored under the new key by an ordinary PUT that
+ * reads its bytes from the volumes.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +26,8 @@ struct copy_request {
     struct stored original;
     struct put_operation put;
     enum reader_failure failure;
-    struct buf fields, merged; /* the original's lines, and those that the copy gets */
+    /* The stored headers of the original, and the stored headers that the copy gets. */
+    struct buf fields, merged;
 };
 
 static void copy_object_stored(void *arg, enum status st, const char *why, const char *md5)
@@ -50,14 +52,16 @@ static void copy_object_stored(void *arg, enum status st, const char *why, const
     free(copy);
 }
 
-/* curl, aiohttp and fetch() add these to a request with an empty body without being asked. */
+/* Returns whether a Content-Type is one that curl, aiohttp or fetch() adds automatically to a
+ * request with an empty body. */
 static bool is_default_type(const char *type)
 {
     return !*type || !strcmp(type, "application/x-www-form-urlencoded") ||
            !strcmp(type, "application/octet-stream") || !strcmp(type, "text/plain;charset=UTF-8");
 }
 
-/* Each stored header that the request names replaces the original's. */
+/* Merges the request's headers into the copy's stored headers. A header in the request replaces the
+ * original's header of the same name. */
 static enum status apply_headers(struct copy_request *copy)
 {
     const struct http_head *head = http_request_head(copy->req);
@@ -87,7 +91,8 @@ static void copy_object_found(void *arg, enum status st)
                                      .failure = &copy->failure};
     if (st == ST_UNAVAILABLE)
         copy->failure = READER_UNAVAILABLE;
-    /* Some clients send the MD5 of every body, which is empty here. */
+    /* Some clients send the MD5 of every request body. The body of a copy is empty, so that MD5 is
+     * ignored. */
     if (!copy->put.md5[0] || !strcmp(copy->put.md5, MD5_OF_NOTHING))
         memcpy(copy->put.md5, copy->original.rec.md5, MD5_HEX);
     copy->put.original = &copy->original;

@@ -1,4 +1,12 @@
-/* The path of a read: gate_start → gate_passed (by way of the read index) → the route. */
+/*
+ * Decides when a member of a master cluster may handle a request (see 'Requests' in
+ * larder-cluster(7)).
+ *
+ * A write is handled only by the leader, and a follower redirects it there. A read can be handled
+ * by any member, but first waits for the read index: the position in the cluster's log that the
+ * local index must reach in order to include every acknowledged write. A stale read skips that
+ * wait.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,8 +21,8 @@
 #include "master/objects/health.h"
 #include "master/shards/route.h"
 
-/* A read that waits. Nobody touches its request meanwhile; should the client go away, the
- * answer is dropped. */
+/* A read on its way through the gate. Nothing else uses the request while it waits. If the client
+ * disconnects meanwhile, the response is discarded. */
 struct gate {
     struct worker *worker;
     struct http_request *req;
@@ -29,7 +37,8 @@ static bool is_read(const struct http_request *req)
     return method == HTTP_GET || method == HTTP_HEAD;
 }
 
-/* True where there is another master that writes, and the client was sent there. */
+/* Redirects the client to the leader. Returns false, without responding, if no other master is
+ * known to be the leader. */
 static bool redirect(struct worker *worker, struct http_request *req)
 {
     char leader[CLUSTER_ADDRESS_MAX];
@@ -39,7 +48,8 @@ static bool redirect(struct worker *worker, struct http_request *req)
     return true;
 }
 
-/* Each shard counts for itself: its numbers are "SHARD:N", those of shard 1 just "N". */
+/* Adds the Larder-Sequence header. Each shard has its own sequence numbers, so the value is
+ * "SHARD:N", or just "N" on shard 1. */
 static void add_sequence(const struct master *master, struct http_request *req, uint64_t sequence)
 {
     unsigned self = shards_self(master->shards);
@@ -49,7 +59,8 @@ static void add_sequence(const struct master *master, struct http_request *req, 
         http_reply_headerf(req, "Larder-Sequence", "%u:%" PRIu64, self, sequence);
 }
 
-/* 0 for one of another shard. False: it is none. */
+/* Parses a Larder-Sequence header. A number from another shard yields 0. Returns false if the
+ * header is malformed. */
 static bool read_sequence(const struct master *master, const char *text, uint64_t *sequence)
 {
     const char *colon = strchr(text, ':');
@@ -59,24 +70,26 @@ static bool read_sequence(const struct master *master, const char *text, uint64_
     return valid;
 }
 
-/* Answers of reads have the field already: what they have seen may be older than what is there
- * by now. */
+/* The response to a read already has the header, from read_now(). The current sequence number could
+ * be newer than the data that the read returned. */
 void gate_answering(const struct master *master, struct http_request *req)
 {
     if (master->cluster && !is_read(req))
         add_sequence(master, req, index_logged(master->index));
 }
 
-/* --- reads --- */
+/* --- Reads --- */
 
-/* What keeps etcd from answering says more than what follows from it. */
+/* Refuses a read. A known problem with etcd is the more useful explanation, so it takes precedence
+ * over `otherwise`. */
 static void refuse(struct http_request *req, enum status st, const char *otherwise)
 {
     char error[ETCD_TROUBLE_MAX];
     http_reply_status(req, st, etcd_trouble(error) ? error : otherwise);
 }
 
-/* The field before the reading: what that sees is at least as new. */
+/* Serves the read. The sequence number is taken first, so the data is at least as new as the header
+ * says. */
 static void read_now(const struct gate *gate)
 {
     const struct master *master = gate->worker->master;
@@ -94,7 +107,8 @@ static void gate_passed(void *arg, enum status st)
     free(gate);
 }
 
-/* For the read index, or, where a stale read brings a sequence of its own, for that alone. */
+/* Waits until the local index has reached `min_sequence` and, unless the read is `stale`, the read
+ * index. `read` is copied. */
 static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
 {
     struct cluster *cluster = read->worker->master->cluster;
@@ -112,15 +126,17 @@ static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
         read_index_pass(cluster, &gate->wait, min_sequence);
 }
 
-/* From what costs nothing to what waits. */
+/* Refuses, redirects, serves or queues a read. */
 static void pass_read(const struct gate *gate)
 {
     const struct master *master = gate->worker->master;
     struct http_request *req = gate->req;
     const char *requested =
-        http_request_header(req, "Larder-Sequence"); /* and is to be seen again */
+        /* The client must not get data that is older than this sequence number. */
+        http_request_header(req, "Larder-Sequence");
     const char *why_void = cluster_why_void(master->cluster);
-    /* Stale rows could lack keys that their giver has no more. */
+    /* A stale list of rows could lack keys that were moved here and are already gone from their
+     * source shard. */
     bool stale = (master->config->stale_reads || http_request_has(req, "stale")) &&
                  !http_request_has(req, "rows");
     uint64_t min_sequence = 0;
@@ -130,7 +146,7 @@ static void pass_read(const struct gate *gate)
         http_reply_status(req, ST_LAGGING, why_void);
     else if (http_request_has(req, "avoid") && !cluster_may_write(master->cluster) &&
              redirect(gate->worker, req))
-        return; /* a copy is missing: who writes has to know of it */
+        return; /* A replica is missing, and only the leader can record that. */
     else if (!stale && cluster_is_attaching(master->cluster))
         refuse(req, ST_LAGGING, "this master has not compared its index with the log in etcd yet");
     else if (stale && min_sequence <= index_sequence(master->index))
@@ -139,8 +155,8 @@ static void pass_read(const struct gate *gate)
         wait_for(gate, min_sequence, stale);
 }
 
-/* Pages below /admin/ that are POSTed change the store, or demand work of the one janitor that
- * works: they go to the writer, as all changes do. */
+/* A POST to an /admin/ route also counts as a write. It either changes the store or starts a job of
+ * the janitor, which is active only on the leader. */
 void gate_start_eager(struct worker *worker, struct http_request *req, bool local,
                       gate_route *serve, const struct route *route)
 {

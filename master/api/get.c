@@ -1,7 +1,9 @@
 /*
- * GET and HEAD /key: one read of the index, one answer. No request to a volume is made: which are
- * up is known from the health checks. They are only asked first if the index was restored, or if
- * all available replicas are in doubt. (List, record and admin requests do not come here.)
+ * Handles a native GET or HEAD by redirecting the client to a volume server that has a replica.
+ *
+ * This normally takes one index lookup and no request to a volume server, because the health checks
+ * have already established which ones are up. The volume servers are queried first
+ * (objects/confirm.h) only if the index was restored, or if all available replicas are in doubt.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -28,27 +30,30 @@
 
 enum { AVOID_MAX = 2048, CONFIRMING_MAX_MS = 30000 };
 
-/* A key that is there, as of one moment. */
+/* A snapshot of a live key's record and of the state of its replicas. */
 struct found {
     struct record_view view;
     struct volume_copy copies[RECORD_COPIES_MAX];
     struct record_cache_ticket ticket;
-    uint64_t allowed;         /* a bit for each copy that the reader may be sent to */
-    const struct buf *places; /* as they are reached, with commas: clients go there */
-    bool balanced;            /* they stand where placement puts them now, in that order */
-    char avoid[AVOID_MAX];    /* places that the reader has found wanting, as he reached them */
+    uint64_t allowed; /* one bit for each replica that the client may be redirected to */
+    /* the replica locations as clients address them, separated by commas */
+    const struct buf *places;
+    bool balanced; /* The replicas are where placement would put them now, in that order. */
+    /* the ?avoid= parameter: locations at which the client has already failed */
+    char avoid[AVOID_MAX];
 };
 
-/* True where the copy is at one of the comma-separated places in `avoid`: they are what the reader
- * was sent to, so the name of a volume that has moved means nothing there. */
+/* Returns whether the replica's location is listed in `avoid`. That list holds the addresses that
+ * the client was redirected to, so it is compared with the volume's current address rather than
+ * with its name. */
 static bool is_avoided(const struct found *found, const struct volume_copy *replica)
 {
     return input_lists(found->avoid, found->places->data + replica->at, replica->len);
 }
 
-/* One of the copies that are up, at random, and not to be avoided; NULL where there is none. One
- * that may be standing still just now comes last: its reader would hang, and come back to us only
- * when his patience ends. */
+/* Returns a random replica that is allowed, readable and not avoided, or NULL if there is none. A
+ * replica on a volume that may be stalled is the last choice, because the client would hang until
+ * its own timeout. */
 static const struct volume_copy *choose_replica(struct worker *worker, const struct found *found)
 {
     for (int late = 0; late < 2; late++) {
@@ -112,7 +117,7 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
     buf_free(&url);
 }
 
-/* Appends where the reader is sent; `text` is emptied before. */
+/* Replaces the contents of `text` with the URL of the replica. */
 static enum status write_location(struct buf *text, const struct found *found,
                                   const struct volume_copy *replica, const struct key *key)
 {
@@ -147,7 +152,7 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
                 : "all volumes that have a replica of this object are down. Try again later");
         return;
     }
-    /* The view is not looked at any more, so the text beneath it may go. */
+    /* found->view points into this buffer, but those parts of the view are no longer needed. */
     struct buf *url = &worker->texts[0];
     enum status st = write_location(url, found, replica, key);
     if (!st && worker->master->config->secret)
@@ -155,8 +160,8 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
     redirect(req, st, url);
 }
 
-/* Two texts are enough for all of it, and they stay with the worker: a GET allocates nothing that
- * LevelDB does not. */
+/* Fills in the addresses and states of the replicas, and updates the record cache. A GET uses only
+ * the worker's two scratch buffers, so it allocates no memory outside LevelDB. */
 static void locate_replicas(struct worker *worker, struct http_request *req, const struct key *key,
                             struct found *found)
 {
@@ -172,7 +177,7 @@ static void locate_replicas(struct worker *worker, struct http_request *req, con
                                    found->view.places, found->view.place_count, places,
                                    found->copies, &found->ticket.stamp);
     found->places = places;
-    if (!found->view.has_dirs) /* once for all who come later */
+    if (!found->view.has_dirs) /* The record cache keeps the result for later requests. */
         found->view.has_dirs = name_dirs(key, found->view.dirs) == ST_OK;
     if (!found->ticket.known || found->ticket.stamp != stamp)
         index_keep(worker->master->index, key, &found->view, &found->ticket);
@@ -187,8 +192,9 @@ static bool has_same_replicas(const struct record *rec, const struct record_view
     return same;
 }
 
-/* Returns a bit for each replica that may hold something other than the object. The disks were
- * checked before the work is read, so a sweep that ends in between hides nothing. */
+/* Returns one bit for each replica that may hold something other than the object. The disks' states
+ * were read before the key's pending work is read here, so a sweep that ends in between cannot hide
+ * a doubtful replica. */
 static uint64_t doubtful_replicas(struct master *master, const struct key *key,
                                   const struct found *found)
 {
@@ -213,7 +219,9 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
 
 static void confirm_first(struct worker *worker, struct http_request *req, const struct key *key);
 
-/* `checked` is the record whose `replicas` the volumes have confirmed, or NULL. */
+/* Looks up the key and responds, or starts a confirmation first. If a confirmation has just ended,
+ * `checked` is the record that it examined and `replicas` has a bit for each confirmed replica.
+ * Otherwise they are NULL and UINT64_MAX. */
 static void serve(struct worker *worker, struct http_request *req, const struct key *key,
                   const struct record *checked, uint64_t replicas)
 {
@@ -232,7 +240,8 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         http_reply_status(req, st, NULL);
         return;
     }
-    if (avoids_replica(&found)) /* a volume has sent this reader back: it lacks its copy */
+    /* A volume server lacks its replica and has redirected the client back here. */
+    if (avoids_replica(&found))
         (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
     bool changed = checked && !has_same_replicas(checked, &found.view);
     bool must_confirm = changed && index_restored(index);
@@ -253,7 +262,7 @@ struct pending_get {
     struct worker *worker;
     struct http_request *req;
     struct key key;
-    struct record rec; /* as it was when the check began */
+    struct record rec; /* the key's record when the confirmation began */
 };
 
 static bool has_changed(const struct pending_get *get)

@@ -20,7 +20,8 @@ struct relayed_get {
     struct key key;
 };
 
-/* A browser would have to be let in by the volumes, too. */
+/* A cross-origin request is always relayed, because after a redirect the browser would also need
+ * CORS permission from the volume server. */
 bool relay_is_wanted(const struct config *config, const struct http_request *req)
 {
     return (config->relay && !http_request_has(req, "redirect") &&

@@ -1,6 +1,9 @@
 /*
- * A request passes as one for an open page, by the store's secret, or by the rights of an account.
- * Rights hang on method, path and query alone: that is all that the ticket of a redirect covers.
+ * Authenticates and authorizes requests on the native port if the master has --credentials.
+ *
+ * A request is allowed if its route is open to anyone, if it is signed with the cluster secret, or
+ * if its account has the necessary permission. Permissions depend only on the method, path and
+ * query, because the ticket in a redirect covers nothing else.
  */
 #include <string.h>
 
@@ -19,7 +22,8 @@ static bool is_path(const struct http_head *head, const char *path)
     return head->path_len == strlen(path) && memcmp(head->path, path, head->path_len) == 0;
 }
 
-/* What the account lacks, for people; NULL: nothing. The path is a key, or a list's prefix. */
+/* Returns a message that names the permission that the account lacks, or NULL if the request is
+ * allowed. `path` is the decoded key, or the prefix of a listing. */
 static const char *missing_permission(const struct account *account, const struct http_request *req,
                                       enum permission permission, const char *path, size_t len)
 {
@@ -71,7 +75,8 @@ static enum status check_account(struct credentials *credentials, const struct h
     return st;
 }
 
-/* For the requests that servers send, which have no access keys; else NULL. */
+/* Returns advice for an unsigned request that probably comes from another server, which has no
+ * access key. Returns NULL for other requests. */
 static const char *advice_to_unsigned(const struct http_head *head)
 {
     if (is_path(head, "/admin/add-volume") && http_head_header(head, "Larder-Identity"))
@@ -106,7 +111,7 @@ bool permit_request(const struct master *master, struct http_request *req,
     }
     if (st == ST_UNSIGNED) {
         why = advice_to_unsigned(head);
-        /* No client is invited to send its secret where others can read it. */
+        /* Basic authentication is offered only if others cannot read the connection. */
         http_reply_headerf(req, "WWW-Authenticate", "%s realm=\"larder\"",
                            http_request_is_private(req) ? "Basic" : "AWS4-HMAC-SHA256");
     }

@@ -1,7 +1,13 @@
 /*
- * An order: shard_edit_submit → tried_here → where the key is another shard's: order_end.
- * At that shard: shard_rpc_handle → serve → visit_end. It answers for its own keys
- * only, and redirects for others.
+ * Handles the requests that other shards send about a single key. objects/shard_client.c is the
+ * sending side.
+ *
+ * - GET returns the object's record and metadata.
+ * - DELETE deletes the object.
+ * - PUT creates an empty object under an internal key.
+ * - POST flags the key as suspect, so that its replicas are checked.
+ *
+ * A request for a key that this shard does not have is redirected.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +30,7 @@ struct rpc {
     struct stored object;
     struct read_index_wait wait;
     struct put_operation put;
-    struct buf text; /* the fields of that, or the answer */
+    struct buf text; /* the stored headers of a PUT, or the response body of a GET */
 };
 
 static void reply(struct http_request *req, enum status st, const char *text)
@@ -46,8 +52,8 @@ static void rpc_end(void *arg, enum status st, const char *text, const char *md5
     free(rpc);
 }
 
-/* An index that no volume has accepted may be an old copy, which lacks the marks of open uploads.
- */
+/* Responds to a GET. An index that no volume has accepted yet may be an old copy that lacks the
+ * markers of open uploads, so it must not report such a marker as missing. */
 static void found(void *arg, enum status st)
 {
     struct rpc *rpc = arg;
@@ -69,7 +75,8 @@ static void find(void *arg, enum status st)
         stored_find(rpc->worker, &rpc->object, found, rpc);
 }
 
-/* Also with --stale-reads: parts are removed on the word that their upload is gone. */
+/* Looks up the key in an up-to-date index, even with --stale-reads. The caller removes an upload's
+ * parts if the response says that the upload no longer exists. */
 static void read_fresh(struct rpc *rpc)
 {
     struct cluster *cluster = rpc->worker->master->cluster;

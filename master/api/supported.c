@@ -1,9 +1,11 @@
 /*
- * A change accepts only the parameters and x-amz- headers on its allow list. Anything else could be
- * meant to narrow it, and ignoring that would overwrite or delete the whole object.
+ * Refuses native requests that ask for something that larder would otherwise silently ignore.
  *
- * A read accepts unknown parameters, because links carry many for caches and scripts. It refuses
- * only those with which S3 asks for something other than the current object.
+ * A write accepts only the parameters and x-amz- headers on its allow list. Anything else could be
+ * meant to narrow the write, and ignoring it would overwrite or delete the entire object.
+ *
+ * A read accepts unknown parameters, because links carry many of them for caches and scripts. It
+ * refuses only the parameters with which S3 asks for something other than the current object.
  */
 #include <stdio.h>
 #include <string.h>
@@ -62,7 +64,8 @@ static bool check_s3_features(struct http_request *req)
     return true;
 }
 
-/* S3 clients say it in one of two places, or in both. */
+/* Returns whether the body uses S3's chunked encoding. Clients declare that in either of two
+ * headers, or in both. */
 static bool is_aws_chunked(const struct http_request *req)
 {
     const char *digest = http_request_header(req, "x-amz-content-sha256");
@@ -81,7 +84,7 @@ static bool check_headers(struct http_request *req)
         return refuse(req, ST_BAD_REQUEST, why);
     }
     if (http_request_header(req, "Content-Range") || http_request_header(req, "Range"))
-        return refuse(req, ST_BAD_REQUEST, /* RFC 9110, 14.5 */
+        return refuse(req, ST_BAD_REQUEST, /* RFC 9110, section 14.5 */
                       "partial writes (Content-Range or Range) are not supported. Send the entire "
                       "object (with curl, leave out -C and -r)");
     if (is_aws_chunked(req))

@@ -1,9 +1,14 @@
+/*
+ * Serves the page that appears when someone opens the master's port in a browser. The page reveals
+ * nothing about the store, so it needs no credentials.
+ */
 #include <string.h>
 
 #include "common/http/http_request.h"
 #include "master/api/api.h"
 
-/* With an icon of its own: a browser would ask for the key /favicon.ico. */
+/* The page declares an empty icon, because a browser would otherwise request the key
+ * /favicon.ico. */
 static const char page[] =
     "<!doctype html>\n"
     "<html lang=en>\n"

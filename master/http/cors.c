@@ -1,3 +1,4 @@
+/* Implements --cors: adds the CORS headers to responses, and responds to preflight requests. */
 #include "master/http/cors.h"
 
 #include <string.h>
@@ -13,7 +14,7 @@
     "x-amz-mp-parts-count, x-amz-checksum-type, x-amz-checksum-crc32, x-amz-checksum-crc32c, "     \
     "x-amz-checksum-crc64nvme, x-amz-checksum-sha1, x-amz-checksum-sha256"
 
-/* The origins in the configuration are normalized already. */
+/* Returns whether --cors lists `origin`. The configured origins are already normalized. */
 static bool is_listed(const struct config *config, const char *origin)
 {
     for (size_t i = 0; i < config->cors.count; i++)

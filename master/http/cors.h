@@ -1,4 +1,7 @@
-/* Pages of other sites that may use the store from a browser: --cors. */
+/*
+ * Cross-origin resource sharing (CORS) lets web pages from the origins in --cors use the store from
+ * a browser. The native API and S3 share this code.
+ */
 #ifndef LARDER_MASTER_CORS_H
 #define LARDER_MASTER_CORS_H
 
@@ -9,12 +12,12 @@
 struct config;
 struct http_request;
 
-/* The origin of the page that asks, where it is allowed; else NULL. */
+/* Returns the request's Origin header if --cors allows that origin, and NULL otherwise. */
 const char *cors_origin(const struct config *config, const struct http_request *req);
 /* Lets a page that sends credentials read a response header whose name is not known in advance. */
 void cors_expose(const struct config *config, struct http_request *req, const char *name);
-/* Adds what browsers want to see to the answer to come. True where the request only asks whether
- * another may be sent, and is answered. */
+/* Adds the CORS headers to the future response. If the request is a preflight (OPTIONS), this also
+ * responds to it and returns true. */
 bool cors_answer(const struct config *config, struct http_request *req) MUST_CHECK;
 
 #endif

@@ -1,3 +1,4 @@
+/* Parses query parameters, and reads small request bodies into memory. */
 #include "master/http/input.h"
 
 #include <stdlib.h>
@@ -20,7 +21,7 @@ bool input_lists(const char *list, const char *item, size_t len)
     return false;
 }
 
-/* strtoull() alone would take white space and a sign. */
+/* The first character is checked because strtoull() also accepts white space and a sign. */
 bool input_is_number(const char *text, uint64_t *number)
 {
     char *end;
@@ -72,7 +73,7 @@ enum status input_prefix(const struct http_request *req, struct buf *out)
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* --- bodies --- */
+/* --- Request bodies --- */
 
 struct body {
     struct worker *worker;
@@ -84,7 +85,8 @@ struct body {
     int context;
 };
 
-/* What is too long is read to its end all the same, so that the answer can be. */
+/* A body that is too long is discarded but still read to its end, so that the client can receive
+ * the response. */
 static size_t body_data(void *arg, const char *data, size_t len)
 {
     struct body *body = arg;

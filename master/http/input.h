@@ -1,4 +1,6 @@
-/* What a request says beside its method: texts and numbers in its query, and a small body. */
+/*
+ * Helpers with which handlers read a request's input: query parameters, the path, and small bodies.
+ */
 #ifndef LARDER_MASTER_INPUT_H
 #define LARDER_MASTER_INPUT_H
 
@@ -14,24 +16,34 @@ struct http_request;
 struct key;
 struct worker;
 
-/* True where a list with commas between its items has this one. */
+/* Returns whether the comma-separated `list` contains the `len` bytes at `item`. */
 bool input_lists(const char *list, const char *item, size_t len) MUST_CHECK;
-/* A number as clients write it: digits, and nothing else. */
+/* Parses a string that consists only of decimal digits, and returns false for any other string.
+ * Unlike decimal_parse(), it accepts a number that is too large, and yields UINT64_MAX. */
 bool input_is_number(const char *text, uint64_t *number) MUST_CHECK;
-/* One of the query; where there is none, or an empty one, *number stays. False: it is no number. */
+/* Parses a numeric query parameter. Leaves *number unchanged if the parameter is missing or empty.
+ * Returns false if it is not a number. */
 bool input_number(const struct http_request *req, const char *name, uint64_t *number) MUST_CHECK;
-/* Appends one of the query, decoded; nothing where there is none. ST_BAD_REQUEST: a broken escape,
- * or more than 4096 bytes; ST_NO_MEMORY. */
+/* Appends the decoded value of a query parameter to `out`, or nothing if the parameter is missing.
+ * Returns ST_BAD_REQUEST if the value has a malformed escape or more than 4096 bytes, or
+ * ST_NO_MEMORY. */
 enum status input_text(const struct http_request *req, const char *name,
                        struct buf *out) MUST_CHECK;
-/* A client's key in the query, whose '/' may be left off. False: it is none. */
+/* Parses a query parameter as a key, whose leading '/' is optional. Returns false if the parameter
+ * is missing, is not a valid key, or starts with /admin/. */
 bool input_key(const struct http_request *req, const char *name, struct key *key) MUST_CHECK;
-/* Appends the path, decoded, as the beginning of keys. The same errors. */
+/* Appends the decoded path to `out`, for use as a key prefix. Returns ST_BAD_REQUEST if the path is
+ * too long or has a malformed escape or a NUL byte, or ST_NO_MEMORY. */
 enum status input_prefix(const struct http_request *req, struct buf *out) MUST_CHECK;
 
-/* Reads a body of up to `most` bytes and hands it over, with ST_TOO_LARGE, ST_NO_MEMORY, or what
- * broke it off. The text is only to look at, and gone afterwards. `what` is the reader's own;
- * `expected`: what a request without a body is told. */
+/*
+ * input_body() reads a body of up to `limit` bytes and passes it to `read`, together with
+ * `context`. The status is ST_OK, ST_TOO_LARGE, ST_NO_MEMORY, or the error that interrupted the
+ * body. `text` is valid only during that call.
+ *
+ * If the request has no body, input_body() responds with 411 and the message `expected`, and does
+ * not call `read`. It also responds itself if it has no memory to start.
+ */
 typedef void input_reader(struct worker *worker, struct http_request *req, enum status st,
                           const struct buf *text, int context);
 void input_body(struct worker *worker, struct http_request *req, size_t limit, input_reader *read,

@@ -1,7 +1,12 @@
 /*
- * The path: relay_start → relay_found: conditions and range are judged by what the index knows, so
- * a HEAD asks no volume → relay_data: the answer begins with the first bytes that a volume sends →
- * relay_ended.
+ * Relays an object from a volume server to the client.
+ *
+ * 1. relay_start() looks up the object.
+ * 2. relay_found() evaluates the conditions and the range against the metadata in the index, so a
+ *    HEAD normally needs no request to a volume server.
+ * 3. relay_data() starts the response when the first bytes arrive, and passes them on.
+ * 4. relay_ended() finishes the response. If nothing has been sent and the object was replaced
+ *    meanwhile, it starts over instead.
  */
 #include "master/http/relay.h"
 
@@ -15,7 +20,7 @@
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
 
-enum { TRIES = 3 }; /* with a key that is replaced under the reader's hands */
+enum { TRIES = 3 }; /* attempts to read an object that keeps being replaced */
 
 struct relay {
     struct worker *worker;
@@ -28,8 +33,8 @@ struct relay {
     uint64_t offset, length;
     struct http_source *source;
     unsigned tries;
-    bool started; /* the answer */
-    bool full;    /* the client has not taken the last piece yet */
+    bool started; /* The response has been started. */
+    bool full;    /* The client has not accepted the last piece of the body yet. */
 };
 
 static void relay_found(void *arg, enum status st);

@@ -1,4 +1,7 @@
-/* GET and HEAD for clients that follow no redirects: the master answers with the value itself. */
+/*
+ * Relaying serves GET and HEAD to clients that do not follow redirects. The master reads the object
+ * from a volume server and sends it in its own response. The native API and S3 share this code.
+ */
 #ifndef LARDER_MASTER_RELAY_H
 #define LARDER_MASTER_RELAY_H
 
@@ -12,15 +15,18 @@ struct key;
 struct stored;
 struct worker;
 
-/* In what the plain API and S3 differ. */
+/* The parts of relaying that differ between the native API and S3. */
 struct relay_endpoint {
-    /* May change what the request's fields ask for, or refuse; may be NULL. */
+    /* Optionally adjusts the request's conditions and range, or refuses the request by returning an
+     * error. May be NULL. */
     enum status (*narrow)(void *arg, const struct stored *object, struct conditions *conditions);
-    /* Adds the value's own fields to the answer. `lines` has them, for stored_headers_next(). */
+    /* Adds the object's stored headers to the response. `lines` contains them in the form that
+     * stored_headers_next() reads. */
     void (*describe)(void *arg, const struct stored *object, char *lines, int status);
-    /* ST_OK: the request was answered. Else the door has to refuse it. */
+    /* Called once at the end. ST_OK means that a response was sent. With any other status, the
+     * endpoint must send the error response. */
     void (*over)(void *arg, enum status st);
-    bool asks_for_password; /* see sandbox_response() */
+    bool asks_for_password; /* This is passed to sandbox_response(). */
 };
 
 void relay_start(struct worker *worker, struct http_request *req, const struct key *key,

@@ -1,3 +1,7 @@
+/*
+ * Adds the headers that make a browser sandbox a relayed page, and detects requests that another
+ * origin has forged. sandbox.h explains the threat.
+ */
 #include "master/http/sandbox.h"
 
 #include <string.h>
@@ -54,14 +58,14 @@ void sandbox_response(const struct master *master, struct http_request *req, con
     if (!master->credentials || !(asks || has_password(req)))
         return;
     http_reply_header(req, "X-Content-Type-Options", "nosniff");
-    if (!asks || !is_passive(lines)) /* an S3 request can override the stored type */
+    if (!asks || !is_passive(lines)) /* An S3 request can override the stored type. */
         http_reply_header(req, "Content-Security-Policy", POLICY);
     if (asks)
         allow_public_read(master, req);
 }
 
-/* A browser asks for permission (CORS preflight) before it sends any other method that changes
- * something. */
+/* Only POST is checked, because a browser sends a CORS preflight before any other method that
+ * changes something. */
 bool sandbox_is_forged(const struct master *master, const struct http_request *req)
 {
     const char *origin = http_request_header(req, "Origin");

@@ -1,11 +1,13 @@
 /*
- * Each replica's directory is listed in turn. A HEAD would not do, because the file of a replaced
- * object stays for a while beside the newer version, and that of an unlinked object stays for good.
- * A newer version of a key with a long or unusual name is in another directory, which is listed
- * first. A HEAD is only used for a server that does not list directories.
+ * Checks with the volume servers that an object in the index is still the current version.
  *
- * Volumes cannot be asked for the tombstone of one key, so a disk's whole list is read. That is
- * only done if some replicas are gone and others remain.
+ * The directory of each replica is listed in turn. A HEAD would not be enough, because the file of
+ * a replaced object stays for a while next to the newer version, and the file of an unlinked object
+ * stays permanently. If the key has a long or unusual name, a newer version would be in a different
+ * directory, which is listed first. A HEAD is used only if a server cannot list directories.
+ *
+ * A volume server cannot be queried for the tombstone of one key, so the disk's entire list of
+ * tombstones is read. That is done only if some replicas are missing and others remain.
  */
 #include "master/objects/confirm.h"
 
@@ -32,15 +34,17 @@ struct confirmation {
     struct stored object;
     struct buf current; /* the path of the object's file */
     struct buf newer;   /* the path that a newer version would have, up to its generation */
-    struct buf path;    /* begins with the directory that is being listed */
+    struct buf path;    /* a scratch path that starts with the directory being listed */
     size_t directory_len;
     const char *place; /* the replica that is being checked */
     enum step step;
-    uint64_t tried, place_bit, holding, unreadable; /* bits for the places of the record */
-    uint64_t emptied; /* places that lack the replica, and whose tombstones are still to be read */
-    bool restored;    /* the index was a restored one when the check began */
-    bool missing;     /* a replica is gone */
-    bool changed;     /* a replica was unlinked or replaced */
+    /* Each of these has one bit per replica of the record: those tried so far, the current one,
+     * those that hold the object, and those whose file cannot be read. */
+    uint64_t tried, place_bit, holding, unreadable;
+    uint64_t emptied; /* bits for missing replicas whose disks' tombstones have not been read yet */
+    bool restored;    /* The index was marked as restored when the check began. */
+    bool missing;     /* At least one replica is missing. */
+    bool changed;     /* The object was unlinked, replaced or deleted. */
     enum status lookup; /* the result of reading the record */
     struct loop_message message;
     confirm_done *done;
@@ -57,9 +61,10 @@ static void finish(struct confirmation *check, enum status st)
     free(check);
 }
 
-/* If only some replicas are missing, they may have been moved or lost, or the object may have been
- * deleted without leaving a tombstone there. A restored index serves the object anyway, because
- * the operator chose to restore it. An index that turned out to be outdated does not. */
+/* Returns the result of the check so far. If only some replicas are missing, they may have been
+ * moved or lost, or the object may have been deleted without leaving a tombstone there. A restored
+ * index serves the object anyway, because the operator chose to restore it. An index that turned
+ * out to be outdated does not. */
 static enum status conclusion(const struct confirmation *check)
 {
     if (check->restored &&
@@ -79,7 +84,7 @@ static void read_entry(struct confirmation *check, const struct json *entry)
     enum naming naming;
     buf_truncate(&check->path, check->directory_len);
     buf_adds(&check->path, name ? name : "");
-    /* A long name may be cut into directories in the middle of its generation. */
+    /* A long name may be split into directories in the middle of its generation number. */
     if (strncmp(buf_text(&check->path), check->newer.data, check->newer.len) == 0 &&
         check->path.data[check->path.len - 1] == '-' &&
         strcmp(check->path.data, check->current.data) > 0)
@@ -124,7 +129,7 @@ static void tombstones_done(void *arg, struct http_call *call, enum status st)
     const char *body = !st && http_call_status(call) == 200 ? http_call_body(call, &len) : NULL;
     struct json *json = body ? json_parse_names(body, len, NULL) : NULL;
     const struct json *list = json_member(json, "tombstones");
-    /* A list that cannot be read may hold the tombstone. */
+    /* A list that cannot be read might contain the tombstone. */
     check->changed = !list && (st || http_call_status(call) != 404);
     for (size_t i = 0; i < json_count(list) && !check->changed; i++)
         check->changed = covers_object(check, json_item(list, i)) || !buf_ok(&check->path);

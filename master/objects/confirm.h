@@ -1,6 +1,7 @@
 /*
- * A restored or outdated index may have objects that were deleted, unlinked or replaced since.
- * Before such an index serves an object, the volumes must confirm that it is still the current one.
+ * A restored or outdated index may list objects that have since been deleted, unlinked or replaced.
+ * Before such an index serves an object, the volume servers must confirm that the object is still
+ * current.
  */
 #ifndef LARDER_MASTER_CONFIRM_H
 #define LARDER_MASTER_CONFIRM_H
@@ -13,14 +14,18 @@
 struct key;
 struct worker;
 
-/* `replicas` has a bit for each place of the record that holds the object. The status is ST_LAGGING
- * if the object has changed, and ST_UNAVAILABLE if none of its volumes responded. */
+/* Receives the result. `replicas` has one bit for each replica in the record that holds the object.
+ * The status is ST_LAGGING if the object has changed, and ST_UNAVAILABLE if no replica could be
+ * confirmed. */
 typedef void confirm_done(void *arg, enum status st, uint64_t replicas);
 
-/* If the index is not a restored one, its record is right: a replica that differs is only left out,
- * and the status is ST_UNAVAILABLE if none is left.
+/*
+ * Starts to check the replicas of a key, which is copied. Returns ST_NO_MEMORY if it cannot start,
+ * and otherwise calls `done` once.
  *
- * Calls `done` once, perhaps before it returns. The key is copied. */
+ * If the index was not restored, its record is trusted. A replica that differs from the record is
+ * then only left out, and the status is ST_UNAVAILABLE if no replica is left.
+ */
 enum status confirm_start(struct worker *worker, const struct key *key, confirm_done *done,
                           void *arg) MUST_CHECK;
 

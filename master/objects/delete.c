@@ -1,14 +1,15 @@
 /*
- * DELETE /key. The happy path, behind edit.c:
- *   delete_begin      the index says DELETED (a tombstone): nobody finds the key any more
- *   value_recorded    … and its files are removed; where a volume is away, the others keep the
- *                     tombstone
- *   value_purged
- *   delete_purged     the index forgets the key, or keeps what is still to do for the janitor
- *   delete_settled
+ * The edit that deletes an object. After edit.c has locked the key, it has these steps:
  *
- * Possible failures: the index cannot be written (nothing has changed); no volume can take the
- * tombstone while copies remain (503: the key is hidden, and the janitor goes on).
+ * 1. delete_begin() commits a tombstone to the index. From then on, the key is not found.
+ * 2. delete_recorded() removes the replicas. If a volume is offline, other volumes store the
+ *    tombstone.
+ * 3. delete_purged() removes the record, or keeps the unfinished work in it for the janitor.
+ * 4. delete_finished() reports the result.
+ *
+ * If the first commit fails, nothing has changed. If replicas remain and no volume can store the
+ * tombstone, the edit fails with ST_UNAVAILABLE, but the key stays deleted and the janitor
+ * continues the work.
  */
 #include "common/base/log.h"
 #include "master/config.h"
@@ -55,8 +56,8 @@ static void delete_recorded(void *arg, enum status st)
         edit_end(edit, st, NULL);
 }
 
-/* Where no volume keeps the tombstone, a record that gets lost does no harm: the older one is back
- * then, and the janitor finds the copies gone. */
+/* If no volume stores the tombstone, the commit need not be synced. Should it be lost, the previous
+ * record returns, and the janitor finds that the replicas are already gone. */
 static void delete_purged(void *arg)
 {
     struct edit *edit = arg;
@@ -65,8 +66,9 @@ static void delete_purged(void *arg)
     edit_commit(edit, edit->rec.holder_count == 0, delete_finished);
 }
 
-/* True where the deletion would be forgotten with the index: copies remain, and no volume that
- * could keep the tombstone does. Volumes that are not larder's cannot. */
+/* Returns whether losing the index would undo the deletion, because replicas remain and no volume
+ * stores the tombstone. Replicas on WebDAV volumes do not count, since those volumes cannot store
+ * tombstones. */
 static bool at_risk(const struct edit *edit)
 {
     struct volumes *volumes = edit->worker->master->volumes;
@@ -76,7 +78,7 @@ static bool at_risk(const struct edit *edit)
     return false;
 }
 
-/* Also where this commit has failed: the deletion itself is durable since value_recorded(). */
+/* Ignores a failure of the second commit, because the deletion has been durable since the first. */
 static void delete_finished(void *arg, enum status st UNUSED)
 {
     struct edit *edit = arg;

@@ -1,18 +1,21 @@
 /*
- * The path:
- *   edit_start      a request to change a key
- *   edit_look       nothing that passes by itself is in its way any more
- *   edit_lock       key locked, record read; the flow has no objection
- *   edit_check      its conditions hold; or the volumes are asked what the value is
- *   edit_answered
- *   edit_begin      the flow goes its way, to edit_end
+ * The steps that all edits share, before and after the flow does its own work:
  *
- * Two things pass by themselves. After a start, volumes are asked how they are, and their disks
- * claimed: a write would be refused for want of volumes, or have fewer copies than it should. And
- * the janitor and its like hold a key for milliseconds: a client that met them would get a 409 for
- * nothing that another client did. It is no queue: two clients that want one key are not ordered,
- * and the second gets its 409. Only an order waits for him too, since S3's clients do not try again
- * after a 409. Nothing is held meanwhile; a body stays in the connection.
+ * 1. edit_try() waits until temporary obstacles are gone.
+ * 2. edit_lock() locks the key, reads its record, and runs the flow's `check`.
+ * 3. edit_check_conditions() evaluates If-Match and similar conditions, which may need requests to
+ *    the volume servers.
+ * 4. edit_begin() hands over to the flow.
+ * 5. The flow calls edit_end(), which unlocks the key and reports the result.
+ *
+ * There are two temporary obstacles. First, just after startup the volumes are still being checked
+ * and their disks claimed, so a write would be refused or be under-replicated. Second, background
+ * jobs such as the janitor lock a key for a few milliseconds, which should not cause a 409 for a
+ * client.
+ *
+ * If another client has locked the key, an exclusive edit fails at once. Any other edit waits,
+ * because S3 clients do not retry after a 409. Waiting edits poll, so they do not run in order of
+ * arrival. They hold no lock, and a request's body stays unread in its connection.
  */
 #include "master/objects/edit.h"
 
@@ -29,8 +32,10 @@
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
-/* LOCKED_MS, CLAIMED_MS: what a write waits at most, for a key and for disks: of a volume with very
- * many, they take a while. ORDERED_MS: for other clients; less than S3's wait for an answer. */
+/* An edit that has to wait tries again every RETRY_MS. It waits at most BACKGROUND_WAIT_MS for a
+ * background job, and VOLUMES_WAIT_MS for disks to be claimed, which is slow if a volume has very
+ * many. It waits at most CLIENT_WAIT_MS for other clients, which is less than the timeout of S3
+ * clients. */
 enum {
     RETRY_MS = 5,
     BACKGROUND_WAIT_MS = 2000,
@@ -83,7 +88,8 @@ void edit_again(struct edit *edit)
     loop_post(edit->worker->loop, &edit->message);
 }
 
-/* False where it is to go on: when it has waited long enough, and without memory for a timer. */
+/* Schedules another call of edit_try(). Returns false instead if the edit has already waited for
+ * `limit_ms`, or if there is no memory for a timer. */
 static bool retry_later(struct edit *edit, uint64_t limit_ms)
 {
     if (!edit->timer) {
@@ -96,8 +102,9 @@ static bool retry_later(struct edit *edit, uint64_t limit_ms)
     return true;
 }
 
-/* An index that was restored does not know what it would overwrite, or bring back, until it has
- * been brought together with the volumes. That it is one may turn out while this waits. */
+/* A restored index accepts no edits until it has been reconciled with the volumes, because an edit
+ * could overwrite newer data or bring back deleted data. The master may discover that its index is
+ * outdated while an edit waits, so every attempt checks this. */
 static void edit_try(void *arg)
 {
     struct edit *edit = arg;
@@ -112,7 +119,8 @@ static void edit_try(void *arg)
         edit_lock(edit);
 }
 
-/* The key has left this shard, or is about to: the client follows it when it has arrived. */
+/* Handles a key that has moved to another shard, or is being moved. The edit waits for the move to
+ * finish, so that the caller can follow the key. */
 static void edit_wrong_shard(struct edit *edit)
 {
     if (shards_other(edit->worker->master->shards, &edit->key) ||
@@ -124,7 +132,7 @@ static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
     enum index_doubt doubt = shards_doubt(master->shards);
-    if (doubt == DOUBT_NO_QUORUM || doubt > DOUBT_ASKING) { /* this may be the wrong index */
+    if (doubt == DOUBT_NO_QUORUM || doubt > DOUBT_ASKING) { /* This may be the wrong index. */
         edit_end(edit, ST_UNAVAILABLE, NULL);
         return;
     }
@@ -148,14 +156,18 @@ static void edit_lock(struct edit *edit)
         edit_check_conditions(edit);
 }
 
-/* --- conditions: If-Match, If-None-Match, If-Unmodified-Since (RFC 9110, section 13) ---
+/*
+ * --- Conditions: If-Match, If-None-Match, If-Unmodified-Since (RFC 9110, section 13) ---
  *
- * The index knows whether there is a value. Its entity tag and its time are what a GET of it says,
- * and copies on plain servers have tags and times of their own. So the volumes are asked: by a HEAD
- * of each copy with the same condition. A client may have seen any of them, so it is enough where
- * one copy is what the client names, or the tag of relayed reads, which the index has. Since the
- * key is locked, what holds now holds until the change is committed. If-Modified-Since means
- * nothing here; an unlinked key has no value. */
+ * The index shows whether an object exists. However, a client gets the object's ETag and time from
+ * a GET, and replicas on WebDAV volumes have their own ETags and times. Each replica is therefore
+ * sent a HEAD with the same condition. The client may have read any replica, so one matching
+ * replica is enough. A match with the ETag of relayed reads, which the index can compute, is also
+ * enough.
+ *
+ * The key is locked, so a condition that holds now still holds when the change is committed.
+ * If-Modified-Since is ignored. An unlinked key counts as having no object.
+ */
 
 static bool is_any(const char *tags)
 {
@@ -170,7 +182,8 @@ static void add_condition(struct edit *edit, const char *name, const char *value
     buf_addc(&edit->conditions, 0);
 }
 
-/* Asks each copy about each condition, all copies about the first one first. */
+/* Sends one HEAD per condition to each readable replica. The requests are grouped by condition, and
+ * edit_heads_done() relies on that order. */
 static enum status send_heads(struct edit *edit)
 {
     struct volumes *volumes = edit->worker->master->volumes;
@@ -228,12 +241,13 @@ static void edit_check_conditions(struct edit *edit)
     if (!st && edit->conditions.len) {
         st = send_heads(edit);
         if (!st)
-            return; /* edit_answered() follows */
+            return; /* edit_heads_done() continues. */
     }
     edit_begin(edit, st);
 }
 
-/* `excluded`: the value must not be what the field names; else it must be. */
+/* Evaluates the replicas' responses to one condition. If `excluded` is set (If-None-Match), a
+ * failure on any replica fails the condition. Otherwise, success on any replica satisfies it. */
 static enum status evaluate(const struct fanout_answer *responses, size_t count, bool excluded)
 {
     size_t holds = 0;
@@ -271,7 +285,7 @@ static void edit_begin(struct edit *edit, enum status st)
         edit->flow->begin(edit);
 }
 
-/* --- the rest of the way --- */
+/* --- Functions for the flows --- */
 
 static void begin_change(struct edit *edit, void (*committed)(void *edit, enum status st))
 {
@@ -308,7 +322,8 @@ void edit_yield(struct edit *edit)
     record_free(&edit->rec);
 }
 
-/* Unlocked before the answer: who has it may change the key again at once. */
+/* The key is unlocked before `done` is called, so that a client can change it again as soon as it
+ * has the response. */
 void edit_end(struct edit *edit, enum status st, const char *why)
 {
     struct master *master = edit->worker->master;
@@ -317,7 +332,8 @@ void edit_end(struct edit *edit, enum status st, const char *why)
         keylock_release(master->locks, &edit->key);
     if (!st)
         shards_note_write(master->shards);
-    /* The verdict would begin with the volumes that are down, though the rest might be enough. */
+    /* Without a quorum, health_explain() would blame the volumes that are down, although the others
+     * might be enough for a write. */
     bool no_quorum = st == ST_UNAVAILABLE && shards_doubt(master->shards) == DOUBT_NO_QUORUM;
     if (!why && (no_quorum || st == ST_LAGGING))
         why = shards_why_untrusted(master->shards, text);

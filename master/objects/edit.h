@@ -1,6 +1,10 @@
 /*
- * An edit: a request that changes one key. What PUT, DELETE, UNLINK and REBALANCE have in common,
- * whatever they do with the key: who may begin, how the index is told, and the one end.
+ * An edit is an operation that changes one key: a put, delete, unlink or rebalance. The code for
+ * one kind of edit is called its flow. This module provides what all flows share: locking the key,
+ * checking conditions, committing the record, and reporting the result.
+ *
+ * The native API and S3 use edit_submit() and edit_submit_eager(). The functions after those are
+ * for the flows.
  */
 #ifndef LARDER_MASTER_EDIT_H
 #define LARDER_MASTER_EDIT_H
@@ -21,7 +25,9 @@ struct loop_timer;
 struct put_operation;
 struct worker;
 
-/* Once, when the key is unlocked. `why`: as of edit_end(); `md5`: of the key's value now. */
+/* Receives the result of an edit, once, after the key has been unlocked. `why` is a message for the
+ * client, or NULL. On success, `md5` is the MD5 in the key's record, or "" if it has none. Both
+ * strings are valid only during the call. */
 typedef void edit_done(void *arg, enum status st, const char *why, const char *md5);
 
 /* The outcome of rebalance_flow. The caller zeroes it beforehand. */
@@ -31,12 +37,14 @@ struct rebalance_result {
     uint64_t moved;        /* the number of bytes copied */
 };
 
-/* Who wants an edit. What it points to stays until `done`. */
+/* The caller's description of an edit. It is copied, but everything that it points to must stay
+ * valid until `done` is called. */
 struct edit_operation {
-    const char *request;                         /* the id for logs */
-    const char *match, *none_match, *unmodified; /* its conditions; NULL: none */
-    const struct put_operation *put;             /* for put_flow */
-    struct rebalance_result *rebalance;          /* receives the outcome of rebalance_flow */
+    const char *request; /* the request's ID, for log lines */
+    /* The values of If-Match, If-None-Match and If-Unmodified-Since. Each may be NULL. */
+    const char *match, *none_match, *unmodified;
+    const struct put_operation *put;    /* the object that put_flow stores */
+    struct rebalance_result *rebalance; /* receives the outcome of rebalance_flow */
     /* If set, the edit fails with ST_CONFLICT when another client is changing the key, and a PUT
      * keeps the key locked while its source pauses. Otherwise the edit waits for other clients,
      * and lets them go first while its own source pauses. */
@@ -49,32 +57,34 @@ struct edit {
     struct worker *worker;
     struct edit_operation op;
     struct key key;
-    struct record rec; /* of the key, as the index has it or is to have it */
-    /* edit.c's own: */
+    struct record rec; /* the key's record, which the flow modifies and commits */
+    /* The remaining members are private to edit.c. */
     const struct edit_flow *flow;
-    bool locked; /* the key */
+    bool locked; /* This edit holds the key's lock. */
     struct loop_message message;
     struct loop_timer *timer;
-    uint64_t wait_start_ms; /* of loop_now_ms(): to wait */
-    struct buf conditions; /* that the volumes are asked about: fields, each with a NUL behind it */
+    uint64_t wait_start_ms; /* the loop_now_ms() at which the edit began to wait */
+    struct buf conditions;  /* header lines to send to the volumes, each followed by a NUL */
     struct index_change change;
 };
 
-/* What one kind of edit does. All of them get its own struct, which begins with the struct edit. */
+/* Defines one kind of edit. Each function receives the flow's state, which is a struct whose first
+ * member is the struct edit. */
 struct edit_flow {
-    size_t size; /* of that struct, which is all zero at first */
-    /* Whether it is refused for what its head and the record say. */
+    size_t size; /* the size of the flow's state, which is initially zeroed */
+    /* Returns an error if the operation or the key's record rules out the edit. The key is locked,
+     * but the conditions have not been checked yet. */
     enum status (*check)(void *edit);
-    /* The key is locked, and its conditions hold. From here on the flow goes its way, to
-     * edit_end(). */
+    /* Starts the work, once the conditions hold. The flow must eventually call edit_end(). */
     void (*begin)(void *edit);
-    void (*free)(void *edit); /* what the flow has allocated; NULL: nothing */
+    void (*free)(void *edit); /* Frees what the flow has allocated. May be NULL. */
 };
 
 extern const struct edit_flow put_flow, delete_flow, unlink_flow, rebalance_flow;
 
-/* An edit for who answers by himself, or not at all: with put_flow or delete_flow. It waits for
- * other changes of the key. Never calls `done` before it returns; after an error not at all. */
+/* Starts an edit of a key on this shard. The key is copied. If it belongs to another shard, the
+ * edit ends with ST_WRONG_SHARD. Returns ST_NO_MEMORY, and never calls `done`, if the edit cannot
+ * start. */
 enum status edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
                         const struct edit_operation *op) MUST_CHECK;
 /* Works like edit_submit(), but starts at once, and so may call `done` before it returns. */
@@ -82,20 +92,22 @@ enum status edit_submit_eager(struct worker *worker, const struct key *key,
                               const struct edit_flow *flow,
                               const struct edit_operation *op) MUST_CHECK;
 
-/* Has the index take the record as it is now, then calls committed(edit). `lazy`: it may get lost
- * with the machine's power. */
+/* Writes edit->rec to the index, and then calls `committed`. A `lazy` commit is not synced, so a
+ * power failure may lose it. */
 void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enum status st));
-/* The same, and tells watchers what has become of the key; `meta`: of a value that was put. */
+/* Commits edit->rec durably, and also sends `event` to watchers unless the key is internal. `meta`
+ * is the metadata of a new object, or NULL. */
 void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,
                   void (*committed)(void *edit, enum status st));
 
-/* Unlocks, and forgets the record. edit_again() goes the whole way to the flow's `check` and
- * `begin` once more, from the loop's next turn on; the flow must not end it meanwhile. */
+/* edit_yield() unlocks the key and discards the record. edit_again() then repeats all steps up to
+ * the flow's `check` and `begin`, starting in the next iteration of the event loop. The flow must
+ * not call edit_end() while that is in progress. */
 void edit_yield(struct edit *edit);
 void edit_again(struct edit *edit);
 
-/* Unlocks, answers, frees. `why`: of a refusal, for people; NULL: what is wrong with the store as a
- * whole, or the text of the status. */
+/* Unlocks the key, calls the operation's `done`, and frees the edit. `why` explains an error to the
+ * client. If it is NULL, a problem of the entire store is reported instead, if there is one. */
 void edit_end(struct edit *edit, enum status st, const char *why);
 
 #endif

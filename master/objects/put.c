@@ -1,26 +1,25 @@
 /*
- * PUT /key. The happy path, from where edit.c has locked and read the key:
- *   put_check          the request's head is good
- *   put_begin          its conditions hold; refusals leave here, before the body
- *   put_cleared        nothing stands in the way, and a generation is chosen
- *   put_intent_saved   the places that may get a copy are in the index; now the body is read
- *   put_body_data      … and streams to the volumes (copies/replicate.h)
- *   put_body_ended     the body is complete
- *   put_replicated     every volume has answered or was dropped, and enough copies are durable
- *   put_staged         only if the key is unlinked: see "replacing a hidden object"
- *   put_committed      the index says so
- *   put_end            answered, unlocked, freed
+ * The edit that stores an object. After edit.c has locked the key, it has these steps:
  *
- * Possible failures: the client goes away or its digest does not match (nothing becomes visible),
- * too few volumes take the value (503, 507) or they do not agree on what it is (502), the index
- * cannot be written (507, 500), more old versions of the key wait to be removed than the janitor
- * could keep up with (503). Whatever a failure leaves on volumes is in the intent, which stays in
- * the index as work for the janitor. The lock of the key keeps the janitor from it until the PUT
- * has ended; a crash ends it as well, since locks are in memory only.
+ * 1. put_check() and put_begin() may refuse the PUT before any data is read. They also choose the
+ *    candidates, which are the locations that may receive a replica.
+ * 2. put_save_intent() chooses a generation and commits the intent. The intent lists the new files
+ *    as garbage, so that they are removed if the PUT never completes.
+ * 3. put_intent_saved() starts to read the source.
+ * 4. put_body_data() streams the bytes to the volumes (copies/replicate.h), until put_body_ended().
+ * 5. put_replicated() runs when every volume has responded or has been dropped. If the key was
+ *    unlinked, the steps under "Replacing a hidden object" follow.
+ * 6. put_publish() commits the new record, which makes the object visible.
  *
- * Intent and value are two commits. With the intent in memory only there would be one fsync less;
- * but a power loss would then leave files on volumes that no record knows, and a second version of
- * the same generation could meet them when an index is made anew from the volumes.
+ * A PUT fails if its source fails or a digest does not match, if too few volumes store the object
+ * or they disagree about its contents, if the index cannot be written, or if too many old versions
+ * are waiting to be removed. Any files that it leaves on the volumes are covered by the intent,
+ * which stays in the index as work for the janitor. The key's lock keeps the janitor away until the
+ * PUT has ended. Locks exist only in memory, so a crash releases them too.
+ *
+ * The intent and the new record are separate commits. Keeping the intent only in memory would save
+ * one fsync. However, a power failure would then leave files that no record lists, and a rebuild of
+ * the index could confuse them with a later object of the same generation.
  */
 #include "master/objects/put.h"
 
@@ -43,41 +42,48 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    PAUSE_MS = 1000,   /* without a byte, after which an order gives way */
-    MOVE_PAUSES = 5,   /* of those in a row, where a move waits for the key */
-    RELOCK_MS = 60000, /* that it may need to get its key back */
-    SPARES = 2,        /* candidates beyond --replicas, for those that fail */
-    GARBAGE_MAX = 2000 /* copies that wait to be removed; with more a key has to come to rest */
+    PAUSE_MS = 1000, /* A PUT yields its key after this long without data. */
+    /* The number of such pauses is higher if a shard move is waiting for the key. */
+    MOVE_PAUSES = 5,
+    RELOCK_MS = 60000, /* the time allowed for locking the key again after yielding */
+    SPARES = 2,        /* extra candidates beyond --replicas, to replace any that fail */
+    /* A PUT is refused if the key has more replicas than this waiting to be removed. */
+    GARBAGE_MAX = 2000
 };
 
 struct put {
     struct edit edit;
     struct put_operation op;
-    int64_t length;      /* -1: not known */
-    uint64_t generation; /* of the new version */
-    enum naming naming;  /* of its files */
+    int64_t length;      /* the object's size, or -1 if it is not known in advance */
+    uint64_t generation; /* the generation of the new version */
+    enum naming naming;  /* the naming scheme of the new version's files */
     struct ranked *ranked;
-    const char *candidates[RECORD_COPIES_MAX]; /* --replicas are 16 at most; into `ranked` */
+    /* The candidate locations, which point into `ranked`. The array is large enough because
+     * --replicas is at most 16. */
+    const char *candidates[RECORD_COPIES_MAX];
     size_t candidate_count;
     struct replicate *rep;
-    struct buf why; /* of a refusal that is this key's, or value's; empty: none */
+    struct buf why; /* a specific error message for the client, or empty */
     uint64_t received;
-    /* Of an order, which gives way while its source pauses: */
+    /* The following members are used for yielding the key while the source pauses. */
     enum { LOCKED, YIELDING, YIELDED, RELOCKING } lock;
     struct loop_timer *pause;
-    uint64_t received_before; /* when that was set */
-    unsigned pauses;          /* in a row */
-    bool backpressure;        /* it is the volumes that make it pause, not the client */
-    uint64_t due;             /* of its intent */
-    bool wants_lock, ended;   /* the source has gone on meanwhile; to its end */
-    enum status failure;      /* that waits for the end of LEAVING or RETURNING */
-    bool overtaken;           /* the key has got a later generation */
-    struct buf part;          /* then: its files, as a list of one part, */
-    struct record part_at;    /* and their places */
-    /* If the key was unlinked: */
-    struct stored *staged; /* what the upload stored under a later generation */
+    uint64_t received_before; /* the value of `received` when `pause` was set */
+    unsigned pauses;          /* the number of consecutive periods without data */
+    bool backpressure;        /* The volumes caused the last pause, not the source. */
+    uint64_t due;             /* the time after which the janitor may remove the intent's files */
+    /* `wants_lock` is set if the source has continued since the PUT began to yield. `ended` is set
+     * when the source has ended. */
+    bool wants_lock, ended;
+    enum status failure;   /* an error that is held back until YIELDING or RELOCKING is over */
+    bool overtaken;        /* Another write has used a later generation meanwhile. */
+    struct buf part;       /* if overtaken, a list of parts that names the files already written */
+    struct record part_at; /* the locations of the files in `part` */
+    /* The following members are used only for replacing a hidden object. */
+    struct stored *staged; /* the new object, as first stored under a later generation */
     enum replica_end staged_ends[RECORD_COPIES_MAX]; /* each candidate's result for `staged` */
-    struct http_source *reader; /* set while `rep` copies `staged` to generation 0 */
+    /* the source from which `staged` is copied to generation 0, or NULL */
+    struct http_source *reader;
 };
 
 static void put_save_intent(struct put *put, enum status st);
@@ -103,7 +109,8 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
     char *at = lines;
     buf_clear(text);
     for (const char *name, *value; stored_headers_next(&at, &name, &value);)
-        if (!stored_headers_is_internal(name)) /* the copy comes in one piece */
+        /* Internal headers describe parts, and the copy has none. */
+        if (!stored_headers_is_internal(name))
             stored_headers_collect(text, name, value);
     if (checksum)
         stored_checksum_add(text, checksum, NULL);
@@ -116,7 +123,7 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
     return st;
 }
 
-/* --- before the body --- */
+/* --- Before the body --- */
 
 static bool undoes_change(const struct put *put)
 {
@@ -145,7 +152,8 @@ static bool can_store(const struct put *put, const struct ranked *volume)
             (volume->kind == VOLUME_LARDER && record_has_place(put->op.parts_at, volume->place)));
 }
 
-/* The volumes that can take a copy now, best first; those that are slow come last. */
+/* Chooses the locations that can store a replica now, in order of placement. Slow volumes come
+ * last. */
 static enum status choose_candidates(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
@@ -180,7 +188,7 @@ static void put_begin(void *arg)
     if (rec->state == KEY_LIVE && !put->op.overwrite) {
         st = ST_EXISTS;
     } else if (rec->garbage.count > GARBAGE_MAX) {
-        /* Every version makes more, faster than the janitor could remove them. */
+        /* The key is being overwritten faster than the janitor can remove its old versions. */
         log_event(LOG_WARN, "put", "request=%s event=much-garbage copies=%zu", put->edit.op.request,
                   rec->garbage.count);
         buf_addf(&put->why,
@@ -194,7 +202,8 @@ static void put_begin(void *arg)
     put_save_intent(put, st);
 }
 
-/* Everything that may come to hold a file of the new version is in the index before it does. */
+/* Adds every candidate to the record as garbage. The record must be committed before any file of
+ * this generation is written. */
 static enum status add_intent(struct put *put, uint64_t generation)
 {
     enum status st = ST_OK;
@@ -218,7 +227,7 @@ static void put_save_intent(struct put *put, enum status st)
         edit_commit(&put->edit, false, put_intent_saved);
 }
 
-/* --- the body --- */
+/* --- The body --- */
 
 static void put_resume(void *arg)
 {
@@ -230,7 +239,8 @@ static void put_resume(void *arg)
 static enum status start_replicas(struct put *put)
 {
     const struct config *config = put->edit.worker->master->config;
-    /* The last byte is held back if the source may still be rejected or the key be unlocked. */
+    /* Unless this is set, the last byte is held back until the source has ended. The source could
+     * still reject the data, or the PUT could yield its key. */
     bool may_complete_early = put->op.unverified && put->edit.op.exclusive;
     struct buf *path = &put->edit.worker->texts[0]; /* This scratch buffer saves an allocation. */
     buf_clear(path);
@@ -287,14 +297,16 @@ static size_t put_body_data(void *arg, const char *data, size_t len)
     size_t taken = replicate_data(put->rep, data, len);
     put->received += taken;
     put->backpressure = taken < len;
-    if (limit && put->received > limit) { /* a chunked body did not say so before */
+    /* The length of a chunked body is not known in advance. */
+    if (limit && put->received > limit) {
         put_end(put, ST_TOO_LARGE);
         return len;
     }
     return taken;
 }
 
-/* Adding the trailer may move the stored headers, so `rep` must learn of it at once. */
+/* Ends the upload to the volumes. last_headers() may move the stored headers in memory, so the
+ * pointer that `rep` reads is updated first. */
 static void end_replicas(struct put *put)
 {
     if (put->op.last_headers)
@@ -314,15 +326,22 @@ static void put_body_ended(void *arg, enum status st)
         end_replicas(put);
 }
 
-/* --- giving way ---
+/*
+ * --- Yielding the key ---
  *
- * S3's clients give up on a connection that hangs and send the value on another; and of several
- * writes the one that ends last wins. So an order whose source pauses lets go of its key:
- *   put_paused     the intent gets a time, which keeps the janitor from it instead of the lock
- *   put_left       unlocked; no volume can complete the value, since its last byte is held back
- *   call_back      the source goes on
- *   put_returned   locked, the conditions hold still, and nobody has touched the intent
- *   put_anew       where it was overtaken, the volumes copy its files to the next generation */
+ * An S3 client abandons a connection that hangs and sends the object again on a new one, and the
+ * write that finishes last must win. A PUT that is not exclusive therefore unlocks its key while
+ * its source pauses:
+ *
+ * 1. put_paused() gives the intent a due time, which keeps the janitor away in place of the lock.
+ * 2. put_yielded() unlocks the key. No volume can complete the object meanwhile, because its last
+ *    byte is held back.
+ * 3. request_lock() runs when the source continues.
+ * 4. put_relocked() runs when the key is locked again and the conditions still hold. It checks that
+ *    the intent is unchanged.
+ * 5. If another write has used a later generation meanwhile, put_to_next_generation() makes the
+ *    volumes copy the finished files to a still later one.
+ */
 
 static void put_yielded(void *arg, enum status st)
 {
@@ -335,7 +354,8 @@ static void put_yielded(void *arg, enum status st)
         request_lock(put);
 }
 
-/* Returns how many copies of the intent had the time that was set before. */
+/* Sets the due time of the intent's entries. Returns how many entries still had the previous due
+ * time. */
 static size_t set_due(struct put *put, uint64_t due)
 {
     const struct copies *garbage = &put->edit.rec.garbage;
@@ -349,7 +369,9 @@ static size_t set_due(struct put *put, uint64_t due)
     return count;
 }
 
-/* A move that waits for the key takes it away, and the value cannot follow: so it waits longer. */
+/* Yields the key if the source has stalled. A shard move that is waiting for the key would take it
+ * away, and the PUT could not follow. In that case the PUT waits longer, and pauses that the
+ * volumes cause do not count. */
 static void put_paused(void *arg)
 {
     struct put *put = arg;
@@ -367,7 +389,8 @@ static void put_paused(void *arg)
     }
 }
 
-/* Without memory for that it keeps its key. */
+/* Starts the next period of PAUSE_MS. If there is no memory for the timer, the PUT keeps its key
+ * locked. */
 static void watch_pauses(struct put *put)
 {
     put->received_before = put->received;
@@ -403,7 +426,9 @@ static void put_relocked(struct put *put)
     }
 }
 
-/* The first files stay garbage. Plain servers cannot do it: ST_UNAVAILABLE. */
+/* Starts over with a new generation, whose files the volumes copy from those just written. The
+ * first files remain garbage. WebDAV volumes cannot make such a copy, so with them the PUT fails
+ * with ST_UNAVAILABLE. */
 static void put_to_next_generation(struct put *put)
 {
     buf_addf(&put->part, "%s ", replicate_md5(put->rep));
@@ -423,17 +448,24 @@ static void put_to_next_generation(struct put *put)
     put_save_intent(put, st ? st : choose_candidates(put));
 }
 
-/* --- replacing a hidden object ---
+/*
+ * --- Replacing a hidden object ---
  *
- * minikeyvalue reads only generation 0, so an object that replaces an unlinked one must get that
- * generation, and with it the file names that the hidden object occupies. The body is therefore
- * staged under a later generation, and the hidden object stays until that is verified and durable:
- *   put_staged          the index drops the hidden object
- *   put_hidden_dropped  its files are removed
- *   put_hidden_purged   generation 0 is entered as an intent
- *   put_copy_staged     the staged object is copied there; after the commit, it is removed
- * If a later step fails, put_keep_staged() commits the staged generation instead. It must not be
- * committed before that: a restore would take generation 0 for an older version, and remove it. */
+ * A hidden object is the object of an unlinked key. minikeyvalue reads only generation 0, so the
+ * object that replaces a hidden one must get that generation, and with it the file names that the
+ * hidden object occupies. The new object is therefore first staged under a later generation. The
+ * hidden object stays until the staged one is verified and durable. Then:
+ *
+ * 1. put_staged() drops the hidden object from the index.
+ * 2. put_hidden_dropped() removes its files.
+ * 3. put_hidden_purged() commits an intent for generation 0.
+ * 4. put_copy_staged() copies the staged object to generation 0.
+ * 5. put_committed() removes the staged files.
+ *
+ * If one of steps 2 to 4 fails, put_keep_staged() commits the staged generation instead. It must
+ * not be committed any earlier, because a restore would then treat generation 0 as an older version
+ * and remove it.
+ */
 
 static void put_keep_staged(struct put *put)
 {
@@ -474,8 +506,8 @@ static void put_copy_staged(void *arg, enum status st)
         put->reader->read(put->reader, &sink, put);
 }
 
-/* If files of the hidden object are left, generation 0 cannot be used: they may occupy its names,
- * and if their generation is higher, a rebuild would take them for the newer object. */
+/* Generation 0 cannot be used if any files of the hidden object are left. They may occupy its file
+ * names, and if their generation is higher, a rebuild would treat them as the newer object. */
 static void put_hidden_purged(void *arg)
 {
     struct put *put = arg;
@@ -527,8 +559,9 @@ static enum status describe_staged(struct put *put)
     return st;
 }
 
-/* Staging is pointless if a tombstone would cover generation 0. It is not possible while another
- * upload has given way, because it would remove that upload's files with the hidden object. */
+/* Returns whether the PUT replaces a hidden object and can use generation 0. That is pointless if a
+ * tombstone would cover generation 0. It is not possible while another PUT has yielded the key,
+ * because that PUT's files would be removed together with the hidden object. */
 static bool should_stage(const struct put *put)
 {
     const struct record *rec = &put->edit.rec;
@@ -560,13 +593,13 @@ static void put_staged(struct put *put)
         put_end(put, st);
         return;
     }
-    rec->has_tombstone = false; /* It would cover the new object too. */
+    rec->has_tombstone = false; /* A tombstone would cover the new object too. */
     replicate_free(put->rep);
     put->rep = NULL;
     edit_commit(&put->edit, false, put_hidden_dropped);
 }
 
-/* The object is stored even if this fails. The janitor then removes the staged files. */
+/* The object is stored even if this commit fails. The janitor then removes the staged files. */
 static void put_staged_forgotten(void *arg, enum status st UNUSED)
 {
     put_end(arg, ST_OK);
@@ -577,10 +610,10 @@ static void put_staged_purged(void *arg)
     edit_commit(&((struct put *)arg)->edit, true, put_staged_forgotten);
 }
 
-/* --- after the body --- */
+/* --- After the body --- */
 
-/* What was live becomes garbage, which stays for a while: readers may have been sent there already.
- */
+/* Turns the replicas of the previous version into garbage. They are kept for the grace period,
+ * because clients may already have been redirected to them. */
 static enum status retire_old_version(struct put *put)
 {
     struct record *rec = &put->edit.rec;
@@ -593,9 +626,12 @@ static enum status retire_old_version(struct put *put)
     return st;
 }
 
-/* Makes the record what it is to be: the new version live, the intent resolved. A copy counts where
- * its volume still keeps copies: one that began to drain, or was lost, while the value came in has
- * one that is to be replaced, and a sweep that is over by now has not seen this key there. */
+/*
+ * Makes the new version live in the record, and resolves the intent.
+ *
+ * A replica on a volume that began to drain or was lost during the upload does not count towards
+ * --replicas. It must be replaced, and the sweep for that volume may already have passed this key.
+ */
 static enum status update_record(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
@@ -611,7 +647,8 @@ static enum status update_record(struct put *put)
             stored[count++] = place;
             kept += volumes_keeps(master->volumes, place);
         }
-        if (end != REPLICA_FAILED) /* a failed one may have a file, or get one yet */
+        /* A candidate that failed may have a file, or may still create one. */
+        if (end != REPLICA_FAILED)
             record_drop_garbage(rec, put->generation, place);
     }
     if (!st)

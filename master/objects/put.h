@@ -1,4 +1,7 @@
-/* A value that is to be stored, whoever brings it: the `put` of an edit_submit. */
+/*
+ * Describes an object to be stored. The native API and S3 pass this description to put_flow as the
+ * `put` member of an edit_operation.
+ */
 #ifndef LARDER_MASTER_PUT_H
 #define LARDER_MASTER_PUT_H
 
@@ -14,15 +17,17 @@ struct record;
 struct stored;
 
 struct put_operation {
-    struct http_source *source; /* NULL: the value is empty */
-    const char *type;           /* NULL: none */
-    const char *fields;         /* lines that are kept with it (stored_headers.h), or NULL */
-    /* If not NULL, returns the lines that replace `fields` when the source has ended. The volumes
-     * get them only with a small value, which is not sent before that. Gets the order's `arg`. */
+    struct http_source *source; /* the object's bytes, or NULL for an empty object */
+    const char *type;           /* the Content-Type, or NULL */
+    const char *fields;         /* the stored headers as lines (stored_headers.h), or NULL */
+    /* If not NULL, this is called with the edit_operation's `arg` when the source has ended. It
+     * returns the lines that replace `headers`. The volumes receive those lines only if the object
+     * is small, because a larger one is already being sent. */
     const char *(*last_headers)(void *arg);
-    /* May append more of them at the source's end, for the index alone; gets the order's `arg`. */
+    /* If not NULL, this is called with the edit_operation's `arg` before the final commit. It may
+     * append headers that are stored only in the index. */
     void (*note)(void *arg, struct buf *lines);
-    char md5[MD5_HEX + 1]; /* that it must have, or "" */
+    char md5[MD5_HEX + 1]; /* the MD5 that the object must have, or "" */
     bool overwrite;
     bool skip_md5; /* The record gets no MD5. S3 never sets this, because its ETags are MD5s. */
     bool
@@ -31,18 +36,20 @@ struct put_operation {
      * once the key is locked, so a redirect, a conflict or an unavailable store is reported first.
      */
     enum status refusal;
-    /* What it is a copy of, or NULL. A copy onto itself must not undo a change that it has waited
-     * for: ST_CONFLICT. */
+    /* The object that is being copied, or NULL. If an object is copied onto itself and has changed
+     * before the key is locked, the PUT fails with ST_CONFLICT rather than undo that change. */
     const struct stored *original;
-    const struct key *beside; /* it goes to the places of this key; NULL: to those of its own */
-    /* Where volumes are to join it, and the source only tells its length: the list of the parts
-     * (replicate.h), and a record with the places that have all of them. */
+    /* If not NULL, the replicas go to the locations that placement chooses for this key. */
+    const struct key *beside;
+    /* If `parts` is not NULL, the volumes assemble the object from that list of parts
+     * (replicate.h), and `source` supplies only the length. `parts_at` lists the locations that
+     * have all of the parts. */
     const char *parts;
     const struct record *parts_at;
 };
 
-/* Gives the order the type and the kept fields of a stored value; they point into `text`.
- * The value's checksum is replaced by `checksum`, which may be NULL. */
+/* Sets the type and the stored headers of `put` to those of the object `of`. Both then point into
+ * `text`. The object's checksum is replaced by `checksum`, or dropped if that is NULL. */
 enum status copy_object_headers(struct put_operation *put, const struct stored *of,
                                 const struct checksum_value *checksum, struct buf *text) MUST_CHECK;
 

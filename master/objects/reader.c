@@ -1,10 +1,14 @@
 /*
- * The path: reader_read → turned → ask_next (a GET to a volume) → arrived: its bytes go to the sink
- * → answered → turned: the next value, or the end.
+ * Reads objects from the volume servers and delivers their bytes to a sink.
  *
- * If a replica fails in the middle of an object, the rest is read from another one, provided that
- * both volume servers verify every block before they send it (Larder-Verified). Older ones report a
- * corrupt object only by closing the connection, after they have sent the corrupt bytes.
+ * advance() drives the reader. It delivers pending bytes, starts the next request, or ends the
+ * sink. It runs when a request ends, and from a timer when the sink has space again. The timer also
+ * runs it every WATCH_MS, so that it can abandon a volume that has gone down.
+ *
+ * If a replica fails in the middle of an object, the rest is read from another replica, provided
+ * that both volume servers verify every block before they send it (Larder-Verified). Older volume
+ * servers report a corrupt object only by closing the connection after they have sent the corrupt
+ * bytes.
  */
 #include "master/objects/reader.h"
 
@@ -27,9 +31,10 @@
 enum {
     WATCH_MS = 250,
     STALL_MS = 30000,
-    /* A volume server reads all of an object that has no block checksums before it responds. */
+    /* If an object has no block checksums, a volume server reads all of it before responding. This
+     * is the speed that is assumed for that. */
     VERIFIED_BYTES_PER_MS = 50 * 1000,
-    VERIFY_IN_BATCH_MS = 1000, /* a longer wait would hold up the connection of a batch */
+    VERIFY_IN_BATCH_MS = 1000, /* A longer wait would delay the other requests of a batch. */
     VERIFY_MAX_MS = 5 * 60 * 1000
 };
 
@@ -38,22 +43,25 @@ struct reader {
     struct reader_spec spec;
     const struct http_body_sink *sink;
     void *arg;
-    struct loop_timer *timer; /* calls turned() */
-    /* Of the value that is being read: */
+    struct loop_timer *timer; /* calls advance() */
+    /* The members from here to `md5` describe the object that is being read. */
     struct http_call *call;
     const char *place;
-    uint64_t tried;     /* its places */
-    size_t absent;      /* those that responded with 404 */
-    uint64_t received;  /* of spec.length */
-    struct md5 *md5;    /* of those, with spec.next */
-    uint64_t remaining; /* of all values */
-    struct buf pending; /* what came in while the sink was full */
+    uint64_t tried;     /* one bit for each replica that has been tried */
+    size_t absent;      /* the number of replicas that responded with 404 */
+    uint64_t received;  /* bytes received so far, out of spec.length */
+    struct md5 *md5;    /* the MD5 of the received bytes; used only with spec.next */
+    uint64_t remaining; /* bytes still to be received, over all objects */
+    struct buf pending; /* bytes that arrived while the sink was full */
     size_t pending_sent;
-    enum status md5_error; /* set if the MD5 could not be computed; the copy is not to blame */
-    bool responded;        /* the current call has delivered bytes */
-    bool declined;         /* its replica may be intact, but cannot continue a read */
-    bool resumable;        /* all bytes received so far are known to be intact */
-    bool in_sink, freed;   /* from within the sink: it is to go when that has returned */
+    /* set if the MD5 could not be computed, which is not the replica's fault */
+    enum status md5_error;
+    bool responded; /* The current call has delivered bytes. */
+    bool declined; /* The current replica may be intact, but cannot continue an interrupted read. */
+    bool resumable; /* All bytes received so far are known to be intact. */
+    /* If reader_free() is called from within the sink, it only sets `freed`. The reader is then
+     * freed after the sink has returned. */
+    bool in_sink, freed;
 };
 
 void reader_free(struct http_source *source)
@@ -93,9 +101,13 @@ static bool is_expected_response(const struct reader *reader, const struct http_
            stored_is_answered(reader->spec.value, call);
 }
 
-/* An object made of several others gets its own MD5, which would hide a corrupt source from every
- * later check, and nginx volumes do not verify what they send. Returns false if these bytes
- * complete a corrupt object, or if the MD5 cannot be computed. */
+/*
+ * Adds bytes to the MD5 of the current object. Returns false if they complete a corrupt object, or
+ * if the MD5 cannot be computed.
+ *
+ * An object that is assembled from several others gets a new MD5, which would hide a corrupt part
+ * from every later check. nginx volumes do not verify what they send, so the check is made here.
+ */
 static bool verify_md5(struct reader *reader, const char *data, size_t len)
 {
     unsigned char digest[MD5_SIZE];
@@ -213,7 +225,8 @@ static enum status request_next_replica(struct reader *reader)
     return reader->call ? ST_OK : ST_NO_MEMORY;
 }
 
-/* Nothing is under way, and more is to come. */
+/* Requests the rest of the current object, or the next object. No call may be in progress, and
+ * bytes must remain to be read. */
 static enum status continue_reading(struct reader *reader)
 {
     struct reader_spec *spec = &reader->spec;
@@ -227,7 +240,7 @@ static enum status continue_reading(struct reader *reader)
     return reader->received && !reader->resumable ? give_up(reader) : request_next_replica(reader);
 }
 
-/* False where the sink is full, or has freed the reader. */
+/* Delivers the pending bytes. Returns false if the sink is full or has freed the reader. */
 static bool flush_pending(struct reader *reader)
 {
     struct buf *pending = &reader->pending;

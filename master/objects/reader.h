@@ -1,4 +1,6 @@
-/* Stored values as a source of bytes: read from a volume that has them, as fast as they are taken.
+/*
+ * A reader presents stored objects as an http_source. It fetches the bytes from a volume server
+ * that has a replica, no faster than the sink accepts them.
  */
 #ifndef LARDER_MASTER_READER_H
 #define LARDER_MASTER_READER_H
@@ -11,29 +13,31 @@
 struct stored;
 struct worker;
 
-/* Why an object could not be read. */
+/* The reason why an object could not be read. */
 enum reader_failure {
     READER_FINE,
-    READER_UNAVAILABLE, /* no replica could be read, but one may be intact */
-    READER_LOST         /* every replica's volume has responded that it does not have the object */
+    READER_UNAVAILABLE, /* No replica could be read, but one may be intact. */
+    READER_LOST /* The volume of every replica has responded that it does not have the object. */
 };
 
-/* What it points to stays until reader_free(). */
+/* Describes what to read. Everything that it points to must stay valid until reader_free(). */
 struct reader_spec {
     struct worker *worker;
-    const char *request; /* the id for logs */
+    const char *request; /* the request's ID, for log lines */
     const struct stored *value;
     uint64_t offset, length;
-    /* Instead of `value`: gives one after the other, of `length` bytes together. NULL: it cannot.
-     */
+    /* To read several objects in sequence, set this instead of `object`. Each call returns the next
+     * object, or NULL on failure. `length` is then the total size of all the objects. */
     const struct stored *(*next)(void *arg);
     void *arg;
     enum reader_failure *failure; /* optional; set before the sink's `end` is called */
 };
 
-/* Its sink's end is ST_UNAVAILABLE where no volume gave all of it. NULL: no memory. */
+/* Creates a reader, or returns NULL if there is no memory. The sink ends with ST_UNAVAILABLE if the
+ * volumes could not deliver all the bytes. */
 struct http_source *reader_new(const struct reader_spec *spec) MUST_CHECK;
-/* At any time. NULL is fine. */
+/* Cancels and frees a reader. It may be called at any time, even from within the sink. `source` may
+ * be NULL. */
 void reader_free(struct http_source *source);
 
 #endif

@@ -1,8 +1,11 @@
 /*
- * REBALANCE /key: its copies go where placement wants them. The path, behind edit.c:
- *   rebalance_begin
- *   rebalance_placed     the copies are where they should be; the record says what is left over
- *   rebalance_committed  the index says so; the janitor removes the old copies after the grace time
+ * The edit that moves an object's replicas to the locations that placement chooses for its key.
+ * After edit.c has locked the key, it has these steps:
+ *
+ * 1. rebalance_begin() starts to copy the replicas (copies/place_copies.h).
+ * 2. rebalance_placed() commits the record, which lists the surplus replicas as garbage. The
+ *    janitor removes them after the grace period.
+ * 3. rebalance_committed() reports the result.
  */
 #include "master/config.h"
 #include "master/context.h"
@@ -35,13 +38,14 @@ const struct edit_flow rebalance_flow = {.size = sizeof(struct edit),
                                          .check = rebalance_check,
                                          .begin = rebalance_begin};
 
-/* Where it has failed, what was begun is in the intent. */
+/* After a failure, any files that were written are covered by the intent, so the janitor removes
+ * them. */
 static void rebalance_placed(void *arg, enum status st, uint64_t moved)
 {
     struct edit *edit = arg;
     edit->op.rebalance->moved = moved;
-    /* The key itself is known, so this is not a 404. Corruption gets the same response whether
-     * the source volume notices it first or the destination does. */
+    /* The key exists, so this is not a 404. Corruption gets the same response whether the source
+     * volume or the destination detects it first. */
     if (st == ST_NOT_FOUND || (st == ST_CORRUPT && edit->rec.bad.corrupt))
         edit_end(edit, ST_UNAVAILABLE, STORED_OUT_OF_REACH);
     else if (st)
@@ -50,7 +54,8 @@ static void rebalance_placed(void *arg, enum status st, uint64_t moved)
         edit_commit(edit, false, rebalance_committed);
 }
 
-/* A replica on a volume that is down stays in the record until --down-after has passed. */
+/* Counts only readable, intact replicas, because a replica on a volume that is down stays in the
+ * record until --down-after has passed. */
 static bool is_under_replicated(const struct edit *edit)
 {
     const struct master *master = edit->worker->master;

@@ -1,7 +1,9 @@
 /*
- * The path: shard_client_request → locate → located → answered: a redirect is followed → finish.
+ * Sends requests about a key to the shard that has the key. It locates that shard, and follows
+ * redirects if the key has moved on.
  *
- * Only the field RESULT says what came of it, so nobody else's 404 is taken for a missing key.
+ * The result is taken only from the Larder-Result header, never from the HTTP status. A 404 from
+ * some other server therefore cannot be mistaken for a missing key.
  */
 #include "master/objects/shard_client.h"
 
@@ -13,7 +15,10 @@
 #include "master/objects/put.h"
 #include "master/shards/map/shards.h"
 
-enum { READ_MS = 8000, CHANGE_MS = 45000 /* longer than an order waits for its key */ };
+enum {
+    READ_MS = 8000,
+    CHANGE_MS = 45000 /* CHANGE_MS is longer than an edit waits for its key. */
+};
 
 static const char *const status_names[] = {
 #define STATUS_NAME(name, http, text) #name,
@@ -81,7 +86,7 @@ static void responded(void *arg, struct http_call *call, enum status st)
         finish(request, ST_NO_MEMORY, NULL);
 }
 
-/* Where the key has come here meanwhile, this master asks itself. */
+/* If the key has moved to this shard meanwhile, the master sends the request to itself. */
 static void located(void *arg, enum status st, unsigned shard)
 {
     struct shard_request *request = arg;

@@ -1,31 +1,35 @@
-/* Requests about a key that another shard has. api/shard_rpc.c answers them. */
+/*
+ * Requests about a key that another shard has, for callers that cannot redirect their client to
+ * that shard. api/shard_rpc.c handles these requests on the other side.
+ */
 #ifndef LARDER_MASTER_SHARD_CLIENT_H
 #define LARDER_MASTER_SHARD_CLIENT_H
 
 #include "master/objects/edit.h"
 
 #define SHARD_RPC_RESULT "Larder-Result" /* the response header that names the status */
-#define SHARD_RPC_PATH   "/admin/stored" /* and the key */
+#define SHARD_RPC_PATH   "/admin/stored" /* The key is appended to this path. */
 
-enum { SHARD_RPC_HOPS = 8 }; /* masters that a request may come to while its key moves */
+enum { SHARD_RPC_HOPS = 8 }; /* the most masters that a request may visit while its key moves */
 
-/* `st` is the shard's, or ST_SHARD_UNAVAILABLE where none has answered. `text`: the answer, or why
- * not. */
+/* Receives the other shard's status, or ST_SHARD_UNAVAILABLE if no shard responded. `text` is the
+ * response body or an error message, and is valid only during the call. */
 typedef void shard_client_done(void *arg, enum status st, const char *text);
 
-/* `lines`: "Name: value\n" for each field; they and the key are copied. Never calls `done` before
- * it returns; after an error not at all. */
+/* Sends a request to the shard that has `key`. `lines` contains "Name: value\n" for each request
+ * header. The key and the lines are copied. If this returns an error, `done` is never called. */
 enum status shard_client_request(struct worker *worker, const char *method, const struct key *key,
                                  const char *lines, shard_client_done *done, void *arg) MUST_CHECK;
 /* Returns the name of a status in the SHARD_RPC_RESULT header. */
 const char *shard_client_status_name(enum status st);
 
-/* edit_submit() at the shard that has the key. Without `order->put` it is deleted; else it is one
- * of the store's own, has no value yet, and gets an empty one. `done` gets no MD5. */
+/* Works like edit_submit(), but on whichever shard has the key. If `op->put` is NULL, the key is
+ * deleted. Otherwise an empty object is created, and the key must be an internal one that has no
+ * object yet. `done` does not receive an MD5. */
 enum status shard_edit_submit(struct worker *worker, const struct key *key,
                               const struct edit_operation *op) MUST_CHECK;
 
-/* Has that shard look at the key's copies, if it can be reached. */
+/* Asks `shard` to check the key's replicas. Failures are ignored. */
 void shard_client_mark_suspect(struct worker *worker, unsigned shard, const struct key *key);
 
 #endif

@@ -1,9 +1,12 @@
 /*
- * The path: stored_find → and, where the index lacks the metadata, ask_next → answered → keep.
- * For a key of another shard: ask_shard → told.
+ * Looks up objects for the code that reads them through the master.
  *
- * It lacks that of values of minikeyvalue and of older masters, and all after a rebuild. A volume
- * knows it from the file and its attributes.
+ * Most lookups need only the local index. A key of another shard is looked up there. If the index
+ * was restored, the volumes must confirm the object first (confirm.h).
+ *
+ * The index has no metadata for objects that minikeyvalue or an older master stored, or for any
+ * object after a rebuild. The metadata is then fetched with a HEAD from a volume server, which
+ * derives it from the file and its attributes, and is saved in the index.
  */
 #include "master/objects/stored.h"
 
@@ -28,7 +31,7 @@ enum { TIMEOUT_MS = 5000 };
 
 struct lookup {
     struct worker *worker;
-    struct stored *object; /* NULL: only whether there is one */
+    struct stored *object; /* NULL if the caller only asks whether the object exists */
     uint64_t tried;
     bool lacks_meta;
     struct index_change change;
@@ -42,7 +45,7 @@ void stored_free(struct stored *object)
     buf_free(&object->text);
 }
 
-/* What was not found may have left while it was looked for. */
+/* Turns an error into ST_WRONG_SHARD if the key moved to another shard during the lookup. */
 static enum status unless_moved(const struct master *master, const struct key *key, enum status st)
 {
     return !st || shards_is_here(master->shards, key) ? st : ST_WRONG_SHARD;
@@ -101,7 +104,7 @@ const char *stored_next_place(struct worker *worker, const struct stored *object
 {
     size_t count = object->rec.place_count;
     size_t first = small || !count ? preferred_replica(&object->rec) : worker_random(worker, count);
-    for (size_t n = 0; n < 2 * count; n++) { /* the slow ones in the second round */
+    for (size_t n = 0; n < 2 * count; n++) { /* Slow volumes are chosen only in the second round. */
         size_t i = (first + n) % count;
         enum volume_state state = volumes_state(worker->master->volumes, object->rec.places[i]);
         if (!(*tried >> i & 1) && volume_readable(state) && (state != VOLUME_SLOW || n >= count)) {
@@ -123,7 +126,7 @@ struct http_call *stored_call(struct worker *worker, const struct stored *object
     return call;
 }
 
-/* The tags of larder's volumes are MD5s; those of nginx have a '-'. */
+/* A larder volume's ETag is an MD5. An nginx ETag contains a '-', and cannot be compared. */
 bool stored_is_answered(const struct stored *object, const struct http_call *call)
 {
     const char *tag = http_call_header(call, "ETag");
@@ -138,7 +141,7 @@ static void finish(struct lookup *lookup, enum status st)
     free(lookup);
 }
 
-/* --- asking another shard --- */
+/* --- Querying another shard --- */
 
 enum status stored_encode(const struct stored *object, struct buf *out)
 {
@@ -171,7 +174,8 @@ static void shard_responded(void *arg, enum status st, const char *text)
     if (lookup->object)
         finish(lookup, st ? st : decode(lookup->object, text));
     else
-        finish(lookup, st == ST_UNAVAILABLE ? ST_OK : st); /* it has a record */
+        /* With ST_UNAVAILABLE, the object exists and only its metadata is missing. */
+        finish(lookup, st == ST_UNAVAILABLE ? ST_OK : st);
 }
 
 static void query_shard(struct lookup *lookup, const struct key *key)
@@ -180,7 +184,7 @@ static void query_shard(struct lookup *lookup, const struct key *key)
         finish(lookup, ST_NO_MEMORY);
 }
 
-/* --- asking the volumes --- */
+/* --- Querying the volumes --- */
 
 static void meta_saved(void *arg, enum status st UNUSED)
 {
@@ -189,7 +193,8 @@ static void meta_saved(void *arg, enum status st UNUSED)
     finish(lookup, ST_OK);
 }
 
-/* For the next reader, if nothing is in the way: else he asks again. */
+/* Saves the metadata in the index for later lookups. This is skipped if the master may not write,
+ * the key is locked, or the object has changed. The next lookup then queries the volumes again. */
 static void save_meta(struct lookup *lookup)
 {
     struct master *master = lookup->worker->master;
@@ -228,7 +233,7 @@ static bool read_response(struct stored *object, const struct http_call *call)
         .size = strtoull(length, NULL, 10),
         .time_ms = modified && date_parse(modified, &when) && when > 0 ? (uint64_t)when * 1000 : 0,
         .fields = buf_text(&object->text)};
-    /* A crash leaves empty files on servers that do not sync. */
+    /* A crash can leave an empty file on a server that does not sync. */
     return buf_ok(&object->text) && (object->meta.size || !strcmp(object->rec.md5, MD5_OF_NOTHING));
 }
 
@@ -252,7 +257,8 @@ static void head_next_replica(struct lookup *lookup)
     const char *place = stored_next_place(lookup->worker, lookup->object, false, &lookup->tried);
     if (place && stored_call(lookup->worker, lookup->object, place, &spec))
         return;
-    enum status st = stored_read(lookup->worker->master, lookup->object); /* it may be gone */
+    /* No replica gave the metadata. The object may have been deleted or moved meanwhile. */
+    enum status st = stored_read(lookup->worker->master, lookup->object);
     if (st == ST_WRONG_SHARD)
         query_shard(lookup, &lookup->object->key);
     else

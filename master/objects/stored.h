@@ -1,4 +1,8 @@
-/* A value that readers see, with all that is known of it: for who reads it by way of the master. */
+/*
+ * A struct stored is a snapshot of a live object's record and metadata. The master uses it when it
+ * reads an object itself instead of redirecting the client, for example to relay or copy the
+ * object.
+ */
 #ifndef LARDER_MASTER_STORED_H
 #define LARDER_MASTER_STORED_H
 
@@ -20,50 +24,56 @@ struct worker;
     "no intact replica is available: its volumes are down, or its replicas are missing or "        \
     "corrupt. Try again later; 'larder status' shows the cause"
 
-/* All zero but for the key at first. */
+/* Before the first lookup, set `key` and zero the other members. */
 struct stored {
     struct key key;
     struct record rec;
     struct meta meta;
-    struct buf text; /* that `meta` points into */
+    struct buf text; /* the storage that `meta` points into */
 };
 
-/* ST_OK, ST_NOT_FOUND, or why the index cannot tell. ST_WRONG_SHARD: the key is another shard's. */
+/* Checks the local index for an object. Returns ST_OK, ST_NOT_FOUND, ST_WRONG_SHARD if the key
+ * belongs to another shard, or an error from the index. */
 enum status stored_exists(struct worker *worker, const struct key *key) MUST_CHECK;
-/* Fills it from the index; any thread. The same errors; ST_NO_METADATA: only the record is
- * there. */
+/* Fills in `object` from the local index, on any thread. Returns the same statuses as
+ * stored_exists(), or ST_NO_METADATA if the index has the record but no metadata. */
 enum status stored_read(const struct master *master, struct stored *object) MUST_CHECK;
 
-/* The same two for a key of any shard; ST_SHARD_UNAVAILABLE: that does not answer. They call
- * `found` once, for a key of this shard as a rule before they return. */
+/* Checks whether an object exists, on whichever shard has the key. Calls `found` once, usually
+ * before it returns if the key is on this shard. The status is ST_SHARD_UNAVAILABLE if the other
+ * shard does not respond, and ST_LAGGING if the index cannot be trusted. */
 void stored_check(struct worker *worker, const struct key *key,
                   void (*found)(void *arg, enum status st), void *arg);
-/* Asks the volumes for what the index lacks: ST_UNAVAILABLE where none tells. */
+/* Works like stored_check(), but also fills in `object`. If the index has no metadata, it is
+ * fetched from the volumes, and the status is ST_UNAVAILABLE if none of them provides it. */
 void stored_find(struct worker *worker, struct stored *object,
                  void (*found)(void *arg, enum status st), void *arg);
 
-/* As it is sent to another shard: the record in a line, then the metadata. */
+/* Appends the form in which the object is described to another shard: one line with the record,
+ * followed by the metadata. */
 enum status stored_encode(const struct stored *object, struct buf *out) MUST_CHECK;
-/* It can be filled again. */
+/* Frees the record and the metadata. The struct can then be filled in again. */
 void stored_free(struct stored *object);
-/* True where a record of its key shows readers this very version. */
+/* Returns whether `rec`, a record of the same key, is live and describes the same version. */
 static inline bool stored_is_in(const struct stored *object, const struct record *rec)
 {
     return rec->state == KEY_LIVE && rec->generation == object->rec.generation &&
            strcmp(rec->md5, object->rec.md5) == 0;
 }
-/* True where the key has another value by now, or none, or only another shard could tell. */
+/* Returns true if the object has since been replaced or removed, or if its key is on another shard,
+ * so that the local index cannot decide. */
 bool stored_may_be_outdated(const struct master *master, const struct stored *object);
 
-/* Chooses a readable replica at random, or returns NULL if all were tried. `*tried` starts as 0.
- * `small` means that the read can travel in a batch. */
+/* Chooses a readable replica at random and returns its location, or NULL if all have been tried.
+ * `*tried` must start as 0. `small` means that the read can be sent in a batch. */
 const char *stored_next_place(struct worker *worker, const struct stored *object, bool small,
                               uint64_t *tried);
-/* reach_call() for the copy there. */
+/* Sends a request for the object's replica at `place`, using reach_call(). Returns NULL if the
+ * request cannot be started. */
 struct http_call *stored_call(struct worker *worker, const struct stored *object, const char *place,
                               const struct http_call_spec *spec) MUST_CHECK;
-/* False where the answer is of another value: a key that was deleted and put again has the same
- * file's name. */
+/* Returns false if a volume's response is for a different object. That can happen because a key
+ * that is deleted and stored again reuses the same file name. */
 bool stored_is_answered(const struct stored *object, const struct http_call *call);
 
 #endif

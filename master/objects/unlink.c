@@ -1,11 +1,13 @@
 /*
- * UNLINK /key (also DELETE /key?unlink): the key is hidden, its value kept. The path, behind
- * edit.c:
- *   unlink_begin
- *   unlink_recorded   the index says UNLINKED
- *   unlink_noted      the volumes have noted it in the files' attributes, for a rebuild
+ * The edit that unlinks a key, which hides the object but keeps its replicas. After edit.c has
+ * locked the key, it has these steps:
  *
- * Volumes that are away or not larder's do not note it: one note suffices for a rebuild.
+ * 1. unlink_begin() commits the record as unlinked.
+ * 2. unlink_recorded() asks the volume servers to mark the replicas in their extended attributes,
+ *    so that a rebuilt index also hides the key.
+ * 3. unlink_marked() reports the result.
+ *
+ * Offline volumes and WebDAV volumes are skipped. One marked replica is enough for a rebuild.
  */
 #include "common/base/log.h"
 #include "master/context.h"
@@ -53,8 +55,8 @@ static void unlink_recorded(void *arg, enum status st)
         edit_end(edit, st, NULL);
 }
 
-/* Not one note is no failure of the request, but worth a line: the index is all that knows of it.
- */
+/* The edit succeeds even if no replica was marked. That case is logged, because only the index then
+ * records that the key is hidden. */
 static void unlink_marked(void *arg, const struct fanout_answer *responses, size_t count)
 {
     struct edit *edit = arg;
