@@ -90,6 +90,7 @@ static void refuse_path(struct worker *worker UNUSED, struct http_request *req)
     http_reply_status(req, ST_NOT_FOUND, NULL);
 }
 
+/* The allow list of an /admin/ route that changes something. */
 #define ON_ADMIN(more) .parameters = ANY_PARAMETERS "own? " more
 
 /* The first route that matches is used. The routes for keys come first because they are the hot

@@ -19,6 +19,7 @@ struct master;
 struct route;
 struct worker;
 
+/* The message for a path that is not a valid key. */
 #define INVALID_KEY                                                                                \
     "invalid key: it must have 2 to 1024 bytes, and no NUL bytes or malformed escapes"
 

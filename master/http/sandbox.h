@@ -1,5 +1,5 @@
 /*
- * Keeps stored content from acting with the permissions of whoever views it.
+ * Keeps stored content from acting with the permissions of the user who views it.
  *
  * A browser remembers a password that was typed for the master, and adds it to later requests to
  * the same origin. A relayed HTML page has that origin, so its scripts could use the password.

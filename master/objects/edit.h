@@ -20,7 +20,6 @@
 #include "master/index/index.h"
 
 struct edit_flow;
-struct http_request;
 struct loop_timer;
 struct put_operation;
 struct worker;

@@ -109,7 +109,7 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
     char *at = lines;
     buf_clear(text);
     for (const char *name, *value; stored_headers_next(&at, &name, &value);)
-        /* Internal headers describe parts, and the copy has none. */
+        /* These describe how the original was stored. */
         if (!stored_headers_is_internal(name))
             stored_headers_collect(text, name, value);
     if (checksum)

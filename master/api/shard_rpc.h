@@ -1,2 +1,0 @@
-/* Forwards to the headers that have replaced this one. */
-#include "master/objects/shard_client.h"
