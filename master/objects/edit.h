@@ -79,6 +79,7 @@ struct edit_flow {
     void (*free)(void *edit); /* Frees what the flow has allocated. May be NULL. */
 };
 
+/* The kinds of edit, each of which has its own file in this directory. */
 extern const struct edit_flow put_flow, delete_flow, unlink_flow, rebalance_flow;
 
 /* Starts an edit of a key on this shard. The key is copied. If it belongs to another shard, the

@@ -108,8 +108,8 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
     char *lines = strdup(original->meta.fields);
     char *at = lines;
     buf_clear(text);
+    /* Internal headers are left out, because they describe how the original was stored. */
     for (const char *name, *value; stored_headers_next(&at, &name, &value);)
-        /* These describe how the original was stored. */
         if (!stored_headers_is_internal(name))
             stored_headers_collect(text, name, value);
     if (checksum)

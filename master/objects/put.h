@@ -48,9 +48,9 @@ struct put_operation {
     const struct record *parts_at;
 };
 
-/* Sets the type and the stored headers of `put` to those of the object `of`. Both then point into
- * `text`. The object's checksum is replaced by `checksum`, or dropped if that is NULL. */
-enum status copy_object_headers(struct put_operation *put, const struct stored *of,
+/* Sets the type and the stored headers of `put` to those of the object `original`. Both then point
+ * into `text`. The object's checksum is replaced by `checksum`, or dropped if that is NULL. */
+enum status copy_object_headers(struct put_operation *put, const struct stored *original,
                                 const struct checksum_value *checksum, struct buf *text) MUST_CHECK;
 
 #endif
