@@ -121,16 +121,12 @@ static enum status open_fresh(struct checkpoint_load *load, struct buf *why)
  * the text afterwards (checkpoint_load_explain). */
 static enum status flush(struct checkpoint_load *load, bool sync, struct buf *why)
 {
-    char *error = NULL;
-    enum status st = ldb_write(load->db, load->batch, sync, &error);
-    (void)explain(st, why, "could not write %s: %s", load->path, error ? error : status_text(st));
-    if (st) {
-        free(load->fault);
-        load->fault = error;
-    }
+    free(load->fault);
+    load->fault = NULL;
+    enum status st = ldb_write(load->db, load->batch, sync, &load->fault);
     ldb_batch_clear(load->batch);
     load->batch_bytes = 0;
-    return st;
+    return checkpoint_load_explain(load, st, why);
 }
 
 /* Summed up before it is written, from the caller's bytes: an error on the way to the disk is not

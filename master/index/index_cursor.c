@@ -180,9 +180,8 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct bu
     cursor.snapshot = snapshot;
     if (after->len)
         buf_addc(&cursor.next, 0); /* the first key that can be behind it */
-    while (index_cursor_next(&cursor))
-        if (!fn(arg, cursor.key, cursor.key_len, cursor.value, cursor.value_len))
-            break;
+    for (bool more = true; more && index_cursor_next(&cursor);)
+        more = fn(arg, cursor.key, cursor.key_len, cursor.value, cursor.value_len);
     return index_cursor_end(&cursor);
 }
 

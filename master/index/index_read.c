@@ -259,24 +259,25 @@ enum status index_scan_volumes(struct index *index,
 
 /* --- what several masters compare --- */
 
-struct digest {
-    struct md5 *md5;
-    uint64_t *keys;
-};
-
-static bool digest_entry(void *arg, const char *key, size_t key_len, const char *value,
-                         size_t value_len)
+/* Adds the snapshot's entries to the digest, except for those that may differ between masters. */
+static enum status digest_snapshot(struct index *index, struct index_snapshot *snapshot,
+                                   struct md5 *md5, uint64_t *keys)
 {
-    const struct digest *digest = arg;
-    char lengths[48]; /* so that nothing can move from one to the other */
-    *digest->keys += key_len && key[0] == '/';
-    if (key_len >= strlen(INDEX_LOCAL) && memcmp(key, INDEX_LOCAL, strlen(INDEX_LOCAL)) == 0)
-        return true;
-    int len = snprintf(lengths, sizeof lengths, "%zu,%zu:", key_len, value_len);
-    md5_update(digest->md5, lengths, (size_t)len);
-    md5_update(digest->md5, key, key_len);
-    md5_update(digest->md5, value, value_len);
-    return true;
+    struct index_cursor at;
+    index_cursor_begin(&at, index, "", 0, NULL);
+    at.snapshot = snapshot;
+    while (index_cursor_next(&at)) {
+        char lengths[48]; /* They make the boundary between key and value unambiguous. */
+        *keys += at.key_len && at.key[0] == '/';
+        if (at.key_len >= strlen(INDEX_LOCAL) &&
+            memcmp(at.key, INDEX_LOCAL, strlen(INDEX_LOCAL)) == 0)
+            continue;
+        int len = snprintf(lengths, sizeof lengths, "%zu,%zu:", at.key_len, at.value_len);
+        md5_update(md5, lengths, (size_t)len);
+        md5_update(md5, at.key, at.key_len);
+        md5_update(md5, at.value, at.value_len);
+    }
+    return index_cursor_end(&at);
 }
 
 enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys,
@@ -286,10 +287,9 @@ enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys
     struct index_snapshot *snapshot = NULL;
     *sequence = *keys = 0;
     struct md5 *md5 = md5_new();
-    struct digest digesting = {md5, keys};
     enum status st = md5 ? index_snapshot_take(index, &snapshot, sequence) : ST_NO_MEMORY;
     if (!st)
-        st = index_snapshot_scan(snapshot, &(struct buf)BUF_INIT, digest_entry, &digesting);
+        st = digest_snapshot(index, snapshot, md5, keys);
     index_snapshot_free(snapshot);
     if (!st)
         st = md5_finish(md5, bytes);

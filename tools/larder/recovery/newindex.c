@@ -67,16 +67,10 @@ static enum status complain(enum status st, struct buf *why)
 
 /* --- the directory --- */
 
-static bool ends_with(const char *name, const char *suffix)
-{
-    size_t len = strlen(name);
-    size_t tail = strlen(suffix);
-    return len > tail && strcmp(name + len - tail, suffix) == 0;
-}
-
 static bool is_table(const char *name)
 {
-    return ends_with(name, ".ldb") || ends_with(name, ".sst");
+    const char *dot = strrchr(name, '.');
+    return dot && dot != name && (strcmp(dot, ".ldb") == 0 || strcmp(dot, ".sst") == 0);
 }
 
 /* LevelDB begins a diary before it finds that it is refused, so a directory of ours may have one.
