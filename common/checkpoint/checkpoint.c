@@ -28,7 +28,7 @@ enum phase {
     PHASE_HEAD, /* magic, version and head, which are taken together: without the head there is
                    nothing to resume */
     PHASE_DATA,
-    PHASE_WHOLE
+    PHASE_COMPLETE
 };
 
 struct checkpoint_reader {
@@ -37,10 +37,10 @@ struct checkpoint_reader {
     enum phase phase;
     struct checkpoint_head head;
     struct checkpoint_point point;
-    struct buf last;     /* and of the entries that are being told */
-    struct buf part;     /* the bytes of a block that is not whole yet */
+    struct buf last_key; /* and of the entries that are being told */
+    struct buf pending;  /* the bytes of a block that is not whole yet */
     uint64_t offset;     /* of the stream, where `part` begins */
-    enum status refusal; /* why no more is taken */
+    enum status failure; /* why no more is taken */
     char fault[200];
 };
 
@@ -143,8 +143,8 @@ void checkpoint_reader_free(struct checkpoint_reader *reader)
 {
     if (!reader)
         return;
-    buf_free(&reader->last);
-    buf_free(&reader->part);
+    buf_free(&reader->last_key);
+    buf_free(&reader->pending);
     free(reader);
 }
 
@@ -198,7 +198,7 @@ static enum status read_head(struct checkpoint_reader *reader, const char *paylo
 static enum status read_entry(struct checkpoint_reader *reader, const char *payload, size_t len,
                               size_t *at)
 {
-    struct buf *last = &reader->last;
+    struct buf *last_key = &reader->last_key;
     if (len - *at < ENTRY_SIZE)
         return fault(reader, FRAME_SIZE + *at, "half an entry at the end of a block");
     size_t key_len = (size_t)get_number(payload + *at, 2);
@@ -207,11 +207,11 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
     if (key_len == 0 || key_len > len - *at - ENTRY_SIZE ||
         value_len > len - *at - ENTRY_SIZE - key_len)
         return fault(reader, FRAME_SIZE + *at, "an entry is larger than its block");
-    if (key_order(key, key_len, buf_text(last), last->len) <= 0)
+    if (key_order(key, key_len, buf_text(last_key), last_key->len) <= 0)
         return fault(reader, FRAME_SIZE + *at, "the keys do not ascend");
-    buf_clear(last);
-    buf_add(last, key, key_len);
-    if (!buf_ok(last))
+    buf_clear(last_key);
+    buf_add(last_key, key, key_len);
+    if (!buf_ok(last_key))
         return ST_NO_MEMORY;
     *at += ENTRY_SIZE + key_len + value_len;
     reader->point.entries++;
@@ -233,19 +233,19 @@ static enum status read_end(struct checkpoint_reader *reader, const char *payloa
     if (len != END_SIZE || get_number(payload, 8) != point->entries ||
         get_number(payload + 8, 8) != point->bytes)
         return fault(reader, FRAME_SIZE, "the counts of the end are not those of what came");
-    reader->phase = PHASE_WHOLE;
+    reader->phase = PHASE_COMPLETE;
     return ST_OK;
 }
 
 /* *size: of the block that begins here, with its digest and, before the head, magic and version; 0
  * where too little has come to tell. */
-static enum status measure(struct checkpoint_reader *reader, const char *bytes, size_t len,
-                           size_t *size)
+static enum status block_size(struct checkpoint_reader *reader, const char *bytes, size_t len,
+                              size_t *size)
 {
     bool first = reader->phase == PHASE_HEAD;
     size_t start = first ? START_SIZE : 0;
     *size = 0;
-    if (reader->phase == PHASE_WHOLE)
+    if (reader->phase == PHASE_COMPLETE)
         return fault(reader, 0, "something follows the end");
     enum status st = first && len >= start ? check_start(reader, bytes) : ST_OK;
     if (st || len < start + FRAME_SIZE)
@@ -285,47 +285,49 @@ static enum status read_block(struct checkpoint_reader *reader, const char *byte
 
 enum status checkpoint_reader_take(struct checkpoint_reader *reader, const void *data, size_t len)
 {
-    struct buf *part = &reader->part;
-    if (reader->refusal)
-        return reader->refusal;
-    buf_add(part, data, len);
-    enum status st = buf_ok(part) ? ST_OK : ST_NO_MEMORY;
+    struct buf *pending = &reader->pending;
+    if (reader->failure)
+        return reader->failure;
+    buf_add(pending, data, len);
+    enum status st = buf_ok(pending) ? ST_OK : ST_NO_MEMORY;
     size_t at = 0;
-    while (!st && at < part->len) {
+    while (!st && at < pending->len) {
         size_t size;
-        st = measure(reader, part->data + at, part->len - at, &size);
-        if (st || !size || size > part->len - at)
+        st = block_size(reader, pending->data + at, pending->len - at, &size);
+        if (st || !size || size > pending->len - at)
             break;
-        st = read_block(reader, part->data + at, size);
+        st = read_block(reader, pending->data + at, size);
         reader->offset += size;
         at += size;
     }
-    if (at == part->len && part->cap > KEEP_MAX)
-        buf_free(part);
-    if (at && part->len) {
-        memmove(part->data, part->data + at, part->len - at);
-        buf_truncate(part, part->len - at);
+    if (at == pending->len && pending->cap > KEEP_MAX)
+        buf_free(pending);
+    if (at && pending->len) {
+        memmove(pending->data, pending->data + at, pending->len - at);
+        buf_truncate(pending, pending->len - at);
     }
-    reader->refusal = st;
+    reader->failure = st;
     return st;
 }
 
 void checkpoint_reader_cut(struct checkpoint_reader *reader)
 {
-    buf_clear(&reader->part);
+    buf_clear(&reader->pending);
 }
 
 void checkpoint_reader_reset(struct checkpoint_reader *reader)
 {
-    buf_clear(&reader->part);
-    buf_clear(&reader->last);
-    *reader = (struct checkpoint_reader){
-        .sink = reader->sink, .arg = reader->arg, .last = reader->last, .part = reader->part};
+    buf_clear(&reader->pending);
+    buf_clear(&reader->last_key);
+    *reader = (struct checkpoint_reader){.sink = reader->sink,
+                                         .arg = reader->arg,
+                                         .last_key = reader->last_key,
+                                         .pending = reader->pending};
 }
 
 bool checkpoint_reader_whole(const struct checkpoint_reader *reader)
 {
-    return reader->phase == PHASE_WHOLE;
+    return reader->phase == PHASE_COMPLETE;
 }
 
 bool checkpoint_reader_begun(const struct checkpoint_reader *reader)
@@ -345,7 +347,7 @@ const struct checkpoint_point *checkpoint_reader_point(const struct checkpoint_r
 
 const struct buf *checkpoint_reader_key(const struct checkpoint_reader *reader)
 {
-    return &reader->last;
+    return &reader->last_key;
 }
 
 uint64_t checkpoint_reader_offset(const struct checkpoint_reader *reader)

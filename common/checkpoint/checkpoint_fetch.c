@@ -17,7 +17,7 @@
 #include "common/http/http_client.h"
 
 enum {
-    PATIENCE_MS = 60 * 1000,
+    TIMEOUT_MS = 60 * 1000,
     TICK_MS = 500, /* between two questions whether to stop */
     PAUSE_MS = 100,
     PAUSE_MAX_MS = 2000,
@@ -25,7 +25,7 @@ enum {
     REASON_MAX = 300
 };
 
-struct fetching {
+struct fetch_state {
     const struct checkpoint_fetch *spec;
     struct loop *loop;
     struct http_client *client;
@@ -33,7 +33,7 @@ struct fetching {
     struct http_call *call; /* under way, or NULL */
     size_t master;          /* that is asked */
     unsigned failures;      /* one after the other, without a block between */
-    uint64_t patience_ms;
+    uint64_t timeout_ms;
     uint64_t block_ms; /* loop_now_ms() of the last block, or of the beginning */
     uint64_t offset;   /* of the reader then */
     /* of the attempt: */
@@ -46,7 +46,7 @@ struct fetching {
 
 /* --- one request --- */
 
-static void add_rest(struct buf *url, const struct checkpoint_reader *reader)
+static void add_resume_query(struct buf *url, const struct checkpoint_reader *reader)
 {
     const struct checkpoint_point *point = checkpoint_reader_point(reader);
     const struct buf *key = checkpoint_reader_key(reader);
@@ -61,90 +61,90 @@ static void add_rest(struct buf *url, const struct checkpoint_reader *reader)
 }
 
 /* True where a block has come since it was last asked. */
-static bool has_moved(struct fetching *fetching)
+static bool made_progress(struct fetch_state *state)
 {
-    uint64_t offset = checkpoint_reader_offset(fetching->spec->reader);
-    bool moved = offset != fetching->offset;
-    fetching->offset = offset;
+    uint64_t offset = checkpoint_reader_offset(state->spec->reader);
+    bool moved = offset != state->offset;
+    state->offset = offset;
     if (moved) {
-        fetching->block_ms = loop_now_ms();
-        fetching->failures = 0;
+        state->block_ms = loop_now_ms();
+        state->failures = 0;
     }
     return moved;
 }
 
-static bool is_out_of_patience(struct fetching *fetching)
+static bool has_timed_out(struct fetch_state *state)
 {
-    return !has_moved(fetching) && loop_now_ms() - fetching->block_ms >= fetching->patience_ms;
+    return !made_progress(state) && loop_now_ms() - state->block_ms >= state->timeout_ms;
 }
 
-static bool asked_to_stop(struct fetching *fetching)
+static bool asked_to_stop(struct fetch_state *state)
 {
-    const struct checkpoint_fetch *spec = fetching->spec;
-    fetching->stopped = fetching->stopped || (spec->stopped && spec->stopped(spec->arg));
-    return fetching->stopped;
+    const struct checkpoint_fetch *spec = state->spec;
+    state->stopped = state->stopped || (spec->stopped && spec->stopped(spec->arg));
+    return state->stopped;
 }
 
 static void fetch_tick(void *arg)
 {
-    struct fetching *fetching = arg;
-    if (fetching->call && (asked_to_stop(fetching) || is_out_of_patience(fetching))) {
-        http_call_cancel(fetching->call);
-        fetching->call = NULL;
-        fetching->sent = ST_PEER_TIMEOUT;
-        loop_stop(fetching->loop);
+    struct fetch_state *state = arg;
+    if (state->call && (asked_to_stop(state) || has_timed_out(state))) {
+        http_call_cancel(state->call);
+        state->call = NULL;
+        state->sent = ST_PEER_TIMEOUT;
+        loop_stop(state->loop);
         return;
     }
-    loop_timer_set(fetching->tick, TICK_MS);
+    loop_timer_set(state->tick, TICK_MS);
 }
 
-static bool fetch_piece(void *arg, const char *data, size_t len)
+static bool fetch_data(void *arg, const char *data, size_t len)
 {
-    struct fetching *fetching = arg;
-    fetching->http = http_call_status(fetching->call);
-    if (fetching->http != 200) {
-        size_t room = REASON_MAX - fetching->reason.len;
-        buf_add(&fetching->reason, data, len < room ? len : room);
+    struct fetch_state *state = arg;
+    state->http = http_call_status(state->call);
+    if (state->http != 200) {
+        size_t space = REASON_MAX - state->reason.len;
+        buf_add(&state->reason, data, len < space ? len : space);
         return true;
     }
-    fetching->read = checkpoint_reader_take(fetching->spec->reader, data, len);
-    return !fetching->read && !asked_to_stop(fetching);
+    state->read = checkpoint_reader_take(state->spec->reader, data, len);
+    return !state->read && !asked_to_stop(state);
 }
 
 static void fetch_done(void *arg, struct http_call *call, enum status st)
 {
-    struct fetching *fetching = arg;
-    fetching->sent = st;
-    fetching->http = http_call_status(call);
-    fetching->call = NULL;
-    loop_stop(fetching->loop);
+    struct fetch_state *state = arg;
+    state->sent = st;
+    state->http = http_call_status(call);
+    state->call = NULL;
+    loop_stop(state->loop);
 }
 
-static void attempt(struct fetching *fetching)
+static void attempt(struct fetch_state *state)
 {
-    const struct checkpoint_fetch *spec = fetching->spec;
+    const struct checkpoint_fetch *spec = state->spec;
     struct buf url = BUF_INIT;
     checkpoint_reader_cut(spec->reader);
-    buf_clear(&fetching->reason);
-    fetching->http = 0;
-    fetching->read = ST_OK;
-    buf_addf(&url, "%s/admin/checkpoint", spec->masters[fetching->master]);
+    buf_clear(&state->reason);
+    state->http = 0;
+    state->read = ST_OK;
+    buf_addf(&url, "%s/admin/checkpoint", spec->masters[state->master]);
     if (checkpoint_reader_begun(spec->reader))
-        add_rest(&url, spec->reader);
+        add_resume_query(&url, spec->reader);
     else if (spec->own)
         buf_adds(&url, "?own");
     const struct http_call_spec call = {.method = "GET",
                                         .url = buf_text(&url),
-                                        .write = fetch_piece,
+                                        .write = fetch_data,
                                         .done = fetch_done,
-                                        .arg = fetching,
+                                        .arg = state,
                                         .connect_timeout_ms = 3000};
-    fetching->call = buf_ok(&url) ? http_call_start(fetching->client, &call) : NULL;
-    fetching->sent = ST_NO_MEMORY;
-    if (fetching->call) {
-        loop_timer_set(fetching->tick, TICK_MS);
-        loop_run(fetching->loop);
-        loop_timer_clear(fetching->tick);
+    state->call = buf_ok(&url) ? http_call_start(state->client, &call) : NULL;
+    state->sent = ST_NO_MEMORY;
+    if (state->call) {
+        loop_timer_set(state->tick, TICK_MS);
+        loop_run(state->loop);
+        loop_timer_clear(state->tick);
     }
     buf_free(&url);
 }
@@ -152,40 +152,40 @@ static void attempt(struct fetching *fetching)
 /* --- what came of it --- */
 
 /* Sleeps longer from failure to failure; true where it was asked to stop meanwhile. */
-static bool pause_fetch(struct fetching *fetching)
+static bool pause_fetch(struct fetch_state *state)
 {
-    unsigned shift = fetching->failures < 6 ? fetching->failures : 6;
+    unsigned shift = state->failures < 6 ? state->failures : 6;
     unsigned left = (unsigned)PAUSE_MS << shift;
     left = left < PAUSE_MAX_MS ? left : PAUSE_MAX_MS;
-    for (; left >= PAUSE_MS && !asked_to_stop(fetching); left -= PAUSE_MS) {
+    for (; left >= PAUSE_MS && !asked_to_stop(state); left -= PAUSE_MS) {
         const struct timespec time = {.tv_nsec = PAUSE_MS * 1000000L};
         (void)nanosleep(&time, NULL);
     }
-    return fetching->stopped;
+    return state->stopped;
 }
 
 /* The next master, where this one has failed often enough. It does not hold the checkpoint that was
  * begun, and will say so. */
-static void fail_over(struct fetching *fetching)
+static void fail_over(struct fetch_state *state)
 {
-    const char *const *masters = fetching->spec->masters;
-    if (++fetching->failures % TRIES && checkpoint_reader_begun(fetching->spec->reader))
+    const char *const *masters = state->spec->masters;
+    if (++state->failures % TRIES && checkpoint_reader_begun(state->spec->reader))
         return;
-    fetching->master = masters[fetching->master + 1] ? fetching->master + 1 : 0;
+    state->master = masters[state->master + 1] ? state->master + 1 : 0;
 }
 
-static void explain(const struct fetching *fetching, enum status st, struct buf *why)
+static void describe_failure(const struct fetch_state *state, enum status st, struct buf *why)
 {
-    const char *master = fetching->spec->masters[fetching->master];
-    bool own = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED || !fetching->read;
-    if (!why || !own) /* what the sink returned is for its owner to explain */
+    const char *master = state->spec->masters[state->master];
+    bool from_fetch = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED || !state->read;
+    if (!why || !from_fetch) /* what the sink returned is for its owner to explain */
         return;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
         buf_addf(why, "what %s sends is damaged: %s", master,
-                 checkpoint_reader_fault(fetching->spec->reader));
-    else if (fetching->http && fetching->http != 200)
-        buf_addf(why, "%s answered %d: %.*s", master, fetching->http,
-                 (int)strcspn(buf_text(&fetching->reason), "\n"), buf_text(&fetching->reason));
+                 checkpoint_reader_fault(state->spec->reader));
+    else if (state->http && state->http != 200)
+        buf_addf(why, "%s answered %d: %.*s", master, state->http,
+                 (int)strcspn(buf_text(&state->reason), "\n"), buf_text(&state->reason));
     else if (st == ST_UNAVAILABLE)
         buf_addf(why, "no master answers at %s", master);
     else
@@ -197,58 +197,58 @@ static void explain(const struct fetching *fetching, enum status st, struct buf 
                                  : status_text(st));
 }
 
-static enum status begin_anew(struct fetching *fetching)
+static enum status restart(struct fetch_state *state)
 {
-    const struct checkpoint_fetch *spec = fetching->spec;
+    const struct checkpoint_fetch *spec = state->spec;
     checkpoint_reader_reset(spec->reader);
-    fetching->offset = 0;
+    state->offset = 0;
     return spec->anew ? spec->anew(spec->arg) : ST_OK;
 }
 
 /* ST_OK: another attempt may do. */
-static enum status judge(struct fetching *fetching)
+static enum status prepare_retry(struct fetch_state *state)
 {
-    if (fetching->read)
-        return fetching->read;
-    if (asked_to_stop(fetching))
+    if (state->read)
+        return state->read;
+    if (asked_to_stop(state))
         return ST_CLOSED;
-    if (fetching->sent == ST_NO_MEMORY)
+    if (state->sent == ST_NO_MEMORY)
         return ST_NO_MEMORY;
-    if (fetching->http == 410 && checkpoint_reader_begun(fetching->spec->reader))
-        return begin_anew(fetching);
+    if (state->http == 410 && checkpoint_reader_begun(state->spec->reader))
+        return restart(state);
     /* Not begun, and refused for good: by a server of another kind, or an old one. */
-    bool refused = fetching->http >= 400 && fetching->http < 500;
-    bool tired = is_out_of_patience(fetching);
-    bool alone = !fetching->spec->masters[1];
-    if (tired || (refused && alone))
-        return fetching->sent ? fetching->sent : ST_PEER;
+    bool refused = state->http >= 400 && state->http < 500;
+    bool timed_out = has_timed_out(state);
+    bool only_master = !state->spec->masters[1];
+    if (timed_out || (refused && only_master))
+        return state->sent ? state->sent : ST_PEER;
     /* Without a first block, nobody who listens is no reason to wait, but for the last of them. */
-    if (fetching->sent == ST_UNAVAILABLE && !checkpoint_reader_begun(fetching->spec->reader) &&
-        !fetching->spec->masters[fetching->master + 1])
+    if (state->sent == ST_UNAVAILABLE && !checkpoint_reader_begun(state->spec->reader) &&
+        !state->spec->masters[state->master + 1])
         return ST_UNAVAILABLE;
-    fail_over(fetching);
-    return pause_fetch(fetching) ? ST_CLOSED : ST_OK;
+    fail_over(state);
+    return pause_fetch(state) ? ST_CLOSED : ST_OK;
 }
 
 enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *why)
 {
-    struct fetching fetching = {.spec = fetch, .block_ms = loop_now_ms()};
-    fetching.patience_ms = fetch->patience_ms ? fetch->patience_ms : PATIENCE_MS;
-    fetching.offset = checkpoint_reader_offset(fetch->reader);
-    fetching.loop = loop_new();
-    fetching.client = fetching.loop ? http_client_new(fetching.loop, 1) : NULL;
-    fetching.tick = fetching.client ? loop_timer_new(fetching.loop, fetch_tick, &fetching) : NULL;
-    enum status st = fetching.tick ? ST_OK : ST_NO_MEMORY;
+    struct fetch_state state = {.spec = fetch, .block_ms = loop_now_ms()};
+    state.timeout_ms = fetch->patience_ms ? fetch->patience_ms : TIMEOUT_MS;
+    state.offset = checkpoint_reader_offset(fetch->reader);
+    state.loop = loop_new();
+    state.client = state.loop ? http_client_new(state.loop, 1) : NULL;
+    state.tick = state.client ? loop_timer_new(state.loop, fetch_tick, &state) : NULL;
+    enum status st = state.tick ? ST_OK : ST_NO_MEMORY;
     while (!st && !checkpoint_reader_whole(fetch->reader)) {
-        attempt(&fetching);
-        if (!checkpoint_reader_whole(fetch->reader) || fetching.read)
-            st = judge(&fetching);
+        attempt(&state);
+        if (!checkpoint_reader_whole(fetch->reader) || state.read)
+            st = prepare_retry(&state);
     }
     if (st)
-        explain(&fetching, st, why);
-    loop_timer_free(fetching.tick);
-    http_client_free(fetching.client);
-    loop_free(fetching.loop);
-    buf_free(&fetching.reason);
+        describe_failure(&state, st, why);
+    loop_timer_free(state.tick);
+    http_client_free(state.client);
+    loop_free(state.loop);
+    buf_free(&state.reason);
     return st;
 }

@@ -35,7 +35,7 @@ enum { BATCH_BYTES = 1024 * 1024, BUFFER_BYTES = 32 * 1024 * 1024 };
 /* Order does not matter to it, so what is added to an index may come at any time. */
 struct sum {
     uint64_t entries, bytes;
-    unsigned char mixed[MD5_SIZE]; /* of the digests of all entries */
+    unsigned char digest_xor[MD5_SIZE]; /* of the digests of all entries */
 };
 
 /* `db` is there from the beginning to the end of the finish, and what says whether there is
@@ -48,7 +48,7 @@ struct checkpoint_load {
     size_t batch_bytes;
     struct sum sum; /* of what was written */
     struct checkpoint_head head;
-    char *fault; /* why the sink refused an entry */
+    char *write_error; /* why the sink refused an entry */
 };
 
 /* Hands `st` on, with a text where one is wanted. */
@@ -67,7 +67,7 @@ static enum status explain(enum status st, struct buf *why, const char *format, 
 }
 
 /* DIR, without '/' at its end, and the suffix. NULL: no memory. */
-static char *beside(const char *dir, const char *suffix)
+static char *sibling_path(const char *dir, const char *suffix)
 {
     size_t len = strlen(dir);
     char *path = NULL;
@@ -77,10 +77,10 @@ static char *beside(const char *dir, const char *suffix)
 }
 
 /* lstat: a link is there, wherever it leads. */
-static bool is_there(const char *path)
+static bool path_exists(const char *path)
 {
-    struct stat is;
-    return lstat(path, &is) == 0;
+    struct stat info;
+    return lstat(path, &info) == 0;
 }
 
 /* --- the database --- */
@@ -93,7 +93,7 @@ static enum status add_sum(struct sum *sum, const char *key, size_t key_len, con
     unsigned char digest[MD5_SIZE];
     enum status st = md5_pair(key, key_len, value, value_len, digest);
     for (size_t i = 0; i < MD5_SIZE; i++)
-        sum->mixed[i] ^= digest[i];
+        sum->digest_xor[i] ^= digest[i];
     sum->entries++;
     sum->bytes += key_len + value_len;
     return st;
@@ -105,7 +105,7 @@ static enum status open_fresh(struct checkpoint_load *load, struct buf *why)
     const struct ldb_options options = {
         .create = true, .exclusive = true, .buffer_bytes = BUFFER_BYTES};
     char *error = NULL;
-    enum status st = is_there(load->path) ? ldb_destroy(load->path) : ST_OK;
+    enum status st = path_exists(load->path) ? ldb_destroy(load->path) : ST_OK;
     if (!st)
         st = ldb_open(&load->db, load->path, &options, &error);
     if (st == ST_LOCKED)
@@ -121,9 +121,9 @@ static enum status open_fresh(struct checkpoint_load *load, struct buf *why)
  * the text afterwards (checkpoint_load_explain). */
 static enum status flush(struct checkpoint_load *load, bool sync, struct buf *why)
 {
-    free(load->fault);
-    load->fault = NULL;
-    enum status st = ldb_write(load->db, load->batch, sync, &load->fault);
+    free(load->write_error);
+    load->write_error = NULL;
+    enum status st = ldb_write(load->db, load->batch, sync, &load->write_error);
     ldb_batch_clear(load->batch);
     load->batch_bytes = 0;
     return checkpoint_load_explain(load, st, why);
@@ -145,22 +145,22 @@ static enum status put(struct checkpoint_load *load, const char *key, size_t key
 /* --- loading --- */
 
 /* Nothing of the checkpoint is needed yet: its head comes through the sink. */
-enum status checkpoint_load_begin(struct checkpoint_load **begun, const char *dir,
+enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
                                   enum checkpoint_load_kind kind, struct buf *why)
 {
-    *begun = NULL;
+    *out = NULL;
     struct checkpoint_load *load = calloc(1, sizeof *load);
     if (!load)
         return ST_NO_MEMORY;
     load->kind = kind;
-    load->path = beside(dir, ".checkpoint-new");
+    load->path = sibling_path(dir, ".checkpoint-new");
     load->batch = ldb_batch_new();
     enum status st = load->path && load->batch ? open_fresh(load, why) : ST_NO_MEMORY;
     if (st) {
         checkpoint_load_free(load);
         return st;
     }
-    *begun = load;
+    *out = load;
     return ST_OK;
 }
 
@@ -174,7 +174,7 @@ void checkpoint_load_free(struct checkpoint_load *load)
         ldb_close(load->db);
         (void)!ldb_destroy(load->path);
     }
-    free(load->fault);
+    free(load->write_error);
     free(load->path);
     free(load);
 }
@@ -183,7 +183,7 @@ enum status checkpoint_load_explain(const struct checkpoint_load *load, enum sta
                                     struct buf *why)
 {
     return explain(st, why, "could not write %s: %s", load->path,
-                   load->fault ? load->fault : status_text(st));
+                   load->write_error ? load->write_error : status_text(st));
 }
 
 /* A master that let its snapshot go begins another checkpoint: not an entry of the first may stay.
@@ -207,12 +207,12 @@ static enum status load_head(void *arg, const struct checkpoint_head *head)
 }
 
 /* What an index that goes on from a backup must have of its own. */
-static bool is_own(const char *key, size_t len)
+static bool is_dropped_by_restore(const char *key, size_t len)
 {
-    static const char *const own[] = {INDEX_ID,      INDEX_BORN,   INDEX_RESTORED, INDEX_SEQUENCE,
-                                      INDEX_CLUSTER, INDEX_SYNCED, INDEX_CLOSED};
-    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++)
-        if (strlen(own[i]) == len && memcmp(own[i], key, len) == 0)
+    static const char *const names[] = {INDEX_ID,      INDEX_BORN,   INDEX_RESTORED, INDEX_SEQUENCE,
+                                        INDEX_CLUSTER, INDEX_SYNCED, INDEX_CLOSED};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (strlen(names[i]) == len && memcmp(names[i], key, len) == 0)
             return true;
     return false;
 }
@@ -221,7 +221,7 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
                               size_t value_len)
 {
     struct checkpoint_load *load = arg;
-    if (load->kind == CHECKPOINT_LOAD_RESTORE && is_own(key, key_len))
+    if (load->kind == CHECKPOINT_LOAD_RESTORE && is_dropped_by_restore(key, key_len))
         return ST_OK;
     if (key_len == strlen(INDEX_STORE) && memcmp(key, INDEX_STORE, key_len) == 0)
         load->head.store[0] = '\0'; /* that one counts */
@@ -233,7 +233,7 @@ const struct checkpoint_sink checkpoint_load_sink = {load_head, load_entry, NULL
 /* A number that the lost index gave after the backup must not be given again: who watches would
  * take a new change for one that he knows. The clock in microseconds is beyond them, as long as no
  * index makes a million changes a second. */
-static enum status put_own(struct checkpoint_load *load)
+static enum status put_restore_entries(struct checkpoint_load *load)
 {
     char text[64];
     uint64_t now_us = loop_wall_ms() * 1000;
@@ -251,7 +251,7 @@ static enum status put_own(struct checkpoint_load *load)
 /* --- finishing --- */
 
 /* All of it, as it can be read back. */
-static enum status sum_up(struct ldb *db, struct sum *sum)
+static enum status sum_database(struct ldb *db, struct sum *sum)
 {
     struct ldb_iter *iter = ldb_iter_new(db);
     if (!iter)
@@ -278,9 +278,9 @@ static enum status verify(struct checkpoint_load *load, struct buf *why)
     char *error = NULL;
     enum status st = ldb_open(&load->db, load->path, &options, &error);
     if (!st)
-        st = sum_up(load->db, &sum);
+        st = sum_database(load->db, &sum);
     if (!st && (sum.entries != load->sum.entries || sum.bytes != load->sum.bytes ||
-                memcmp(sum.mixed, load->sum.mixed, sizeof sum.mixed) != 0))
+                memcmp(sum.digest_xor, load->sum.digest_xor, sizeof sum.digest_xor) != 0))
         st = ST_CORRUPT;
     (void)explain(st, why, "%s was not read back as it was written: %s; see to the disk",
                   load->path, error ? error : status_text(st));
@@ -293,7 +293,7 @@ static enum status verify(struct checkpoint_load *load, struct buf *why)
  * hours. */
 enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why)
 {
-    enum status st = load->kind == CHECKPOINT_LOAD_RESTORE ? put_own(load) : ST_OK;
+    enum status st = load->kind == CHECKPOINT_LOAD_RESTORE ? put_restore_entries(load) : ST_OK;
     if (!st)
         st = flush(load, true, why);
     if (!st) {
@@ -312,7 +312,7 @@ enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why
 
 /* --- putting it in its place --- */
 
-static enum status sync_names(const char *dir, struct buf *why)
+static enum status sync_parent(const char *dir, struct buf *why)
 {
     return explain(swap_sync_parent(dir), why, "could not sync the directory of %s", dir);
 }
@@ -325,7 +325,7 @@ static enum status put_in_place(const char *dir, const char *fresh, const char *
     /* Where there is no DIR, or an empty one, a plain rename will do. */
     if (rename(fresh, dir) == 0 ||
         ((errno == ENOTEMPTY || errno == EEXIST) && swap_exchange(dir, fresh, old)))
-        return sync_names(dir, why);
+        return sync_parent(dir, why);
     return explain(status_of_errno(errno), why, "could not put %s in the place of %s: %s", fresh,
                    dir, strerror(errno));
 }
@@ -333,16 +333,16 @@ static enum status put_in_place(const char *dir, const char *fresh, const char *
 /* The old one goes when the fresh one has its name durably, not before. */
 enum status checkpoint_load_swap(const char *dir, struct buf *why)
 {
-    char *place = beside(dir, "");
-    char *fresh = beside(dir, ".checkpoint-new");
-    char *old = beside(dir, ".checkpoint-old");
+    char *plain_dir = sibling_path(dir, "");
+    char *fresh = sibling_path(dir, ".checkpoint-new");
+    char *old = sibling_path(dir, ".checkpoint-old");
     enum status st = ST_NO_MEMORY;
-    if (place && fresh && old)
-        st = put_in_place(place, fresh, old, why);
+    if (plain_dir && fresh && old)
+        st = put_in_place(plain_dir, fresh, old, why);
     /* What is left of the old one is removed at the next start, where that fails here. */
-    if (!st && is_there(old))
+    if (!st && path_exists(old))
         (void)!ldb_destroy(old);
-    free(place);
+    free(plain_dir);
     free(fresh);
     free(old);
     return st;
@@ -350,7 +350,7 @@ enum status checkpoint_load_swap(const char *dir, struct buf *why)
 
 static enum status remove_leftover(const char *path, struct buf *why)
 {
-    if (!is_there(path))
+    if (!path_exists(path))
         return ST_OK;
     enum status st = ldb_destroy(path);
     return st == ST_LOCKED ? explain(st, why, "%s is in use: a restore is at work", path)
@@ -360,10 +360,10 @@ static enum status remove_leftover(const char *path, struct buf *why)
 /* Whether another process has DIR open, or holds it for a restore: what is beside it is not left
  * over then, though nobody may have that open just now. Only looked at: a lock that is taken here
  * and let go of would be this process's own. */
-static bool is_held(const char *dir)
+static bool is_locked(const char *dir)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    char *path = beside(dir, "/LOCK");
+    char *path = sibling_path(dir, "/LOCK");
     int fd = path ? open(path, O_RDWR | O_CLOEXEC) : -1;
     bool held = fd >= 0 && fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
     if (fd >= 0)
@@ -377,15 +377,15 @@ static bool is_held(const char *dir)
  * goes back, since whether `fresh` was whole is not known any more). */
 enum status checkpoint_load_clean(const char *dir, struct buf *why)
 {
-    char *place = beside(dir, "");
-    char *fresh = beside(dir, ".checkpoint-new");
-    char *old = beside(dir, ".checkpoint-old");
-    enum status st = place && fresh && old ? ST_OK : ST_NO_MEMORY;
-    bool any = !st && (is_there(fresh) || is_there(old));
-    if (any && is_held(dir))
+    char *plain_dir = sibling_path(dir, "");
+    char *fresh = sibling_path(dir, ".checkpoint-new");
+    char *old = sibling_path(dir, ".checkpoint-old");
+    enum status st = plain_dir && fresh && old ? ST_OK : ST_NO_MEMORY;
+    bool any = !st && (path_exists(fresh) || path_exists(old));
+    if (any && is_locked(dir))
         st = explain(ST_LOCKED, why, "%s is in use: a restore is at work, or another master", dir);
-    if (any && !st && !is_there(place) && is_there(old)) {
-        if (rename(old, place))
+    if (any && !st && !path_exists(plain_dir) && path_exists(old)) {
+        if (rename(old, plain_dir))
             st = explain(status_of_errno(errno), why, "could not put %s back in its place: %s", old,
                          strerror(errno));
     }
@@ -394,8 +394,8 @@ enum status checkpoint_load_clean(const char *dir, struct buf *why)
     if (!st)
         st = remove_leftover(old, why);
     if (any && !st)
-        st = sync_names(place, why);
-    free(place);
+        st = sync_parent(plain_dir, why);
+    free(plain_dir);
     free(fresh);
     free(old);
     return st;
@@ -410,7 +410,7 @@ struct joining {
     void *arg;
 };
 
-static enum status joining_anew(void *arg)
+static enum status joining_restart(void *arg)
 {
     const struct joining *joining = arg;
     return checkpoint_load_anew(joining->load);
@@ -435,7 +435,7 @@ enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
     if (!st) {
         const struct checkpoint_fetch fetch = {.masters = masters,
                                                .reader = reader,
-                                               .anew = joining_anew,
+                                               .anew = joining_restart,
                                                .stopped = joining_stopped,
                                                .own = true,
                                                .arg = &joining};

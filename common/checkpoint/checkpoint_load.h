@@ -28,7 +28,7 @@ enum checkpoint_load_kind {
 /* Begins DIR.checkpoint-new; DIR itself is not touched, and may be in use. What an interrupted load
  * left is removed. Where it or one of the others fails, `why` (may be NULL) gets a text for people.
  */
-enum status checkpoint_load_begin(struct checkpoint_load **begun, const char *dir,
+enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
                                   enum checkpoint_load_kind kind, struct buf *why) MUST_CHECK;
 /* A sink for a checkpoint_reader, with the load as its arg. */
 extern const struct checkpoint_sink checkpoint_load_sink;

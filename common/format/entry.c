@@ -87,7 +87,7 @@ enum status entry_encode(struct buf *out, const struct entry *entry)
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
 
-static bool whole_operations(const struct entry *entry)
+static bool operations_are_valid(const struct entry *entry)
 {
     const char *at = entry->ops;
     const char *end = at + entry->ops_len;
@@ -113,10 +113,10 @@ enum status entry_decode(struct entry *entry, const char *bytes, size_t len)
     enum status st = md5_pair(bytes, DIGEST, entry->ops, entry->ops_len, digest);
     if (st)
         return st;
-    bool good = memcmp(digest, bytes + DIGEST, sizeof digest) == 0 && entry->count &&
-                entry->first && entry->first <= UINT64_MAX - entry->count &&
-                whole_operations(entry);
-    return good ? ST_OK : ST_CORRUPT;
+    bool valid = memcmp(digest, bytes + DIGEST, sizeof digest) == 0 && entry->count &&
+                 entry->first && entry->first <= UINT64_MAX - entry->count &&
+                 operations_are_valid(entry);
+    return valid ? ST_OK : ST_CORRUPT;
 }
 
 uint64_t entry_last(const struct entry *entry)

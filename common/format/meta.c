@@ -17,10 +17,10 @@ void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, 
     buf_adds(out, meta->fields);
 }
 
-void meta_add_type(struct buf *fields, const char *type)
+void meta_add_type(struct buf *headers, const char *type)
 {
     if (type && type[0] && strlen(type) <= META_TYPE_MAX && strcmp(type, META_TYPE_DEFAULT) != 0)
-        buf_addf(fields, "Content-Type: %s\n", type);
+        buf_addf(headers, "Content-Type: %s\n", type);
 }
 
 /* Digits, and a blank. */
@@ -31,14 +31,14 @@ static bool read_number(const char **at, uint64_t *number)
 
 bool meta_look(struct meta *meta, const char *text, uint64_t generation, const char *md5)
 {
-    uint64_t of;
+    uint64_t stored_generation;
     size_t digits = strnlen(md5, MD5_DIGITS);
     if (strncmp(text, "I1 ", 3) != 0)
         return false;
     text += 3;
-    if (!read_number(&text, &of) || of != generation || !read_number(&text, &meta->size) ||
-        !read_number(&text, &meta->time_ms) || strncmp(text, md5, digits) != 0 ||
-        text[digits] != '\n')
+    if (!read_number(&text, &stored_generation) || stored_generation != generation ||
+        !read_number(&text, &meta->size) || !read_number(&text, &meta->time_ms) ||
+        strncmp(text, md5, digits) != 0 || text[digits] != '\n')
         return false;
     meta->fields = text + digits + 1;
     return true;
@@ -48,8 +48,8 @@ bool meta_look(struct meta *meta, const char *text, uint64_t generation, const c
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])
 {
     size_t len;
-    const char *joined = stored_headers_find(meta->fields, STORED_MULTIPART, &len);
-    const char *tag = joined ? joined : md5;
+    const char *multipart_tag = stored_headers_find(meta->fields, STORED_MULTIPART, &len);
+    const char *tag = multipart_tag ? multipart_tag : md5;
     len = strspn(tag, "0123456789abcdef-");
     if (len && len <= META_ETAG - sizeof "\"\"")
         memcpy(mempcpy(mempcpy(etag, "\"", 1), tag, len), "\"", 2);

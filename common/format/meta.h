@@ -25,7 +25,7 @@ struct meta {
 /* Appends its text. Generation and MD5 ("": not known) are the record's, here and below. */
 void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, const char *md5);
 /* Appends the line of a type that volumes keep; `type` may be NULL. */
-void meta_add_type(struct buf *fields, const char *type);
+void meta_add_type(struct buf *headers, const char *type);
 /* `meta` points into the text afterwards. False: it is of another version, or no such text. */
 bool meta_look(struct meta *meta, const char *text, uint64_t generation,
                const char *md5) MUST_CHECK;

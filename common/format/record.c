@@ -70,14 +70,14 @@ void record_free(struct record *rec)
 static enum status add_string(char ***list, size_t *count, const char *text)
 {
     char *copy = strdup(text);
-    char **more = realloc(*list, (*count + 1) * sizeof *more);
-    if (more)
-        *list = more;
-    if (!copy || !more) {
+    char **grown = realloc(*list, (*count + 1) * sizeof *grown);
+    if (grown)
+        *list = grown;
+    if (!copy || !grown) {
         free(copy);
         return ST_NO_MEMORY;
     }
-    more[(*count)++] = copy;
+    grown[(*count)++] = copy;
     return ST_OK;
 }
 
@@ -149,15 +149,15 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
         listed->due = due > listed->due ? due : listed->due;
         return ST_OK;
     }
-    struct copy *more = realloc(garbage->list, (garbage->count + 1) * sizeof *more);
-    if (more)
-        garbage->list = more;
+    struct copy *grown = realloc(garbage->list, (garbage->count + 1) * sizeof *grown);
+    if (grown)
+        garbage->list = grown;
     char *copy = strdup(place);
-    if (!more || !copy) {
+    if (!grown || !copy) {
         free(copy);
         return ST_NO_MEMORY;
     }
-    more[garbage->count++] = (struct copy){generation, naming, copy, due};
+    grown[garbage->count++] = (struct copy){generation, naming, copy, due};
     return ST_OK;
 }
 
@@ -166,9 +166,9 @@ bool record_has_due(const struct record *rec, uint64_t now)
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (rec->garbage.list[i].due <= now)
             return true;
-    bool repair_alone = !rec->has_tombstone && !rec->holder_count && !rec->maybe_count &&
-                        (rec->few_copies || rec->suspect || record_bad_bits(rec));
-    return rec->garbage.count == 0 && !repair_alone;
+    bool only_repair = !rec->has_tombstone && !rec->holder_count && !rec->maybe_count &&
+                       (rec->few_copies || rec->suspect || record_bad_bits(rec));
+    return rec->garbage.count == 0 && !only_repair;
 }
 
 static enum status add_once(char ***list, size_t *count, const char *text)
@@ -194,7 +194,7 @@ enum status record_add_maybe(struct record *rec, const char *place)
 /* The tombstone has grown: what the holders keep does not cover it any more. Noted as maybes before
  * they are forgotten as holders: where memory ends in between, they are in both, which costs a
  * request more, and no volume with an old tombstone is forgotten. */
-static enum status doubt_holders(struct record *rec)
+static enum status demote_holders(struct record *rec)
 {
     for (size_t i = 0; i < rec->holder_count; i++)
         if (add_once(&rec->maybes, &rec->maybe_count, rec->holders[i]))
@@ -277,7 +277,7 @@ enum status record_mark_deleted(struct record *rec)
         if (!rec->has_tombstone || rec->garbage.list[i].generation > rec->tombstone) {
             rec->has_tombstone = true;
             rec->tombstone = rec->garbage.list[i].generation;
-            st = doubt_holders(rec);
+            st = demote_holders(rec);
         }
     if (!st)
         st = record_set_places(rec, NULL, 0);

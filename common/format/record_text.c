@@ -41,7 +41,7 @@ static bool parse_hash(const char *text, char md5[MD5_HEX + 1])
 }
 
 /* A place stands in lists and URLs: printable, and no separators. */
-static bool good_place(const char *place)
+static bool is_valid_place(const char *place)
 {
     const char *at = place;
     while ((unsigned char)*at > ' ' && (unsigned char)*at < 0x7f && *at != ',')
@@ -79,11 +79,12 @@ static enum status decode_v1(struct record_view *view, char **text)
             return ST_CORRUPT;
     }
     view->state = strcmp(word[0], "live") == 0 ? KEY_LIVE : KEY_UNLINKED;
-    bool good = (view->state == KEY_LIVE || strcmp(word[0], "unlinked") == 0) &&
-                decimal_parse(word[1], &view->generation) && parse_naming(word[2], &view->naming) &&
-                (strcmp(word[3], "-") == 0 ||
-                 (strlen(word[3]) == MD5_HEX && parse_hash(word[3], view->md5)));
-    return good ? ST_OK : ST_CORRUPT;
+    bool valid = (view->state == KEY_LIVE || strcmp(word[0], "unlinked") == 0) &&
+                 decimal_parse(word[1], &view->generation) &&
+                 parse_naming(word[2], &view->naming) &&
+                 (strcmp(word[3], "-") == 0 ||
+                  (strlen(word[3]) == MD5_HEX && parse_hash(word[3], view->md5)));
+    return valid ? ST_OK : ST_CORRUPT;
 }
 
 /* The hot path of a GET: nothing is allocated. A record without a place is damaged: whoever is
@@ -103,7 +104,7 @@ enum status record_view_decode(struct record_view *view, char *value, size_t len
         const char *place = text;
         if ((text = strchr(text, ',')))
             *text++ = 0;
-        if (view->place_count == RECORD_COPIES_MAX || !good_place(place))
+        if (view->place_count == RECORD_COPIES_MAX || !is_valid_place(place))
             return ST_CORRUPT;
         view->places[view->place_count++] = place;
     }
@@ -163,7 +164,7 @@ static enum status decode_garbage(struct record *rec, char *text, uint64_t due)
     const char *generation = strsep(&text, " ");
     const char *word = text ? strsep(&text, " ") : "";
     if (!text || !decimal_parse(generation, &number) || !parse_naming(word, &naming) ||
-        !good_place(text))
+        !is_valid_place(text))
         return ST_CORRUPT;
     return record_add_late_garbage(rec, number, naming, text, due);
 }
@@ -174,32 +175,32 @@ static enum status decode_work_line(struct record *rec, char *rest, uint64_t *du
 {
     char *word = strsep(&rest, " ");
     uint64_t left = 0;
-    bool good = false;
+    bool valid = false;
     rest = rest ? rest : strchr(word, 0);
     if (strcmp(word, "garbage") == 0)
         return decode_garbage(rec, rest, *due);
-    if (strcmp(word, "holder") == 0 && good_place(rest))
+    if (strcmp(word, "holder") == 0 && is_valid_place(rest))
         return record_add_holder(rec, rest);
-    if (strcmp(word, "maybe") == 0 && good_place(rest))
+    if (strcmp(word, "maybe") == 0 && is_valid_place(rest))
         return record_add_maybe(rec, rest);
     if (strcmp(word, "due") == 0) {
-        good = decimal_parse(rest, due);
+        valid = decimal_parse(rest, due);
     } else if (strcmp(word, "tombstone") == 0) {
-        rec->has_tombstone = good = decimal_parse(rest, &rec->tombstone);
+        rec->has_tombstone = valid = decimal_parse(rest, &rec->tombstone);
     } else if (strcmp(word, "few") == 0) {
-        rec->few_copies = good =
+        rec->few_copies = valid =
             !*rest || (decimal_parse(rest, &left) && left <= RECORD_COPIES_MAX);
         rec->few_left = (unsigned)left;
     } else if (strcmp(word, "suspect") == 0) {
-        rec->suspect = good = !*rest;
+        rec->suspect = valid = !*rest;
     } else if (strcmp(word, "missing") == 0) {
-        good = decimal_parse(rest, &rec->bad.missing);
+        valid = decimal_parse(rest, &rec->bad.missing);
     } else if (strcmp(word, "corrupt") == 0) {
-        good = decimal_parse(rest, &rec->bad.corrupt);
+        valid = decimal_parse(rest, &rec->bad.corrupt);
     } else if (strcmp(word, "since") == 0) {
-        good = decimal_parse(rest, &rec->since);
+        valid = decimal_parse(rest, &rec->since);
     }
-    return good ? ST_OK : ST_CORRUPT;
+    return valid ? ST_OK : ST_CORRUPT;
 }
 
 /* False where nothing is to be done: the work is removed then. PENDING has a text of its own even
@@ -275,8 +276,8 @@ static enum status decode_work(struct record *rec, char *text, size_t len)
 enum status record_decode(struct record *rec, const char *value, size_t value_len, const char *work,
                           size_t work_len)
 {
-    size_t most = value_len > work_len ? value_len : work_len;
-    char *copy = malloc(most + 1);
+    size_t longest = value_len > work_len ? value_len : work_len;
+    char *copy = malloc(longest + 1);
     enum status st = copy ? ST_OK : ST_NO_MEMORY;
     if (!st && value)
         st = decode_version(rec, memcpy(copy, value, value_len), value_len);

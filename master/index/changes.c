@@ -15,8 +15,8 @@
 #include "common/format/key.h"
 
 enum {
-    LEAST_BYTES = 64 * 1024,
-    LOOK_MAX = 512 /* events that are looked at in one go, with the lock held */
+    BYTES_MIN = 64 * 1024,
+    READ_MAX = 512 /* events that are looked at in one go, with the lock held */
 };
 
 struct event {
@@ -33,10 +33,10 @@ struct changes {
 
     pthread_mutex_t lock; /* over all below */
     struct event **ring;
-    size_t room, first, count; /* of the ring: events */
-    size_t kept, most;         /* bytes of its events */
+    size_t capacity, first, count; /* of the ring: events */
+    size_t used_bytes, limit;      /* bytes of its events */
     uint64_t oldest, newest;
-    uint64_t values, bytes; /* changes_sizes() */
+    uint64_t objects, bytes; /* changes_sizes() */
     struct changes_watcher *waiting;
     unsigned watchers;
     bool stopped;
@@ -54,9 +54,9 @@ struct changes *changes_new(size_t max_bytes)
     struct changes *changes = calloc(1, sizeof *changes);
     if (!changes)
         return NULL;
-    changes->most = max_bytes > LEAST_BYTES ? max_bytes : LEAST_BYTES;
-    changes->room = changes->most / sizeof(struct event) + 1;
-    changes->ring = calloc(changes->room, sizeof(void *));
+    changes->limit = max_bytes > BYTES_MIN ? max_bytes : BYTES_MIN;
+    changes->capacity = changes->limit / sizeof(struct event) + 1;
+    changes->ring = calloc(changes->capacity, sizeof(void *));
     changes->staged_end = &changes->staged;
     (void)pthread_mutex_init(&changes->lock, NULL);
     if (changes->ring)
@@ -72,15 +72,15 @@ static size_t size_of(const struct event *event)
 
 static struct event *event_at(const struct changes *changes, size_t n)
 {
-    return changes->ring[(changes->first + n) % changes->room];
+    return changes->ring[(changes->first + n) % changes->capacity];
 }
 
 static void drop_first(struct changes *changes)
 {
     struct event *event = event_at(changes, 0);
     changes->oldest = event->item.sequence;
-    changes->kept -= size_of(event);
-    changes->first = (changes->first + 1) % changes->room;
+    changes->used_bytes -= size_of(event);
+    changes->first = (changes->first + 1) % changes->capacity;
     changes->count--;
     free(event);
 }
@@ -163,7 +163,7 @@ void changes_stage(struct changes *changes, const char *key, size_t key_len, con
     changes->staged_count++;
 }
 
-static bool wants(const struct changes_watcher *watcher, const struct changes_item *item)
+static bool matches(const struct changes_watcher *watcher, const struct changes_item *item)
 {
     if (item->event == CHANGES_MARK)
         return true;
@@ -185,7 +185,7 @@ static void wake(struct changes *changes, const struct changes_item *item)
     struct changes_watcher *next;
     for (struct changes_watcher *at = changes->waiting; at; at = next) {
         next = at->next;
-        if (item && !wants(at, item))
+        if (item && !matches(at, item))
             continue;
         stop_waiting(changes, at);
         at->message = (struct loop_message){.fn = at->wake, .arg = at->arg};
@@ -203,11 +203,11 @@ void changes_publish(struct changes *changes, uint64_t sequence)
     uint64_t number = sequence - changes->staged_count;
     for (struct event *event = changes->staged; event; event = event->next) {
         event->item.sequence = ++number;
-        while (changes->count && changes->kept + size_of(event) > changes->most)
+        while (changes->count && changes->used_bytes + size_of(event) > changes->limit)
             drop_first(changes);
-        changes->ring[(changes->first + changes->count++) % changes->room] = event;
-        changes->kept += size_of(event);
-        changes->values += event->item.has_size;
+        changes->ring[(changes->first + changes->count++) % changes->capacity] = event;
+        changes->used_bytes += size_of(event);
+        changes->objects += event->item.has_size;
         changes->bytes += event->item.size; /* 0 without one */
         wake(changes, &event->item);
     }
@@ -239,7 +239,7 @@ void changes_range(struct changes *changes, uint64_t *oldest, uint64_t *newest)
 }
 
 /* Which event is the first behind this number. */
-static size_t find_behind(const struct changes *changes, uint64_t sequence)
+static size_t find_after(const struct changes *changes, uint64_t sequence)
 {
     size_t low = 0;
     for (size_t high = changes->count; low < high;) {
@@ -260,12 +260,12 @@ enum status changes_read(struct changes *changes, struct changes_watcher *watche
     (void)pthread_mutex_lock(&changes->lock);
     bool gone = watcher->seen < changes->oldest || watcher->seen > changes->newest;
     if (!gone) {
-        size_t at = find_behind(changes, watcher->seen);
-        size_t end = changes->count - at > LOOK_MAX ? at + LOOK_MAX : changes->count;
+        size_t at = find_after(changes, watcher->seen);
+        size_t end = changes->count - at > READ_MAX ? at + READ_MAX : changes->count;
         for (bool full = false; at < end && !full; at++) {
             const struct changes_item *item = &event_at(changes, at)->item;
             watcher->seen = item->sequence;
-            full = wants(watcher, item) && !fn(arg, item);
+            full = matches(watcher, item) && !fn(arg, item);
         }
         *more = at < changes->count;
         if (!*more)
@@ -301,10 +301,10 @@ bool changes_cancel(struct changes *changes, struct changes_watcher *watcher)
     return waited;
 }
 
-bool changes_admit(struct changes *changes, unsigned most)
+bool changes_admit(struct changes *changes, unsigned limit)
 {
     (void)pthread_mutex_lock(&changes->lock);
-    bool admitted = changes->watchers < most && !changes->stopped;
+    bool admitted = changes->watchers < limit && !changes->stopped;
     changes->watchers += admitted;
     (void)pthread_mutex_unlock(&changes->lock);
     return admitted;
@@ -317,10 +317,10 @@ void changes_leave(struct changes *changes)
     (void)pthread_mutex_unlock(&changes->lock);
 }
 
-void changes_sizes(struct changes *changes, uint64_t *values, uint64_t *bytes)
+void changes_sizes(struct changes *changes, uint64_t *objects, uint64_t *bytes)
 {
     (void)pthread_mutex_lock(&changes->lock);
-    *values = changes->values;
+    *objects = changes->objects;
     *bytes = changes->bytes;
     (void)pthread_mutex_unlock(&changes->lock);
 }

@@ -102,11 +102,11 @@ bool changes_wait(struct changes *changes, struct changes_watcher *watcher) MUST
  * watcher's loop. */
 bool changes_cancel(struct changes *changes, struct changes_watcher *watcher) MUST_CHECK;
 /* Counts a watcher in, or says that there are `most` already. */
-bool changes_admit(struct changes *changes, unsigned most) MUST_CHECK;
+bool changes_admit(struct changes *changes, unsigned limit) MUST_CHECK;
 void changes_leave(struct changes *changes);
 
 /* How many values were put since the start, and how many bytes they had. Any thread. */
-void changes_sizes(struct changes *changes, uint64_t *values, uint64_t *bytes);
+void changes_sizes(struct changes *changes, uint64_t *objects, uint64_t *bytes);
 
 /* All who wait are woken, and nobody waits any more. */
 void changes_stop(struct changes *changes);

@@ -190,7 +190,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
 
 /* The turn in which changes are made now, with the number of the last one that no power loss can
  * take. False: of several masters, this one has none. */
-bool index_epoch(struct index *index, struct epoch *turn) MUST_CHECK;
+bool index_epoch(struct index *index, struct epoch *epoch) MUST_CHECK;
 /* The identity of the store, by which volumes know it: it stays where an index is made anew. */
 void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
 /* The volumes that were this store's before there were turns, though the index does not say so: an
@@ -210,11 +210,11 @@ void index_hold_epoch(struct index *index, const char *id, uint64_t term);
 enum status index_epoch_last(struct index *index, const char *id, uint64_t *last) MUST_CHECK;
 /* Returns true if the index has all changes of that turn, earlier or current, up to its number.
  * Reads the disk. */
-bool index_knows_epoch(struct index *index, const struct epoch *turn) MUST_CHECK;
+bool index_knows_epoch(struct index *index, const struct epoch *epoch) MUST_CHECK;
 /* All that was written in this turn of another copy of the index, up to its number, is known when
  * the change is committed. Reads the disk. */
 void index_change_known_epoch(struct index *index, struct index_change *change,
-                              const struct epoch *turn);
+                              const struct epoch *epoch);
 /* Since when volumes tell this store's files from others': unix milliseconds. */
 uint64_t index_owning_ms(const struct index *index);
 

@@ -28,10 +28,10 @@
 #include "master/index/index_state.h"
 
 enum {
-    GROUP_MAX = 4 * 1024 * 1024,   /* bytes of operations in one write */
-    REOPEN_ROOM = 8 * 1024 * 1024, /* LevelDB writes a few files when it opens */
-    ROOM_MS = 10 /* so long it is believed that there is room: the usual reserve of 16 MiB is not
-                    written in that time */
+    GROUP_MAX = 4 * 1024 * 1024,    /* bytes of operations in one write */
+    REOPEN_SPACE = 8 * 1024 * 1024, /* LevelDB writes a few files when it opens */
+    SPACE_CHECK_MS = 10 /* so long it is believed that there is room: the usual reserve of 16 MiB is
+                    not written in that time */
 };
 
 /* --- changes --- */
@@ -50,10 +50,10 @@ void index_change_begin(struct index_change *change, struct loop *loop,
 
 /* KEY becomes `value`, which is emptied, or is removed. */
 static void add_op(struct index_change *change, const char *prefix, const struct key *key,
-                   struct buf *value, bool there)
+                   struct buf *value, bool present)
 {
     entry_add_op(&change->ops, prefix, key ? key->bytes : "", key ? key->len : 0,
-                 there ? buf_text(value) : NULL, value->len);
+                 present ? buf_text(value) : NULL, value->len);
     change->ops.failed |= !buf_ok(value);
     buf_clear(value);
 }
@@ -79,8 +79,8 @@ void index_change_record(struct index_change *change, const struct key *key,
     struct buf value = BUF_INIT;
     change->term = rec->term;
     change->refused |= !record_check(rec, key);
-    bool there = record_encode(rec, key, &value);
-    add_op(change, "", key, &value, there);
+    bool present = record_encode(rec, key, &value);
+    add_op(change, "", key, &value, present);
     bool work = record_encode_work(rec, &value);
     add_op(change, INDEX_WORK, key, &value, work);
     buf_free(&value);
@@ -139,8 +139,8 @@ void index_change_epoch(struct index *index, struct index_change *change,
                         const char id[IDENTITY_SIZE + 1])
 {
     (void)pthread_mutex_lock(&index->lock);
-    if (index->turn[0])
-        add_number(change, INDEX_EPOCHS, index->turn, index->sequence);
+    if (index->epoch[0])
+        add_number(change, INDEX_EPOCHS, index->epoch, index->sequence);
     else
         add_number(change, INDEX_OWNING, "", loop_wall_ms());
     (void)pthread_mutex_unlock(&index->lock);
@@ -148,11 +148,11 @@ void index_change_epoch(struct index *index, struct index_change *change,
 }
 
 void index_change_known_epoch(struct index *index, struct index_change *change,
-                              const struct epoch *turn)
+                              const struct epoch *epoch)
 {
     uint64_t last;
-    if (index_epoch_last(index, turn->id, &last) != ST_OK || last < turn->number)
-        add_number(change, INDEX_EPOCHS, turn->id, turn->number);
+    if (index_epoch_last(index, epoch->id, &last) != ST_OK || last < epoch->number)
+        add_number(change, INDEX_EPOCHS, epoch->id, epoch->number);
 }
 
 void index_change_free(struct index_change *change)
@@ -162,14 +162,14 @@ void index_change_free(struct index_change *change)
 
 /* --- the batch --- */
 
-static bool is_on(const struct entry_op *op, const char *key)
+static bool is_entry(const struct entry_op *op, const char *key)
 {
     return op->key_len == strlen(key) && memcmp(op->key, key, op->key_len) == 0;
 }
 
 /* What an operation on one of the index's own keys means beside what it stores. True where it is
  * not to be stored. */
-static bool note_own(struct index *index, const struct entry_op *op)
+static bool apply_internal(struct index *index, const struct entry_op *op)
 {
     size_t event = strlen(INDEX_EVENT);
     if (op->key_len >= event && memcmp(op->key, INDEX_EVENT, event) == 0) {
@@ -178,19 +178,22 @@ static bool note_own(struct index *index, const struct entry_op *op)
                           op->value_len);
         return true;
     }
-    char *id = is_on(op, INDEX_EPOCH) ? index->turn : is_on(op, INDEX_STORE) ? index->store : NULL;
+    char *id = is_entry(op, INDEX_EPOCH)   ? index->epoch
+               : is_entry(op, INDEX_STORE) ? index->store
+                                           : NULL;
     if (id && op->value && op->value_len == IDENTITY_SIZE) {
         (void)pthread_mutex_lock(&index->lock);
         *(char *)mempcpy(id, op->value, IDENTITY_SIZE) = '\0';
         (void)pthread_mutex_unlock(&index->lock);
     }
-    if (op->value && (is_on(op, INDEX_BORN) || is_on(op, INDEX_OWNING))) {
+    if (op->value && (is_entry(op, INDEX_BORN) || is_entry(op, INDEX_OWNING))) {
         char time[24];
         (void)snprintf(time, sizeof time, "%.*s", (int)op->value_len, op->value);
-        *(is_on(op, INDEX_BORN) ? &index->born_ms : &index->owning_ms) = strtoull(time, NULL, 10);
+        *(is_entry(op, INDEX_BORN) ? &index->born_ms : &index->owning_ms) =
+            strtoull(time, NULL, 10);
     }
-    index->untold |= is_on(op, SHARD_MAP_ENTRY) || is_on(op, INDEX_RESTORED);
-    if (is_on(op, INDEX_RESTORED)) {
+    index->shards_changed |= is_entry(op, SHARD_MAP_ENTRY) || is_entry(op, INDEX_RESTORED);
+    if (is_entry(op, INDEX_RESTORED)) {
         /* A value that is there says of when the backup is: it is kept. */
         bool kept = index->restored_next && op->value;
         if (op->value && !kept)
@@ -207,7 +210,7 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
     struct entry_op op;
     while (entry_next_op(&ops, end, &op)) {
         bool is_key = op.key_len && *op.key == '/';
-        if (!is_key && note_own(index, &op))
+        if (!is_key && apply_internal(index, &op))
             continue;
         if (is_key && op.value && index->key_filter)
             key_filter_add(index->key_filter, op.key, op.key_len);
@@ -224,10 +227,10 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
 
 static uint64_t free_bytes(const struct index *index)
 {
-    struct statvfs is;
-    if (statvfs(index->path, &is))
+    struct statvfs info;
+    if (statvfs(index->path, &info))
         return 0;
-    return (uint64_t)is.f_bavail * is.f_frsize;
+    return (uint64_t)info.f_bavail * info.f_frsize;
 }
 
 bool index_has_spare(const struct index *index, uint64_t bytes)
@@ -236,25 +239,25 @@ bool index_has_spare(const struct index *index, uint64_t bytes)
 }
 
 /* Whether the reserve is free. Asked for each group it would be a fiftieth of the master's work. */
-static bool has_room(struct index *index)
+static bool has_free_space(struct index *index)
 {
     uint64_t now = loop_now_ms();
-    if (now < index->room_until_ms)
+    if (now < index->space_ok_until_ms)
         return true;
     if (free_bytes(index) < index->options.reserve_bytes)
         return false;
-    index->room_until_ms = now + ROOM_MS;
+    index->space_ok_until_ms = now + SPACE_CHECK_MS;
     return true;
 }
 
 /* From the database, since that is what counts after a write that failed. */
-static void tell_shards(struct index *index)
+static void notify_shards(struct index *index)
 {
     struct buf map = BUF_INIT;
     if (!index->options.shards)
         return;
     enum status st = ldb_get(index->db, SHARD_MAP_ENTRY, strlen(SHARD_MAP_ENTRY), &map);
-    index->untold =
+    index->shards_changed =
         !index->options.shards(index->options.shards_arg,
                                st && st != ST_NOT_FOUND ? NULL : buf_text(&map), index->restored);
     buf_free(&map);
@@ -263,7 +266,7 @@ static void tell_shards(struct index *index)
 /* Opens the database anew after a failed write. Readers wait meanwhile, a few milliseconds. */
 static enum status reopen(struct index *index)
 {
-    if (free_bytes(index) < REOPEN_ROOM)
+    if (free_bytes(index) < REOPEN_SPACE)
         return ST_NO_SPACE;
     char *error = NULL;
     (void)pthread_rwlock_wrlock(&index->db_lock);
@@ -293,7 +296,7 @@ enum status index_write(struct index *index, bool sync)
     enum status st = index->broken ? reopen(index) : ST_OK;
     if (!st && (st = ldb_write(index->db, index->batch, sync, &error))) {
         index->broken = true;
-        index->room_until_ms = 0;
+        index->space_ok_until_ms = 0;
         log_event(LOG_ERROR, "index", "event=write-failed status=\"%s\" error=\"%s\"",
                   status_text(st), error ? error : "");
     }
@@ -319,8 +322,8 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
         index->restored = index->restored_next;
     if (!index->restored)
         index->restored_made_ms = 0;
-    if (index->db && (index->untold || index->reopened))
-        tell_shards(index);
+    if (index->db && (index->shards_changed || index->reopened))
+        notify_shards(index);
     /* Opened anew, the database may show what a failed write has left in its log: changes of which
      * nobody was told. With the first numbers behind them everyone begins anew. */
     if (changes && (st || index->reopened))
@@ -384,7 +387,7 @@ static struct loop_message *result_of(struct index_change *change, enum status s
 }
 
 /* Empties the list. */
-static void tell_owners(struct index_change **group, enum status st)
+static void post_results(struct index_change **group, enum status st)
 {
     struct loop_group results = {0};
     for (; *group; *group = (*group)->next)
@@ -414,16 +417,16 @@ static void commit_group(struct index *index, struct index_change *group, uint64
                          uint32_t count)
 {
     if (planted("ack-before-commit"))
-        tell_owners(&group, ST_OK);
+        post_results(&group, ST_OK);
     enum status st = ST_NO_SPACE; /* also with a log: what is in it must be applied here, too */
-    if (has_room(index))
+    if (has_free_space(index))
         st = index->options.log ? index_commit_to_log(index, group, term, count)
                                 : commit_locally(index, group, count);
     if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) /* those say nothing of the log */
         index->health = st;
     index->writes++;
     index->changes += count;
-    tell_owners(&group, st);
+    post_results(&group, st);
 }
 
 static void *committer(void *arg)
@@ -482,7 +485,7 @@ static const char *advice_for(enum status st)
 }
 
 /* LevelDB may report a file that it cannot read as corrupt, so the directory is examined first. */
-static void explain(enum status st, const char *path, const char *error)
+static void log_open_failure(enum status st, const char *path, const char *error)
 {
     struct buf cause = BUF_INIT, remedy = BUF_INIT;
     if (file_advice_directory(path, NULL, st, &cause, &remedy))
@@ -506,9 +509,9 @@ enum status index_open_db(struct index *index)
     if (!st)
         st = index_load(index);
     if (st)
-        explain(st, index->path, error);
+        log_open_failure(st, index->path, error);
     else
-        tell_shards(index);
+        notify_shards(index);
     free(error);
     return st;
 }
@@ -524,7 +527,7 @@ static void free_index(struct index *index)
     (void)pthread_rwlock_destroy(&index->db_lock);
     (void)pthread_mutex_destroy(&index->lock);
     (void)pthread_mutex_destroy(&index->snapshots_lock);
-    (void)pthread_mutex_destroy(&index->damage_lock);
+    (void)pthread_mutex_destroy(&index->corrupt_lock);
     (void)pthread_cond_destroy(&index->queued);
     free(index->path);
     free(index);
@@ -541,7 +544,7 @@ static void init_locks(struct index *index)
     (void)pthread_mutex_init(&index->lock, NULL);
     (void)pthread_mutex_init(&index->write_lock, NULL);
     (void)pthread_mutex_init(&index->snapshots_lock, NULL);
-    (void)pthread_mutex_init(&index->damage_lock, NULL);
+    (void)pthread_mutex_init(&index->corrupt_lock, NULL);
     (void)pthread_cond_init(&index->queued, NULL);
 }
 
@@ -550,13 +553,15 @@ static void init_locks(struct index *index)
  * that has more than the largest one can tell apart; without one it is only slower. */
 static struct key_filter *make_filter(const struct index *index)
 {
-    enum { PART = 8, WORTH_IT = 4 };
-    size_t most = index->options.key_filter_bytes;
-    size_t least = most / 4;
-    uint64_t wanted = ldb_size(index->db, "/", "0") / PART; /* '0' is behind '/' */
-    if (!most || wanted / WORTH_IT > most)
+    enum { DISK_BYTES_PER_BYTE = 8, OVERLOAD_MAX = 4 };
+    size_t max_bytes = index->options.key_filter_bytes;
+    size_t min_bytes = max_bytes / 4;
+    uint64_t wanted = ldb_size(index->db, "/", "0") / DISK_BYTES_PER_BYTE; /* '0' is behind '/' */
+    if (!max_bytes || wanted / OVERLOAD_MAX > max_bytes)
         return NULL;
-    return key_filter_new(wanted < least ? least : wanted < most ? (size_t)wanted : most);
+    return key_filter_new(wanted < min_bytes   ? min_bytes
+                          : wanted < max_bytes ? (size_t)wanted
+                                               : max_bytes);
 }
 
 enum status index_open(struct index **to, const struct index_options *options)
@@ -573,9 +578,9 @@ enum status index_open(struct index **to, const struct index_options *options)
     index->batch = ldb_batch_new();
     if (options->record_cache_bytes)
         index->record_cache = record_cache_new(options->record_cache_bytes);
-    bool whole =
+    bool allocated =
         index->path && index->batch && (index->record_cache || !options->record_cache_bytes);
-    enum status st = whole ? index_open_db(index) : ST_NO_MEMORY;
+    enum status st = allocated ? index_open_db(index) : ST_NO_MEMORY;
     if (!st) {
         index->key_filter = make_filter(index);
         index_recheck_suspects(index);

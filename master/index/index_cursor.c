@@ -11,7 +11,7 @@
 #include "master/index/index_state.h"
 
 enum {
-    ENTRIES_SOUGHT = 4,
+    ENTRIES_AFTER_SEEK = 4,
     ENTRIES_FIRST = 64,
     ENTRIES_MAX = 1024,
     PAGE_BYTES = 60 * 1024 /* a larger buffer would be a mapping of its own */
@@ -93,7 +93,7 @@ static enum status read_page(struct index_cursor *cursor)
     return st;
 }
 
-static void turn_page(struct index_cursor *cursor)
+static void next_page(struct index_cursor *cursor)
 {
     buf_clear(&cursor->page);
     cursor->at = 0;
@@ -122,7 +122,7 @@ bool index_cursor_reads(const struct index_cursor *cursor)
 bool index_cursor_next(struct index_cursor *cursor)
 {
     if (index_cursor_reads(cursor))
-        turn_page(cursor);
+        next_page(cursor);
     cursor->key = NULL;
     if (cursor->at == cursor->page.len)
         return false;
@@ -152,7 +152,7 @@ bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
             buf_clear(&cursor->next);
             buf_add(&cursor->next, key->data, key->len);
             if (skips)
-                cursor->entries = ENTRIES_SOUGHT;
+                cursor->entries = ENTRIES_AFTER_SEEK;
         }
         if (!index_cursor_next(cursor))
             return false;
@@ -191,13 +191,13 @@ static enum status read_sequence(struct index_snapshot *snapshot, uint64_t *sequ
     struct index_cursor cursor;
     index_cursor_begin(&cursor, snapshot->index, INDEX_SEQUENCE, strlen(INDEX_SEQUENCE), NULL);
     cursor.snapshot = snapshot;
-    bool there = index_cursor_next(&cursor);
-    if (there)
+    bool found = index_cursor_next(&cursor);
+    if (found)
         *sequence = strtoull(cursor.value, NULL, 10);
     enum status st = index_cursor_end(&cursor);
     if (st == ST_GONE) /* opened anew meanwhile */
         return ST_BUSY;
-    return st || there ? st : ST_CORRUPT;
+    return st || found ? st : ST_CORRUPT;
 }
 
 enum status index_snapshot_take(struct index *index, struct index_snapshot **taken,

@@ -25,7 +25,7 @@ enum {
     /* Unsynced are at most the logs of two memtables of LevelDB's, 8 MiB, and a change has 16 bytes
      * at least. (With --sync=none there is no bound.) */
     LOST_MAX = 1 << 20,
-    NUMBER = 24, /* as text */
+    NUMBER_SIZE = 24, /* as text */
     EPOCH_KEY = sizeof INDEX_EPOCHS + IDENTITY_SIZE
 };
 
@@ -36,7 +36,7 @@ void index_put_text(struct index *index, const char *key, const char *text)
 
 void index_put_number(struct index *index, const char *key, uint64_t number)
 {
-    char text[NUMBER];
+    char text[NUMBER_SIZE];
     (void)snprintf(text, sizeof text, "%" PRIu64, number);
     index_put_text(index, key, text);
 }
@@ -46,7 +46,7 @@ static void remove_value(struct index *index, const char *key)
     ldb_batch_delete(index->batch, key, strlen(key));
 }
 
-static const char *turn_key(char key[EPOCH_KEY], const char *id)
+static const char *epoch_key(char key[EPOCH_KEY], const char *id)
 {
     (void)snprintf(key, EPOCH_KEY, INDEX_EPOCHS "%s", id);
     return key;
@@ -76,21 +76,21 @@ static uint64_t load_number(struct index *index, const char *key, struct buf *te
 /* Of one master: numbers go on, perhaps behind a gap, in a new turn. Both in one write: else a copy
  * that is started, killed and started again would say of its last turn that it had come as far as
  * the jump. */
-static enum status begin_turn(struct index *index, bool closed)
+static enum status begin_epoch(struct index *index, bool closed)
 {
     char key[EPOCH_KEY];
     if (index->recorded && !closed)
         index->sequence += LOST_MAX;
     index->durable = index->sequence;
     index_put_number(index, INDEX_SEQUENCE, index->sequence);
-    if (index->turn[0]) {
-        index_put_number(index, turn_key(key, index->turn), index->recorded);
+    if (index->epoch[0]) {
+        index_put_number(index, epoch_key(key, index->epoch), index->recorded);
     } else { /* what is older may be another store's */
         index->owning_ms = loop_wall_ms();
         index_put_number(index, INDEX_OWNING, index->owning_ms);
     }
-    enum status st = durable_new_identity(index->turn);
-    index_put_text(index, INDEX_EPOCH, index->turn);
+    enum status st = durable_new_identity(index->epoch);
+    index_put_text(index, INDEX_EPOCH, index->epoch);
     return st;
 }
 
@@ -159,7 +159,7 @@ enum status index_load(struct index *index)
         index_put_number(index, INDEX_SEQUENCE, 0);
     index->owning_ms = load_number(index, INDEX_OWNING, &text, &st);
     bool has_epoch = load_text(index, INDEX_EPOCH, &text, &st) && text.len == IDENTITY_SIZE;
-    (void)snprintf(index->turn, sizeof index->turn, "%s", has_epoch ? buf_text(&text) : "");
+    (void)snprintf(index->epoch, sizeof index->epoch, "%s", has_epoch ? buf_text(&text) : "");
     index->restored_next = load_text(index, INDEX_RESTORED, &text, &st);
     index->requested = text.len > strlen(INDEX_OUTDATED);
     index->restored = index->restored_next;
@@ -171,7 +171,7 @@ enum status index_load(struct index *index)
     if (text.len)
         remove_value(index, INDEX_CLOSED);
     if (!st && !index->options.log)
-        st = begin_turn(index, text.len && closed == index->recorded);
+        st = begin_epoch(index, text.len && closed == index->recorded);
     load_log(index, &text, &st);
     buf_free(&text);
     if (!st)
@@ -194,20 +194,20 @@ void index_note_end(struct index *index)
 void index_hold_epoch(struct index *index, const char *id, uint64_t term)
 {
     (void)pthread_mutex_lock(&index->lock);
-    if (strcmp(index->turn, id) == 0 && index->term == term)
+    if (strcmp(index->epoch, id) == 0 && index->term == term)
         index->epoch_term = term;
     (void)pthread_mutex_unlock(&index->lock);
 }
 
 /* What is in the log of several masters is as good as synced. */
-bool index_epoch(struct index *index, struct epoch *turn)
+bool index_epoch(struct index *index, struct epoch *epoch)
 {
     bool shared = index->options.log != NULL;
     (void)pthread_mutex_lock(&index->lock);
     bool held = !shared || (index->term && index->epoch_term == index->term);
     if (held) {
-        memcpy(turn->id, index->turn, sizeof turn->id);
-        turn->number = shared ? index->sequence : index->durable;
+        memcpy(epoch->id, index->epoch, sizeof epoch->id);
+        epoch->number = shared ? index->sequence : index->durable;
     }
     (void)pthread_mutex_unlock(&index->lock);
     return held;
@@ -217,7 +217,7 @@ enum status index_epoch_last(struct index *index, const char *id, uint64_t *last
 {
     char key[EPOCH_KEY];
     struct buf number = BUF_INIT;
-    (void)turn_key(key, id);
+    (void)epoch_key(key, id);
     (void)pthread_rwlock_rdlock(&index->db_lock);
     enum status st = index->db ? ldb_get(index->db, key, strlen(key), &number) : ST_IO;
     (void)pthread_rwlock_unlock(&index->db_lock);
@@ -226,13 +226,13 @@ enum status index_epoch_last(struct index *index, const char *id, uint64_t *last
     return st;
 }
 
-bool index_knows_epoch(struct index *index, const struct epoch *turn)
+bool index_knows_epoch(struct index *index, const struct epoch *epoch)
 {
     (void)pthread_mutex_lock(&index->lock);
-    bool current = strcmp(index->turn, turn->id) == 0;
+    bool current = strcmp(index->epoch, epoch->id) == 0;
     uint64_t last = index->sequence;
     (void)pthread_mutex_unlock(&index->lock);
-    return (current || index_epoch_last(index, turn->id, &last) == ST_OK) && last >= turn->number;
+    return (current || index_epoch_last(index, epoch->id, &last) == ST_OK) && last >= epoch->number;
 }
 
 /* An index that has keys at its first start here; any other has none to remember, for ever. */

@@ -57,7 +57,7 @@ void index_end_term(struct index *index, uint64_t term)
 /* --- applying --- */
 
 /* What entries say of volumes belongs in their table, too. */
-static void tell_of_volumes(const struct index *index, const struct entry *entry)
+static void notify_volumes(const struct index *index, const struct entry *entry)
 {
     static const size_t prefix = sizeof INDEX_VOLUME - 1;
     const struct index_log *log = index->options.log;
@@ -103,7 +103,7 @@ enum status index_apply(struct index *index, const struct entry *entry)
 {
     /* First, so that who begins to write when all is applied knows all volumes. */
     if (entry->first == index->sequence + 1)
-        tell_of_volumes(index, entry);
+        notify_volumes(index, entry);
     return apply(index, entry);
 }
 
@@ -194,8 +194,8 @@ bool index_is_blank(struct index *index)
 {
     struct index_cursor cursor;
     index_cursor_begin(&cursor, index, "/", 1, NULL);
-    bool there = index->recorded > 0 || index_cursor_next(&cursor);
-    return !index_cursor_end(&cursor) && !there;
+    bool present = index->recorded > 0 || index_cursor_next(&cursor);
+    return !index_cursor_end(&cursor) && !present;
 }
 
 /* From the disk, since it is asked for once or twice in a process' life. */

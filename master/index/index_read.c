@@ -22,22 +22,23 @@
 
 /* True the first time, as long as there is room to remember it: the janitor meets a record several
  * times a second. Two keys of one hash, one of which is not told then, do no harm. */
-static bool is_news(struct index *index, uint64_t hash)
+static bool remember_corrupt(struct index *index, uint64_t hash)
 {
-    (void)pthread_mutex_lock(&index->damage_lock);
-    bool news = index->damage_count < INDEX_DAMAGE_TOLD;
-    for (size_t i = 0; i < index->damage_count && news; i++)
-        news = index->damaged[i] != hash;
-    if (news)
-        index->damaged[index->damage_count++] = hash;
-    (void)pthread_mutex_unlock(&index->damage_lock);
-    return news;
+    (void)pthread_mutex_lock(&index->corrupt_lock);
+    bool is_new = index->corrupt_count < INDEX_CORRUPT_MAX;
+    for (size_t i = 0; i < index->corrupt_count && is_new; i++)
+        is_new = index->corrupt_keys[i] != hash;
+    if (is_new)
+        index->corrupt_keys[index->corrupt_count++] = hash;
+    (void)pthread_mutex_unlock(&index->corrupt_lock);
+    return is_new;
 }
 
 /* `st` is what became of the text of the key's record. */
-static enum status judge(struct index *index, enum status st, const char *key, size_t len)
+static enum status report_if_corrupt(struct index *index, enum status st, const char *key,
+                                     size_t len)
 {
-    if (st != ST_CORRUPT || !is_news(index, hash_bytes(0, key, len)))
+    if (st != ST_CORRUPT || !remember_corrupt(index, hash_bytes(0, key, len)))
         return st;
     struct buf text = BUF_INIT;
     key_encode(&text, key, len);
@@ -54,9 +55,9 @@ static enum status judge(struct index *index, enum status st, const char *key, s
 
 uint64_t index_damaged(struct index *index)
 {
-    (void)pthread_mutex_lock(&index->damage_lock);
-    uint64_t count = index->damage_count;
-    (void)pthread_mutex_unlock(&index->damage_lock);
+    (void)pthread_mutex_lock(&index->corrupt_lock);
+    uint64_t count = index->corrupt_count;
+    (void)pthread_mutex_unlock(&index->corrupt_lock);
     return count;
 }
 
@@ -84,8 +85,8 @@ enum status index_get(struct index *index, const struct key *key, struct record 
     record_init(rec);
     enum status st = get(index, "", key, false, &value);
     if (!st)
-        st = judge(index, record_decode(rec, buf_text(&value), value.len, NULL, 0), key->bytes,
-                   key->len);
+        st = report_if_corrupt(index, record_decode(rec, buf_text(&value), value.len, NULL, 0),
+                               key->bytes, key->len);
     buf_free(&value);
     return st;
 }
@@ -101,10 +102,10 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
     enum status work_st = get(index, INDEX_WORK, key, false, &work);
     enum status st = value_st && value_st != ST_NOT_FOUND ? value_st : work_st;
     if (!st || st == ST_NOT_FOUND)
-        st = judge(index,
-                   record_decode(rec, value_st ? NULL : buf_text(&value), value.len,
-                                 work_st ? NULL : buf_text(&work), work.len),
-                   key->bytes, key->len);
+        st = report_if_corrupt(index,
+                               record_decode(rec, value_st ? NULL : buf_text(&value), value.len,
+                                             work_st ? NULL : buf_text(&work), work.len),
+                               key->bytes, key->len);
     rec->term = term;
     rec->inherited = record_violations(rec, key);
     buf_free(&value);
@@ -131,7 +132,8 @@ enum status index_look(struct index *index, const struct key *key, struct buf *t
     buf_clear(text);
     enum status st = get(index, "", key, index->record_cache != NULL, text);
     return st ? st
-              : judge(index, record_view_decode(view, text->data, text->len), key->bytes, key->len);
+              : report_if_corrupt(index, record_view_decode(view, text->data, text->len),
+                                  key->bytes, key->len);
 }
 
 void index_keep(struct index *index, const struct key *key, const struct record_view *view,
@@ -151,11 +153,11 @@ void index_recalled(struct index *index, uint64_t *hits, uint64_t *misses, uint6
 /* --- scans --- */
 
 /* Without the '/' the range would hold what is not a key. */
-static void begin_keys(struct index_cursor *at, struct index *index, const struct buf *prefix,
+static void begin_keys(struct index_cursor *cursor, struct index *index, const struct buf *prefix,
                        const struct buf *start)
 {
     bool all = !prefix || !prefix->len;
-    index_cursor_begin(at, index, all ? "/" : prefix->data, all ? 1 : prefix->len, start);
+    index_cursor_begin(cursor, index, all ? "/" : prefix->data, all ? 1 : prefix->len, start);
 }
 
 /* Only records that hold `text` are looked at; NULL: all are. */
@@ -165,18 +167,19 @@ scan(struct index *index, const struct buf *prefix, const struct buf *start, con
 {
     enum status st = ST_OK;
     size_t text_len = text ? strlen(text) : 0;
-    struct index_cursor at;
-    begin_keys(&at, index, prefix, start);
-    for (bool more = true; more && index_cursor_next(&at);) {
+    struct index_cursor cursor;
+    begin_keys(&cursor, index, prefix, start);
+    for (bool more = true; more && index_cursor_next(&cursor);) {
         struct record rec;
-        if (text && !memmem(at.value, at.value_len, text, text_len))
+        if (text && !memmem(cursor.value, cursor.value_len, text, text_len))
             continue;
         record_init(&rec);
-        st = judge(index, record_decode(&rec, at.value, at.value_len, NULL, 0), at.key, at.key_len);
-        more = !st && fn(arg, at.key, at.key_len, &rec);
+        st = report_if_corrupt(index, record_decode(&rec, cursor.value, cursor.value_len, NULL, 0),
+                               cursor.key, cursor.key_len);
+        more = !st && fn(arg, cursor.key, cursor.key_len, &rec);
         record_free(&rec);
     }
-    enum status end = index_cursor_end(&at);
+    enum status end = index_cursor_end(&cursor);
     return end ? end : st;
 }
 
@@ -199,17 +202,18 @@ enum status index_scan_states(
     struct index *index, const struct buf *prefix, const struct buf *start, uint64_t expected,
     bool (*fn)(void *arg, const char *key, size_t len, enum key_state state), void *arg)
 {
-    struct index_cursor at;
+    struct index_cursor cursor;
     enum status st = ST_OK;
-    begin_keys(&at, index, prefix, start);
+    begin_keys(&cursor, index, prefix, start);
     if (expected)
-        index_cursor_expect(&at, expected);
-    for (bool more = true; more && index_cursor_next(&at);) {
+        index_cursor_expect(&cursor, expected);
+    for (bool more = true; more && index_cursor_next(&cursor);) {
         struct record_view view;
-        st = judge(index, record_view_decode(&view, at.value, at.value_len), at.key, at.key_len);
-        more = !st && fn(arg, at.key, at.key_len, view.state);
+        st = report_if_corrupt(index, record_view_decode(&view, cursor.value, cursor.value_len),
+                               cursor.key, cursor.key_len);
+        more = !st && fn(arg, cursor.key, cursor.key_len, view.state);
     }
-    enum status end = index_cursor_end(&at);
+    enum status end = index_cursor_end(&cursor);
     return end ? end : st;
 }
 
@@ -219,26 +223,27 @@ enum status index_scan_work(struct index *index, const struct buf *start,
                             void *arg)
 {
     static const size_t skip = sizeof INDEX_WORK - 1;
-    struct index_cursor at;
+    struct index_cursor cursor;
     struct buf from = BUF_INIT;
     enum status st = ST_OK;
     buf_adds(&from, INDEX_WORK);
     buf_add(&from, buf_text(start), start->len);
     if (!buf_ok(&from))
         st = ST_NO_MEMORY;
-    index_cursor_begin(&at, index, INDEX_WORK, skip, &from);
+    index_cursor_begin(&cursor, index, INDEX_WORK, skip, &from);
     buf_free(&from);
-    for (bool more = !st; more && index_cursor_next(&at);) {
+    for (bool more = !st; more && index_cursor_next(&cursor);) {
         struct record rec;
         record_init(&rec);
-        enum status read = judge(index, record_decode(&rec, NULL, 0, at.value, at.value_len),
-                                 at.key + skip, at.key_len - skip);
+        enum status read =
+            report_if_corrupt(index, record_decode(&rec, NULL, 0, cursor.value, cursor.value_len),
+                              cursor.key + skip, cursor.key_len - skip);
         if (read)
             st = read;
-        more = read ? read == ST_CORRUPT : fn(arg, at.key + skip, at.key_len - skip, &rec);
+        more = read ? read == ST_CORRUPT : fn(arg, cursor.key + skip, cursor.key_len - skip, &rec);
         record_free(&rec);
     }
-    enum status end = index_cursor_end(&at);
+    enum status end = index_cursor_end(&cursor);
     return end ? end : st;
 }
 
@@ -247,14 +252,14 @@ enum status index_scan_volumes(struct index *index,
                                void *arg)
 {
     static const size_t skip = sizeof INDEX_VOLUME - 1;
-    struct index_cursor at;
-    index_cursor_begin(&at, index, INDEX_VOLUME, skip, NULL);
-    for (bool more = true; more && index_cursor_next(&at);) {
-        char *name = strndup(at.key + skip, at.key_len - skip);
-        more = name && fn(arg, name, at.value);
+    struct index_cursor cursor;
+    index_cursor_begin(&cursor, index, INDEX_VOLUME, skip, NULL);
+    for (bool more = true; more && index_cursor_next(&cursor);) {
+        char *name = strndup(cursor.key + skip, cursor.key_len - skip);
+        more = name && fn(arg, name, cursor.value);
         free(name);
     }
-    return index_cursor_end(&at);
+    return index_cursor_end(&cursor);
 }
 
 /* --- what several masters compare --- */
@@ -263,21 +268,21 @@ enum status index_scan_volumes(struct index *index,
 static enum status digest_snapshot(struct index *index, struct index_snapshot *snapshot,
                                    struct md5 *md5, uint64_t *keys)
 {
-    struct index_cursor at;
-    index_cursor_begin(&at, index, "", 0, NULL);
-    at.snapshot = snapshot;
-    while (index_cursor_next(&at)) {
+    struct index_cursor cursor;
+    index_cursor_begin(&cursor, index, "", 0, NULL);
+    cursor.snapshot = snapshot;
+    while (index_cursor_next(&cursor)) {
         char lengths[48]; /* They make the boundary between key and value unambiguous. */
-        *keys += at.key_len && at.key[0] == '/';
-        if (at.key_len >= strlen(INDEX_LOCAL) &&
-            memcmp(at.key, INDEX_LOCAL, strlen(INDEX_LOCAL)) == 0)
+        *keys += cursor.key_len && cursor.key[0] == '/';
+        if (cursor.key_len >= strlen(INDEX_LOCAL) &&
+            memcmp(cursor.key, INDEX_LOCAL, strlen(INDEX_LOCAL)) == 0)
             continue;
-        int len = snprintf(lengths, sizeof lengths, "%zu,%zu:", at.key_len, at.value_len);
+        int len = snprintf(lengths, sizeof lengths, "%zu,%zu:", cursor.key_len, cursor.value_len);
         md5_update(md5, lengths, (size_t)len);
-        md5_update(md5, at.key, at.key_len);
-        md5_update(md5, at.value, at.value_len);
+        md5_update(md5, cursor.key, cursor.key_len);
+        md5_update(md5, cursor.value, cursor.value_len);
     }
-    return index_cursor_end(&at);
+    return index_cursor_end(&cursor);
 }
 
 enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys,

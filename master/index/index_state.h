@@ -11,7 +11,7 @@
 #include "master/index/key_filter.h"
 #include "master/index/record_cache.h"
 
-enum { INDEX_DAMAGE_TOLD = 64 };
+enum { INDEX_CORRUPT_MAX = 64 };
 
 enum { INDEX_SUSPECT_WORDS = 1024 };
 
@@ -39,15 +39,15 @@ struct index {
     struct index_snapshot *snapshots;
 
     /* Keys whose records could not be understood, by their hashes. Taken with any other held. */
-    pthread_mutex_t damage_lock;
-    uint64_t damaged[INDEX_DAMAGE_TOLD];
-    size_t damage_count;
+    pthread_mutex_t corrupt_lock;
+    uint64_t corrupt_keys[INDEX_CORRUPT_MAX];
+    size_t corrupt_count;
 
     /* index_warm.c's: */
     _Atomic bool stop_warming;
     _Atomic bool is_reading; /* it is not at its end yet */
-    bool is_warming;         /* `warmer` is to be joined */
-    bool learns;             /* all records fit */
+    bool warmer_started;     /* `warmer` is to be joined */
+    bool fills_cache;        /* all records fit */
     uint64_t (*stamp)(void *arg, const struct key *key, const struct record_view *view);
     void *stamp_arg;
     pthread_t warmer;
@@ -65,19 +65,19 @@ struct index {
     _Atomic uint64_t term;         /* of several masters: in which this one writes, or 0 */
     _Atomic uint64_t logged;       /* … the last sequence that it has put into the log */
     char store[IDENTITY_SIZE + 1]; /* "": as `id` */
-    char turn[IDENTITY_SIZE + 1];  /* that runs, or of several masters the last one's */
+    char epoch[IDENTITY_SIZE + 1]; /* that runs, or of several masters the last one's */
     uint64_t epoch_term;           /* … the term in which it is ours */
     _Atomic uint64_t durable;      /* of one master: the last change that was synced */
 
-    pthread_mutex_t write_lock;     /* one writes to the database at a time; guards what follows */
-    bool broken;                    /* the last write failed */
-    bool reopened;                  /* after that; watchers were not told yet */
-    bool untold;                    /* options.shards is to be called */
-    bool suspects_next;             /* the batch raises `suspicions` */
-    bool restored_next;             /* `restored`, once what is in the batch is written */
-    _Atomic uint64_t room_until_ms; /* until then the disk has room, loop_now_ms() */
-    struct ldb_batch *batch;        /* empty between two writes */
-    uint64_t synced;                /* of several masters: up to here all is on the disk */
+    pthread_mutex_t write_lock; /* one writes to the database at a time; guards what follows */
+    bool broken;                /* the last write failed */
+    bool reopened;              /* after that; watchers were not told yet */
+    bool shards_changed;        /* options.shards is to be called */
+    bool suspects_next;         /* the batch raises `suspicions` */
+    bool restored_next;         /* `restored`, once what is in the batch is written */
+    _Atomic uint64_t space_ok_until_ms; /* until then the disk has room, loop_now_ms() */
+    struct ldb_batch *batch;            /* empty between two writes */
+    uint64_t synced;                    /* of several masters: up to here all is on the disk */
 
     uint64_t recorded; /* the last sequence when it was opened */
     struct buf ops;    /* the committer's: of a group */

@@ -25,12 +25,12 @@
 enum { GROWTH = 2 };
 
 /* What cannot be read here is left to who asks for it, and will be told. */
-static void learn(struct index *index, const struct index_cursor *at, uint64_t time)
+static void cache_record(struct index *index, const struct index_cursor *cursor, uint64_t time)
 {
     struct key name;
     struct record_view view;
-    if (key_from_bytes(&name, at->key, at->key_len) ||
-        record_view_decode(&view, at->value, at->value_len))
+    if (key_from_bytes(&name, cursor->key, cursor->key_len) ||
+        record_view_decode(&view, cursor->value, cursor->value_len))
         return;
     const struct record_cache_ticket ticket = {
         .time = time, .stamp = index->stamp(index->stamp_arg, &name, &view)};
@@ -47,14 +47,14 @@ static void *warm(void *arg)
     index_cursor_begin(&cursor, index, "/", 1, NULL);
     while (!index->stop_warming) {
         /* As of before the page: what changes from then on is refused. */
-        if (index->learns && index_cursor_reads(&cursor))
+        if (index->fills_cache && index_cursor_reads(&cursor))
             time = record_cache_now(index->record_cache);
         if (!index_cursor_next(&cursor))
             break;
         if (index->key_filter)
             key_filter_add(index->key_filter, cursor.key, cursor.key_len);
-        if (index->learns)
-            learn(index, &cursor, time);
+        if (index->fills_cache)
+            cache_record(index, &cursor, time);
         keys++;
     }
     /* What could not be read may have hidden keys. */
@@ -62,7 +62,7 @@ static void *warm(void *arg)
     if (all && index->key_filter)
         key_filter_complete(index->key_filter);
     log_event(LOG_DEBUG, "index", "event=warmed keys=%u all=%d records=%d milliseconds=%llu", keys,
-              all, index->learns, (unsigned long long)(loop_now_ms() - began));
+              all, index->fills_cache, (unsigned long long)(loop_now_ms() - began));
     index->is_reading = false;
     return NULL;
 }
@@ -81,21 +81,21 @@ void index_warm(struct index *index,
     (void)pthread_rwlock_rdlock(&index->db_lock);
     uint64_t size = index->db ? ldb_size(index->db, "/", "0") : 0; /* '0' is behind '/' */
     (void)pthread_rwlock_unlock(&index->db_lock);
-    index->learns = index->record_cache && size <= index->options.record_cache_bytes / GROWTH;
-    if (!index->learns && !index->key_filter)
+    index->fills_cache = index->record_cache && size <= index->options.record_cache_bytes / GROWTH;
+    if (!index->fills_cache && !index->key_filter)
         return;
     index->stamp = stamp;
     index->stamp_arg = arg;
     index->is_reading = true;
-    index->is_warming = thread_start(&index->warmer, warm, index);
-    if (!index->is_warming)
+    index->warmer_started = thread_start(&index->warmer, warm, index);
+    if (!index->warmer_started)
         index->is_reading = false;
 }
 
 void index_warm_stop(struct index *index)
 {
     index->stop_warming = true;
-    if (index->is_warming)
+    if (index->warmer_started)
         (void)pthread_join(index->warmer, NULL);
-    index->is_warming = false;
+    index->warmer_started = false;
 }

@@ -18,7 +18,7 @@
 
 enum { WORDS = 8 }; /* of a block */
 
-enum state { KEY_FILTER_FILLING, KEY_FILTER_WHOLE, KEY_FILTER_VOID };
+enum state { KEY_FILTER_FILLING, KEY_FILTER_COMPLETE, KEY_FILTER_DISABLED };
 
 struct block {
     _Atomic uint64_t words[WORDS];
@@ -82,17 +82,17 @@ void key_filter_add(struct key_filter *key_filter, const char *key, size_t len)
 void key_filter_complete(struct key_filter *key_filter)
 {
     enum state filling = KEY_FILTER_FILLING;
-    (void)atomic_compare_exchange_strong(&key_filter->state, &filling, KEY_FILTER_WHOLE);
+    (void)atomic_compare_exchange_strong(&key_filter->state, &filling, KEY_FILTER_COMPLETE);
 }
 
 void key_filter_void(struct key_filter *key_filter)
 {
-    atomic_store(&key_filter->state, KEY_FILTER_VOID);
+    atomic_store(&key_filter->state, KEY_FILTER_DISABLED);
 }
 
 bool key_filter_lacks(const struct key_filter *key_filter, const char *key, size_t len)
 {
-    if (atomic_load_explicit(&key_filter->state, memory_order_acquire) != KEY_FILTER_WHOLE)
+    if (atomic_load_explicit(&key_filter->state, memory_order_acquire) != KEY_FILTER_COMPLETE)
         return false;
     uint64_t hash = hash_bytes(key_filter->seed, key, len);
     const struct block *block = block_of(key_filter, hash);

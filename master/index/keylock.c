@@ -19,7 +19,7 @@ enum { BUCKETS = 4096 };
 /* One key that is held; owned by its bucket. */
 struct held {
     struct held *next;
-    bool quiet; /* no client waits for it to end */
+    bool background; /* no client waits for it to end */
     size_t len;
     char bytes[];
 };
@@ -66,25 +66,26 @@ void keylock_free(struct keylock *locks)
 /* Takes the lock of the table. Where the key's entry hangs, or would be hung. */
 static struct held **lock_and_find(struct keylock *locks, const struct key *key)
 {
-    struct held **at = &locks->buckets[hash_bytes(locks->seed, key->bytes, key->len) % BUCKETS];
+    struct held **link = &locks->buckets[hash_bytes(locks->seed, key->bytes, key->len) % BUCKETS];
     (void)pthread_mutex_lock(&locks->lock);
-    while (*at && !((*at)->len == key->len && memcmp((*at)->bytes, key->bytes, key->len) == 0))
-        at = &(*at)->next;
-    return at;
+    while (*link &&
+           !((*link)->len == key->len && memcmp((*link)->bytes, key->bytes, key->len) == 0))
+        link = &(*link)->next;
+    return link;
 }
 
-static bool try_lock(struct keylock *locks, const struct key *key, bool quiet)
+static bool try_lock(struct keylock *locks, const struct key *key, bool background)
 {
     struct held *held = malloc(sizeof *held + key->len);
     if (!held)
         return false;
-    *held = (struct held){.quiet = quiet, .len = key->len};
+    *held = (struct held){.background = background, .len = key->len};
     memcpy(held->bytes, key->bytes, key->len);
-    struct held **at = lock_and_find(locks, key);
+    struct held **link = lock_and_find(locks, key);
     /* Asked in here: whoever closes it and then counts the locks sees all that got through. */
-    bool taken = !*at && !(locks->closed && locks->closed(locks->closed_arg, key));
+    bool taken = !*link && !(locks->closed && locks->closed(locks->closed_arg, key));
     if (taken) {
-        *at = held;
+        *link = held;
         locks->count++;
     }
     (void)pthread_mutex_unlock(&locks->lock);
@@ -106,17 +107,17 @@ bool keylock_try_quietly(struct keylock *locks, const struct key *key)
 bool keylock_is_quiet(struct keylock *locks, const struct key *key)
 {
     const struct held *held = *lock_and_find(locks, key);
-    bool quiet = held && held->quiet;
+    bool background = held && held->background;
     (void)pthread_mutex_unlock(&locks->lock);
-    return quiet;
+    return background;
 }
 
 void keylock_release(struct keylock *locks, const struct key *key)
 {
-    struct held **at = lock_and_find(locks, key);
-    struct held *held = *at;
+    struct held **link = lock_and_find(locks, key);
+    struct held *held = *link;
     if (held) {
-        *at = held->next;
+        *link = held->next;
         locks->count--;
     }
     (void)pthread_mutex_unlock(&locks->lock);

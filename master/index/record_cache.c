@@ -71,7 +71,7 @@ struct shard {
     pthread_mutex_t lock; /* over all below but next_changing */
     char *memory;         /* `room` bytes of entries */
     uint32_t *buckets;    /* the first entry of each list, by its name */
-    size_t gap, behind;   /* where the gap begins and ends */
+    size_t gap, gap_end;  /* where the gap begins and ends */
     size_t end;           /* of the entries behind the gap; without any all three are `room` */
     bool changing;        /* one of its keys */
     uint64_t changed;     /* when one had changed last */
@@ -80,7 +80,7 @@ struct shard {
 };
 
 struct record_cache {
-    size_t room;         /* of a shard */
+    size_t shard_bytes;  /* of a shard */
     size_t bucket_count; /* of a shard; a power of two */
     uint64_t seed;       /* so that nobody can choose keys that share a bucket */
     _Atomic uint64_t clock;
@@ -91,7 +91,7 @@ struct record_cache {
 };
 
 /* A key, in its shard, which is locked. */
-struct spot {
+struct lookup {
     struct shard *shard;
     uint32_t hash;
     uint32_t *link; /* to its entry, or the end of its bucket's list */
@@ -100,9 +100,9 @@ struct spot {
 /* --- the memory of a shard; with its lock held --- */
 
 /* An entry's name is its offset / UNIT + 1; 0: none. */
-static struct entry *entry_of(const struct shard *shard, uint32_t name)
+static struct entry *entry_of(const struct shard *shard, uint32_t handle)
 {
-    return (struct entry *)(void *)(shard->memory + (size_t)(name - 1) * UNIT);
+    return (struct entry *)(void *)(shard->memory + (size_t)(handle - 1) * UNIT);
 }
 
 static uint32_t *find(const struct record_cache *cache, const struct shard *shard, uint32_t hash,
@@ -118,14 +118,14 @@ static uint32_t *find(const struct record_cache *cache, const struct shard *shar
     return link;
 }
 
-static struct spot lock_and_find(struct record_cache *cache, const char *key, size_t len)
+static struct lookup lock_and_find(struct record_cache *cache, const char *key, size_t len)
 {
     /* Half of the hash chooses the shard, the other half the bucket. */
     uint64_t hash = hash_bytes(cache->seed, key, len);
-    struct spot spot = {.shard = &cache->shards[hash % SHARDS], .hash = (uint32_t)(hash >> 32)};
-    (void)pthread_mutex_lock(&spot.shard->lock);
-    spot.link = find(cache, spot.shard, spot.hash, key, len);
-    return spot;
+    struct lookup lookup = {.shard = &cache->shards[hash % SHARDS], .hash = (uint32_t)(hash >> 32)};
+    (void)pthread_mutex_lock(&lookup.shard->lock);
+    lookup.link = find(cache, lookup.shard, lookup.hash, key, len);
+    return lookup;
 }
 
 /* Its bytes stay until the gap comes by. */
@@ -138,40 +138,41 @@ static void drop(struct shard *shard, uint32_t *link)
 }
 
 /* The first entry behind the gap goes, or moves in front of it. True where it has moved. */
-static bool pass(const struct record_cache *cache, struct shard *shard, bool may_move)
+static bool advance_gap(const struct record_cache *cache, struct shard *shard, bool may_move)
 {
-    struct entry *entry = (struct entry *)(void *)(shard->memory + shard->behind);
+    struct entry *entry = (struct entry *)(void *)(shard->memory + shard->gap_end);
     size_t size = entry->size;
-    bool there = !(entry->bits & GONE);
-    bool moves = there && may_move && entry->bits & USED;
-    uint32_t *link = there ? find(cache, shard, entry->hash, entry->bytes, entry->key_len) : NULL;
+    bool present = !(entry->bits & GONE);
+    bool moves = present && may_move && entry->bits & USED;
+    uint32_t *link = present ? find(cache, shard, entry->hash, entry->bytes, entry->key_len) : NULL;
     if (moves) {
         entry->bits &= (uint8_t)~USED;
         *link = (uint32_t)(shard->gap / UNIT) + 1;
         memmove(shard->memory + shard->gap, entry, size);
         shard->gap += size;
-    } else if (there) {
+    } else if (present) {
         drop(shard, link);
     }
-    shard->behind += size;
-    if (shard->behind == shard->end) /* what follows is free */
-        shard->behind = shard->end = cache->room;
+    shard->gap_end += size;
+    if (shard->gap_end == shard->end) /* what follows is free */
+        shard->gap_end = shard->end = cache->shard_bytes;
     return moves;
 }
 
-static void insert(const struct record_cache *cache, const struct spot *spot, union draft *draft)
+static void insert(const struct record_cache *cache, const struct lookup *lookup,
+                   union draft *draft)
 {
-    struct shard *shard = spot->shard;
+    struct shard *shard = lookup->shard;
     unsigned moves = 0;
-    while (shard->behind - shard->gap < draft->entry.size) {
-        if (shard->behind == cache->room) { /* from the beginning again */
+    while (shard->gap_end - shard->gap < draft->entry.size) {
+        if (shard->gap_end == cache->shard_bytes) { /* from the beginning again */
             shard->end = shard->gap;
-            shard->gap = shard->behind = 0;
+            shard->gap = shard->gap_end = 0;
         }
-        moves += pass(cache, shard, moves < MOVES_MAX);
+        moves += advance_gap(cache, shard, moves < MOVES_MAX);
     }
-    uint32_t *bucket = &shard->buckets[spot->hash & (cache->bucket_count - 1)];
-    draft->entry.hash = spot->hash;
+    uint32_t *bucket = &shard->buckets[lookup->hash & (cache->bucket_count - 1)];
+    draft->entry.hash = lookup->hash;
     draft->entry.next = *bucket;
     *bucket = (uint32_t)(shard->gap / UNIT) + 1;
     memcpy(shard->memory + shard->gap, draft, draft->entry.size);
@@ -248,18 +249,18 @@ bool record_cache_find(struct record_cache *cache, const struct key *key, struct
                        struct record_cache_ticket *ticket)
 {
     *ticket = (struct record_cache_ticket){.time = record_cache_now(cache)};
-    struct spot spot = lock_and_find(cache, key->bytes, key->len);
-    if (*spot.link) {
-        struct entry *entry = entry_of(spot.shard, *spot.link);
+    struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
+    if (*lookup.link) {
+        struct entry *entry = entry_of(lookup.shard, *lookup.link);
         entry->bits |= USED;
         ticket->known = true;
         ticket->stamp = entry->stamp;
         read_entry(entry, cache->places, view);
-        spot.shard->hits++;
+        lookup.shard->hits++;
     } else {
-        spot.shard->misses++;
+        lookup.shard->misses++;
     }
-    (void)pthread_mutex_unlock(&spot.shard->lock);
+    (void)pthread_mutex_unlock(&lookup.shard->lock);
     return ticket->known;
 }
 
@@ -269,14 +270,14 @@ void record_cache_keep(struct record_cache *cache, const struct key *key,
     union draft draft;
     if (!write_entry(&draft, key, view, ticket->stamp, cache->places))
         return;
-    struct spot spot = lock_and_find(cache, key->bytes, key->len);
-    if (!spot.shard->changing && spot.shard->changed <= ticket->time) {
-        if (*spot.link)
-            entry_of(spot.shard, *spot.link)->stamp = ticket->stamp;
+    struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
+    if (!lookup.shard->changing && lookup.shard->changed <= ticket->time) {
+        if (*lookup.link)
+            entry_of(lookup.shard, *lookup.link)->stamp = ticket->stamp;
         else
-            insert(cache, &spot, &draft);
+            insert(cache, &lookup, &draft);
     }
-    (void)pthread_mutex_unlock(&spot.shard->lock);
+    (void)pthread_mutex_unlock(&lookup.shard->lock);
 }
 
 /* --- changes --- */
@@ -289,15 +290,15 @@ static void note_change(struct record_cache *cache, struct shard *shard)
 
 void record_cache_changing(struct record_cache *cache, const char *key, size_t len)
 {
-    struct spot spot = lock_and_find(cache, key, len);
-    if (!spot.shard->changing) {
-        spot.shard->changing = true;
-        spot.shard->next_changing = cache->changing;
-        cache->changing = spot.shard;
+    struct lookup lookup = lock_and_find(cache, key, len);
+    if (!lookup.shard->changing) {
+        lookup.shard->changing = true;
+        lookup.shard->next_changing = cache->changing;
+        cache->changing = lookup.shard;
     }
-    if (*spot.link)
-        drop(spot.shard, spot.link);
-    (void)pthread_mutex_unlock(&spot.shard->lock);
+    if (*lookup.link)
+        drop(lookup.shard, lookup.link);
+    (void)pthread_mutex_unlock(&lookup.shard->lock);
 }
 
 void record_cache_changed(struct record_cache *cache)
@@ -317,7 +318,7 @@ static void empty(const struct record_cache *cache, struct shard *shard)
     if (shard->keys) /* else its buckets may take no memory yet */
         memset(shard->buckets, 0, cache->bucket_count * sizeof *shard->buckets);
     shard->gap = shard->keys = 0;
-    shard->behind = shard->end = cache->room;
+    shard->gap_end = shard->end = cache->shard_bytes;
 }
 
 /* Shards that are changing stay so. */
@@ -350,7 +351,7 @@ void record_cache_counters(struct record_cache *cache, uint64_t *hits, uint64_t 
 
 static size_t memory_size(const struct record_cache *cache)
 {
-    return SHARDS * (cache->room + cache->bucket_count * sizeof(uint32_t));
+    return SHARDS * (cache->shard_bytes + cache->bucket_count * sizeof(uint32_t));
 }
 
 /* An eighth at most for buckets, which are a power of two; all else for entries. */
@@ -364,16 +365,16 @@ struct record_cache *record_cache_new(size_t bytes)
     cache->bucket_count = 1;
     while (2 * cache->bucket_count * sizeof(uint32_t) <= each / 8)
         cache->bucket_count *= 2;
-    cache->room = (each - cache->bucket_count * sizeof(uint32_t)) / UNIT * UNIT;
+    cache->shard_bytes = (each - cache->bucket_count * sizeof(uint32_t)) / UNIT * UNIT;
     cache->seed = hash_seed();
     cache->memory = pages_map(memory_size(cache));
     cache->places = intern_new();
     for (size_t i = 0; i < SHARDS; i++) {
         struct shard *shard = &cache->shards[i];
         (void)pthread_mutex_init(&shard->lock, NULL);
-        shard->memory = cache->memory + i * cache->room;
-        shard->buckets =
-            (uint32_t *)(void *)(cache->memory + SHARDS * cache->room) + i * cache->bucket_count;
+        shard->memory = cache->memory + i * cache->shard_bytes;
+        shard->buckets = (uint32_t *)(void *)(cache->memory + SHARDS * cache->shard_bytes) +
+                         i * cache->bucket_count;
         empty(cache, shard);
     }
     if (cache->memory && cache->places)

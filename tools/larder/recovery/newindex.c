@@ -57,7 +57,7 @@ struct newindex {
 };
 
 /* Says and frees `why`, and returns `st` for the caller to hand on. */
-static enum status complain(enum status st, struct buf *why)
+static enum status print_error(enum status st, struct buf *why)
 {
     if (st && why->len)
         output_error("%s", buf_text(why));
@@ -75,14 +75,14 @@ static bool is_table(const char *name)
 
 /* LevelDB begins a diary before it finds that it is refused, so a directory of ours may have one.
  */
-static bool is_diary(const char *name)
+static bool is_info_log(const char *name)
 {
     return strcmp(name, "LOG") == 0 || strcmp(name, "LOG.old") == 0;
 }
 
 /* What is in the directory: nothing (*fresh) but lock and diary, an index, or ST_EXISTS for
  * anything else: a slip in --db must not move somebody's directory away. */
-static enum status look_into(const char *dir, bool *fresh)
+static enum status classify_files(const char *dir, bool *fresh)
 {
     bool any = false, index = false;
     DIR *list = opendir(dir);
@@ -98,7 +98,7 @@ static enum status look_into(const char *dir, bool *fresh)
         any = true;
         index = index || lock || is_table(name) || strcmp(name, "CURRENT") == 0 ||
                 strncmp(name, "MANIFEST-", 9) == 0;
-        *fresh = *fresh && (lock || is_diary(name));
+        *fresh = *fresh && (lock || is_info_log(name));
     }
     enum status st = errno ? status_of_errno(errno) : any && !index ? ST_EXISTS : ST_OK;
     (void)closedir(list);
@@ -106,12 +106,12 @@ static enum status look_into(const char *dir, bool *fresh)
 }
 
 /* A link is not followed: the swap would replace the link. */
-static enum status look(struct newindex *index)
+static enum status inspect_directory(struct newindex *index)
 {
-    struct stat there;
-    enum status st = lstat(index->dir, &there) != 0 ? status_of_errno(errno)
-                     : S_ISDIR(there.st_mode)       ? look_into(index->dir, &index->fresh)
-                                                    : ST_EXISTS;
+    struct stat info;
+    enum status st = lstat(index->dir, &info) != 0 ? status_of_errno(errno)
+                     : S_ISDIR(info.st_mode)       ? classify_files(index->dir, &index->fresh)
+                                                   : ST_EXISTS;
     if (st == ST_EXISTS)
         output_error(
             "%s is there, and cannot be read as an index, so it will not be replaced; move it "
@@ -124,7 +124,7 @@ static enum status look(struct newindex *index)
 
 /* Whether the file that is locked still has the name LOCK: another command may have been there
  * first, and have put its index into this place, or removed the directory that it had made. */
-static bool is_named(const struct newindex *index)
+static bool lock_is_current(const struct newindex *index)
 {
     struct stat named, locked;
     return fstat(index->lock, &locked) == 0 && stat(index->lock_path, &named) == 0 &&
@@ -133,18 +133,18 @@ static bool is_named(const struct newindex *index)
 
 static enum status lock(struct newindex *index)
 {
-    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    struct flock range = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     int fd = open(index->lock_path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
     enum status st = fd >= 0           ? ldb_lock(fd)
                      : errno == ENOENT ? ST_LOCKED /* another command had made it, and failed */
                                        : status_of_errno(errno);
-    if (!st && fcntl(fd, F_SETLK, &whole) != 0)
+    if (!st && fcntl(fd, F_SETLK, &range) != 0)
         st = errno == EAGAIN || errno == EACCES ? ST_LOCKED : status_of_errno(errno);
     if (!st)
         index->lock = fd;
     else if (fd >= 0)
         (void)close(fd);
-    if (st == ST_LOCKED || (!st && !is_named(index))) {
+    if (st == ST_LOCKED || (!st && !lock_is_current(index))) {
         output_error("the index %s is in use: stop its master first (minikeyvalue's, too), or wait "
                      "for the end of the other rebuild or restore",
                      index->dir);
@@ -158,7 +158,7 @@ static enum status lock(struct newindex *index)
 
 /* Looked at before the lock, so that nothing is made in a directory that is no index; and once more
  * with it. */
-static enum status hold(struct newindex *index)
+static enum status acquire(struct newindex *index)
 {
     index->made = mkdir(index->dir, 0755) == 0;
     if (!index->made && errno != EEXIST) {
@@ -166,18 +166,18 @@ static enum status hold(struct newindex *index)
         output_error("could not make %s: %s", index->dir, strerror(errno));
         return st;
     }
-    enum status st = look(index);
+    enum status st = inspect_directory(index);
     if (!st)
         st = lock(index);
-    return st ? st : look(index);
+    return st ? st : inspect_directory(index);
 }
 
 /* A directory that was fresh is what it was before. The name of the lock goes last, and while it is
  * held: who has opened it meanwhile finds that out (is_named). */
-static void let_go(const struct newindex *index)
+static void clean_up(const struct newindex *index)
 {
     static const char *const names[] = {"LOG", "LOG.old", "LOCK"};
-    int dir = index->fresh && index->lock >= 0 && is_named(index)
+    int dir = index->fresh && index->lock >= 0 && lock_is_current(index)
                   ? open(index->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
                   : -1;
     for (size_t i = 0; dir >= 0 && i < sizeof names / sizeof names[0]; i++)
@@ -220,7 +220,7 @@ static enum status make_shadow(const char *dir, const char *shadow)
     const struct dirent *entry;
     while (list && !st && (entry = readdir(list))) {
         const char *name = entry->d_name;
-        if (name[0] != '.' && strcmp(name, "LOCK") != 0 && !is_diary(name) &&
+        if (name[0] != '.' && strcmp(name, "LOCK") != 0 && !is_info_log(name) &&
             !(is_table(name) && linkat(dirfd(list), name, to, name, 0) == 0))
             st = copy_file(dirfd(list), to, name);
     }
@@ -273,12 +273,12 @@ static enum status read_old(const struct newindex *index,
 /* The entry under the iterator, where its key begins so; else NULL. *rest is what follows. */
 static const char *entry_with(const struct ldb_iter *iter, const char *prefix, size_t *rest)
 {
-    size_t len, head = strlen(prefix);
+    size_t len, prefix_len = strlen(prefix);
     const char *key = ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : NULL;
-    if (!key || len < head || memcmp(key, prefix, head) != 0)
+    if (!key || len < prefix_len || memcmp(key, prefix, prefix_len) != 0)
         return NULL;
-    *rest = len - head;
-    return key + head;
+    *rest = len - prefix_len;
+    return key + prefix_len;
 }
 
 /* The value is JSON; one without an address is a volume that is reached at its name. */
@@ -351,11 +351,11 @@ static enum status begin(struct newindex **made, const char *dir, bool restores)
     index->dir = strndup(dir, len);
     if (index->dir && asprintf(&index->lock_path, "%s/LOCK", index->dir) < 0)
         index->lock_path = NULL;
-    enum status st = index->lock_path ? hold(index) : ST_NO_MEMORY;
+    enum status st = index->lock_path ? acquire(index) : ST_NO_MEMORY;
     if (!st)
         st = restores ? check_no_keys(index) : durable_new_identity(index->id);
     if (!st)
-        st = complain(
+        st = print_error(
             checkpoint_load_begin(&index->load, dir,
                                   restores ? CHECKPOINT_LOAD_RESTORE : CHECKPOINT_LOAD_COPY, &why),
             &why);
@@ -384,7 +384,7 @@ void newindex_free(struct newindex *index)
         return;
     checkpoint_load_free(index->load);
     if (index->lock_path && !index->in_place)
-        let_go(index);
+        clean_up(index);
     if (index->lock >= 0)
         (void)close(index->lock);
     free(index->lock_path);
@@ -404,16 +404,16 @@ static enum status put(struct newindex *index, const char *prefix, const void *n
                        const struct buf *value)
 {
     char key[KEY_CAPACITY + 16];
-    size_t head = (size_t)(stpcpy(key, prefix) - key);
+    size_t prefix_len = (size_t)(stpcpy(key, prefix) - key);
     struct buf why = BUF_INIT;
     if (!buf_ok(value))
         return ST_NO_MEMORY;
-    if (head + len > sizeof key)
+    if (prefix_len + len > sizeof key)
         return ST_INTERNAL;
-    memcpy(key + head, name, len);
+    memcpy(key + prefix_len, name, len);
     enum status st =
-        checkpoint_load_sink.entry(index->load, key, head + len, buf_text(value), value->len);
-    return complain(checkpoint_load_explain(index->load, st, &why), &why);
+        checkpoint_load_sink.entry(index->load, key, prefix_len + len, buf_text(value), value->len);
+    return print_error(checkpoint_load_explain(index->load, st, &why), &why);
 }
 
 static enum status put_text(struct newindex *index, const char *prefix, const char *name,
@@ -461,11 +461,11 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
 }
 
 enum status newindex_add_owners(struct newindex *index, const char *store,
-                                const struct epoch *turns, size_t count)
+                                const struct epoch *epochs, size_t count)
 {
     enum status st = store[0] ? put_text(index, INDEX_STORE, "", store) : ST_OK;
     for (size_t i = 0; i < count && !st; i++)
-        st = put_number(index, INDEX_EPOCHS, turns[i].id, turns[i].number);
+        st = put_number(index, INDEX_EPOCHS, epochs[i].id, epochs[i].number);
     return st;
 }
 
@@ -545,7 +545,7 @@ static enum status swap(struct newindex *index, char **old)
 /* A new identity, as /admin/status shows it: this is another index. Its sequence is beyond any
  * number that the lost one gave, for who watches it (larder-files(5), 'Index'). That of a backup
  * gets both from checkpoint_load. */
-static enum status add_own(struct newindex *index)
+static enum status add_identity(struct newindex *index)
 {
     enum status st = put_text(index, INDEX_ID, "", index->id);
     return st ? st : put_number(index, INDEX_SEQUENCE, "", index->now_ms * 1000 + 1);
@@ -558,9 +558,9 @@ enum status newindex_finish(struct newindex *index, char **old)
 {
     struct buf why = BUF_INIT;
     *old = NULL;
-    enum status st = index->restores ? ST_OK : add_own(index);
+    enum status st = index->restores ? ST_OK : add_identity(index);
     if (!st)
-        st = complain(checkpoint_load_finish(index->load, &why), &why);
+        st = print_error(checkpoint_load_finish(index->load, &why), &why);
     if (!st && index->restores && interrupt_seen())
         st = ST_CLOSED;
     return st ? st : swap(index, old);

@@ -46,7 +46,7 @@ enum status newindex_add_volume(struct newindex *index, const char *name, const 
 /* Adds that it belongs to `store` ("": not known), and knows all that was written there in these
  * turns of the index before (common/format/owner.h). */
 enum status newindex_add_owners(struct newindex *index, const char *store,
-                                const struct epoch *turns, size_t count) MUST_CHECK;
+                                const struct epoch *epochs, size_t count) MUST_CHECK;
 /* Adds the volumes as shards tell them to each other: [[NAME,FACTS],…]. */
 enum status newindex_add_volume_list(struct newindex *index, const struct json *volumes) MUST_CHECK;
 /* Makes it that of a shard; unless the map is whole, one that counts as restored. */
