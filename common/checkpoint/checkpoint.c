@@ -166,10 +166,10 @@ static enum status check_start(struct checkpoint_reader *reader, const char *byt
 {
     uint64_t version = get_number(bytes + MAGIC_SIZE, 4);
     if (memcmp(bytes, magic, MAGIC_SIZE) != 0)
-        return fault(reader, 0, "this is no checkpoint");
+        return fault(reader, 0, "this is not a larder checkpoint");
     if (version == VERSION)
         return ST_OK;
-    (void)fault(reader, MAGIC_SIZE, "version %" PRIu64 " of the format is not known here", version);
+    (void)fault(reader, MAGIC_SIZE, "format version %" PRIu64 " is not supported", version);
     return ST_NOT_IMPLEMENTED;
 }
 
@@ -185,7 +185,7 @@ static enum status read_head(struct checkpoint_reader *reader, const char *paylo
 {
     struct checkpoint_head *head = &reader->head;
     if (len != HEAD_SIZE || !is_identity(payload) || !is_identity(payload + IDENTITY_SIZE))
-        return fault(reader, FRAME_SIZE, "the head is malformed");
+        return fault(reader, FRAME_SIZE, "the header is malformed");
     memcpy(head->id, payload, IDENTITY_SIZE);
     memcpy(head->store, payload + IDENTITY_SIZE, IDENTITY_SIZE);
     head->sequence = get_number(payload + (size_t)2 * IDENTITY_SIZE, 8);
@@ -200,7 +200,7 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
 {
     struct buf *last_key = &reader->last_key;
     if (len - *at < ENTRY_SIZE)
-        return fault(reader, FRAME_SIZE + *at, "half an entry at the end of a block");
+        return fault(reader, FRAME_SIZE + *at, "a block ends in the middle of an entry");
     size_t key_len = (size_t)get_number(payload + *at, 2);
     size_t value_len = (size_t)get_number(payload + *at + 2, 4);
     const char *key = payload + *at + ENTRY_SIZE;
@@ -208,7 +208,7 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
         value_len > len - *at - ENTRY_SIZE - key_len)
         return fault(reader, FRAME_SIZE + *at, "an entry is larger than its block");
     if (key_order(key, key_len, buf_text(last_key), last_key->len) <= 0)
-        return fault(reader, FRAME_SIZE + *at, "the keys do not ascend");
+        return fault(reader, FRAME_SIZE + *at, "the keys are not in ascending order");
     buf_clear(last_key);
     buf_add(last_key, key, key_len);
     if (!buf_ok(last_key))
@@ -221,7 +221,7 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
 
 static enum status read_data(struct checkpoint_reader *reader, const char *payload, size_t len)
 {
-    enum status st = len ? ST_OK : fault(reader, 0, "an empty block");
+    enum status st = len ? ST_OK : fault(reader, 0, "a block is empty");
     for (size_t at = 0; at < len && !st;)
         st = read_entry(reader, payload, len, &at);
     return st;
@@ -232,7 +232,7 @@ static enum status read_end(struct checkpoint_reader *reader, const char *payloa
     const struct checkpoint_point *point = &reader->point;
     if (len != END_SIZE || get_number(payload, 8) != point->entries ||
         get_number(payload + 8, 8) != point->bytes)
-        return fault(reader, FRAME_SIZE, "the counts of the end are not those of what came");
+        return fault(reader, FRAME_SIZE, "the final counts do not match the entries");
     reader->phase = PHASE_COMPLETE;
     return ST_OK;
 }
@@ -246,14 +246,14 @@ static enum status block_size(struct checkpoint_reader *reader, const char *byte
     size_t start = first ? START_SIZE : 0;
     *size = 0;
     if (reader->phase == PHASE_COMPLETE)
-        return fault(reader, 0, "something follows the end");
+        return fault(reader, 0, "there is extra data after the end");
     enum status st = first && len >= start ? check_start(reader, bytes) : ST_OK;
     if (st || len < start + FRAME_SIZE)
         return st;
     char type = bytes[start];
     uint64_t payload = get_number(bytes + start + 1, 4);
     if (first ? type != 'H' : type != 'D' && type != 'E')
-        return fault(reader, start, "no block begins here");
+        return fault(reader, start, "the block type is invalid");
     if (payload > CHECKPOINT_BLOCK_MAX)
         return fault(reader, start + 1, "a block of %" PRIu64 " bytes is too large", payload);
     *size = start + FRAME_SIZE + (size_t)payload + MD5_SIZE;
@@ -272,7 +272,7 @@ static enum status read_block(struct checkpoint_reader *reader, const char *byte
     size_t payload_len = len - FRAME_SIZE;
     enum status st = md5_pair(reader->point.chain, MD5_SIZE, block, len, digest);
     if (!st && memcmp(digest, block + len, MD5_SIZE) != 0)
-        st = fault(reader, 0, "a block is damaged, or does not follow on the one before it");
+        st = fault(reader, 0, "a block is corrupt or out of order");
     if (!st && block[0] == 'H')
         st = read_head(reader, payload, payload_len);
     else if (!st && block[0] == 'D')

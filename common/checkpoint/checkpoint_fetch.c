@@ -181,19 +181,19 @@ static void describe_failure(const struct fetch_state *state, enum status st, st
     if (!why || !from_fetch) /* what the sink returned is for its owner to explain */
         return;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
-        buf_addf(why, "what %s sends is damaged: %s", master,
+        buf_addf(why, "the checkpoint from %s is corrupt: %s", master,
                  checkpoint_reader_fault(state->spec->reader));
     else if (state->http && state->http != 200)
-        buf_addf(why, "%s answered %d: %.*s", master, state->http,
+        buf_addf(why, "%s returned %d: %.*s", master, state->http,
                  (int)strcspn(buf_text(&state->reason), "\n"), buf_text(&state->reason));
     else if (st == ST_UNAVAILABLE)
-        buf_addf(why, "no master answers at %s", master);
+        buf_addf(why, "no master responds at %s", master);
     else
         buf_addf(why, "%s: %s", master,
                  st == ST_CLOSED ? "stopped"
                  : st == ST_PEER_TIMEOUT
                      ? "it does not respond; check whether it is suspended or overloaded"
-                 : st == ST_PEER ? "the connection breaks off again and again"
+                 : st == ST_PEER ? "the connection was lost repeatedly"
                                  : status_text(st));
 }
 

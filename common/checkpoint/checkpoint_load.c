@@ -109,9 +109,9 @@ static enum status open_fresh(struct checkpoint_load *load, struct buf *why)
     if (!st)
         st = ldb_open(&load->db, load->path, &options, &error);
     if (st == ST_LOCKED)
-        (void)explain(st, why, "%s is in use: something else is at work on it", load->path);
+        (void)explain(st, why, "%s is in use by another process", load->path);
     else
-        (void)explain(st, why, "could not make %s: %s; is there space and the right to write?",
+        (void)explain(st, why, "could not create %s: %s; check free space and permissions",
                       load->path, error ? error : status_text(st));
     free(error);
     return st;
@@ -282,8 +282,8 @@ static enum status verify(struct checkpoint_load *load, struct buf *why)
     if (!st && (sum.entries != load->sum.entries || sum.bytes != load->sum.bytes ||
                 memcmp(sum.digest_xor, load->sum.digest_xor, sizeof sum.digest_xor) != 0))
         st = ST_CORRUPT;
-    (void)explain(st, why, "%s was not read back as it was written: %s; see to the disk",
-                  load->path, error ? error : status_text(st));
+    (void)explain(st, why, "could not verify %s after writing it: %s; check the disk", load->path,
+                  error ? error : status_text(st));
     free(error);
     return st;
 }
@@ -326,8 +326,8 @@ static enum status put_in_place(const char *dir, const char *fresh, const char *
     if (rename(fresh, dir) == 0 ||
         ((errno == ENOTEMPTY || errno == EEXIST) && swap_exchange(dir, fresh, old)))
         return sync_parent(dir, why);
-    return explain(status_of_errno(errno), why, "could not put %s in the place of %s: %s", fresh,
-                   dir, strerror(errno));
+    return explain(status_of_errno(errno), why, "could not move %s to %s: %s", fresh, dir,
+                   strerror(errno));
 }
 
 /* The old one goes when the fresh one has its name durably, not before. */
@@ -353,7 +353,7 @@ static enum status remove_leftover(const char *path, struct buf *why)
     if (!path_exists(path))
         return ST_OK;
     enum status st = ldb_destroy(path);
-    return st == ST_LOCKED ? explain(st, why, "%s is in use: a restore is at work", path)
+    return st == ST_LOCKED ? explain(st, why, "%s is in use by a restore", path)
                            : explain(st, why, "could not remove %s; remove it by hand", path);
 }
 
@@ -383,10 +383,10 @@ enum status checkpoint_load_clean(const char *dir, struct buf *why)
     enum status st = plain_dir && fresh && old ? ST_OK : ST_NO_MEMORY;
     bool any = !st && (path_exists(fresh) || path_exists(old));
     if (any && is_locked(dir))
-        st = explain(ST_LOCKED, why, "%s is in use: a restore is at work, or another master", dir);
+        st = explain(ST_LOCKED, why, "%s is in use by a restore or by another master", dir);
     if (any && !st && !path_exists(plain_dir) && path_exists(old)) {
         if (rename(old, plain_dir))
-            st = explain(status_of_errno(errno), why, "could not put %s back in its place: %s", old,
+            st = explain(status_of_errno(errno), why, "could not move %s back: %s", old,
                          strerror(errno));
     }
     if (!st)

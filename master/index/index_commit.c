@@ -474,10 +474,11 @@ void index_commit(struct index *index, struct index_change *change)
 static const char *advice_for(enum status st)
 {
     if (st == ST_LOCKED)
-        return "another process has this index open, a master of larder's or of minikeyvalue's: "
+        return "another process, such as a larder or minikeyvalue master, has this index open: "
                "stop it first";
     if (st == ST_CORRUPT)
-        return "make a new index from the volumes with 'larder rebuild'; this one is left as it is";
+        return "create a new index from the volumes with 'larder rebuild'; this one has not been "
+               "changed";
     if (st == ST_NO_MEMORY)
         return "free some memory, or lower --cache";
     return "check the index disk (dmesg shows disk errors); if files of the index are lost, see "

@@ -110,8 +110,8 @@ static void load_log(struct index *index, struct buf *text, enum status *st)
         return;
     }
     log_event(LOG_WARN, "index",
-              "event=left-cluster path=\"%s\" advice=\"this index followed the log of several "
-              "masters; with --cluster it is refused from now on\"",
+              "event=left-cluster path=\"%s\" advice=\"this index belonged to a master cluster, "
+              "and can no longer be used with --cluster\"",
               index->path);
     remove_value(index, INDEX_CLUSTER);
     remove_value(index, INDEX_SYNCED);

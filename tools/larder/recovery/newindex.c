@@ -113,10 +113,9 @@ static enum status inspect_directory(struct newindex *index)
                      : S_ISDIR(info.st_mode)       ? classify_files(index->dir, &index->fresh)
                                                    : ST_EXISTS;
     if (st == ST_EXISTS)
-        output_error(
-            "%s is there, and cannot be read as an index, so it will not be replaced; move it "
-            "away, or give --db another name",
-            index->dir);
+        output_error("%s exists and is not an index, so it will not be replaced; move it away, or "
+                     "choose a different --db",
+                     index->dir);
     else if (st)
         output_error("could not read the directory %s: %s", index->dir, status_text(st));
     return st;
@@ -145,8 +144,8 @@ static enum status lock(struct newindex *index)
     else if (fd >= 0)
         (void)close(fd);
     if (st == ST_LOCKED || (!st && !lock_is_current(index))) {
-        output_error("the index %s is in use: stop its master first (minikeyvalue's, too), or wait "
-                     "for the end of the other rebuild or restore",
+        output_error("the index %s is in use: stop its master first (larder or minikeyvalue), or "
+                     "wait for the other rebuild or restore to finish",
                      index->dir);
         return ST_LOCKED;
     }
@@ -163,7 +162,7 @@ static enum status acquire(struct newindex *index)
     index->made = mkdir(index->dir, 0755) == 0;
     if (!index->made && errno != EEXIST) {
         enum status st = status_of_errno(errno);
-        output_error("could not make %s: %s", index->dir, strerror(errno));
+        output_error("could not create %s: %s", index->dir, strerror(errno));
         return st;
     }
     enum status st = inspect_directory(index);
@@ -325,11 +324,11 @@ static enum status check_no_keys(const struct newindex *index)
     bool any = false;
     enum status st = index->fresh ? ST_OK : read_old(index, read_any_key, &any);
     if (st)
-        output_error("%s is there, and cannot be read as an index (%s); move it away, or give --db "
-                     "another name",
+        output_error("%s exists and cannot be read as an index (%s); move it away, or choose a "
+                     "different --db",
                      index->dir, status_text(st));
     else if (any)
-        output_error("%s is an index that has keys; move it away, or give --db another name",
+        output_error("%s is an index that has keys; move it away, or choose a different --db",
                      index->dir);
     return any ? ST_EXISTS : st;
 }
@@ -528,10 +527,9 @@ static enum status swap(struct newindex *index, char **old)
     index->in_place = swap_exchange(index->dir, new, *old);
     enum status st = index->in_place ? swap_sync_parent(index->dir) : ST_IO;
     if (!index->in_place)
-        output_error(
-            "the new index is whole, but could not be put in the place of %s: %s. It is in "
-            "%s: move it by hand, before a master starts, which would remove it",
-            index->dir, strerror(errno), new);
+        output_error("the new index is complete, but could not be moved to %s: %s. Move it there "
+                     "from %s before you start a master, which would delete it",
+                     index->dir, strerror(errno), new);
     else if (index->fresh || index->restores)
         (void)!ldb_destroy(*old);
     if (!index->in_place || index->fresh || index->restores) {
