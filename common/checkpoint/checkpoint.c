@@ -1,3 +1,8 @@
+/*
+ * This file encodes and decodes checkpoints (checkpoint.h). A checkpoint starts with a magic string
+ * and a format version. A header block ('H'), any number of data blocks ('D') and an end block
+ * ('E') follow. Each block consists of a type, a length, a payload and a digest.
+ */
 #include "common/checkpoint/checkpoint.h"
 
 #include <inttypes.h>
@@ -13,20 +18,21 @@
 enum {
     MAGIC_SIZE = 8,
     VERSION = 1,
-    START_SIZE = MAGIC_SIZE + 4, /* magic and version */
-    FRAME_SIZE = 1 + 4,          /* a block's type and length */
+    START_SIZE = MAGIC_SIZE + 4, /* The magic string and the version. */
+    FRAME_SIZE = 1 + 4,          /* A block's type and length. */
     HEAD_SIZE = 2 * IDENTITY_SIZE + 8 + 8,
-    ENTRY_SIZE = 2 + 4, /* an entry's lengths */
+    ENTRY_SIZE = 2 + 4, /* The lengths of an entry's key and value. */
     END_SIZE = 8 + 8,
-    KEEP_MAX = 2 * CHECKPOINT_BLOCK /* of memory, between two blocks */
+    KEEP_MAX = 2 * CHECKPOINT_BLOCK /* The largest buffer that a reader keeps between blocks. */
 };
 
 static const char magic[MAGIC_SIZE + 1] = "LARDERCP";
 
-/* Where a reader is. */
+/* The part of the checkpoint that a reader expects next. */
 enum phase {
-    PHASE_HEAD, /* magic, version and head, which are taken together: without the head there is
-                   nothing to resume */
+    /* The magic string, the version and the header are consumed together, because a download cannot
+     * be resumed without the header. */
+    PHASE_HEAD,
     PHASE_DATA,
     PHASE_COMPLETE
 };
@@ -37,14 +43,14 @@ struct checkpoint_reader {
     enum phase phase;
     struct checkpoint_head head;
     struct checkpoint_point point;
-    struct buf last_key; /* and of the entries that are being told */
-    struct buf pending;  /* the bytes of a block that is not whole yet */
-    uint64_t offset;     /* of the stream, where `part` begins */
-    enum status failure; /* why no more is taken */
+    struct buf last_key; /* The key of the last entry that was read. */
+    struct buf pending;  /* The bytes of a block that is still incomplete. */
+    uint64_t offset;     /* The position in the stream at which `pending` starts. */
+    enum status failure; /* The error that stopped the reader, or ST_OK. */
     char fault[200];
 };
 
-/* --- numbers: most significant byte first, on every machine --- */
+/* --- Big-endian numbers --- */
 
 static void put_number(unsigned char *to, size_t size, uint64_t number)
 {
@@ -67,11 +73,11 @@ static void add_number(struct buf *out, size_t size, uint64_t number)
     buf_add(out, bytes, size);
 }
 
-/* --- writing --- */
+/* --- Writing --- */
 
-/* The digest is over type, length and payload, and the one before: it becomes the point's, so the
- * order of calls is the order of blocks. Magic and version in front are in no digest; the reader
- * compares them. */
+/* Appends one block. Its digest covers the previous digest, the type, the length and the payload,
+ * and is stored in `point` for the next block. The magic string and the version need no digest,
+ * because the reader compares them directly. */
 static enum status write_block(struct buf *out, char type, const void *payload, size_t len,
                                struct checkpoint_point *point)
 {
@@ -129,7 +135,7 @@ enum status checkpoint_end(struct buf *out, struct checkpoint_point *point)
     return write_block(out, 'E', payload, sizeof payload, point);
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
 struct checkpoint_reader *checkpoint_reader_new(const struct checkpoint_sink *sink, void *arg)
 {
@@ -148,7 +154,7 @@ void checkpoint_reader_free(struct checkpoint_reader *reader)
     free(reader);
 }
 
-/* Always ST_CORRUPT, so that a caller can return it. `at`: bytes into the block. */
+/* Stores an error message and returns ST_CORRUPT. `at` is the error's offset within the block. */
 PRINTF_LIKE(3, 4)
 static enum status fault(struct checkpoint_reader *reader, size_t at, const char *format, ...)
 {
@@ -194,7 +200,7 @@ static enum status read_head(struct checkpoint_reader *reader, const char *paylo
     return reader->sink->head ? reader->sink->head(reader->arg, head) : ST_OK;
 }
 
-/* One entry at `*at` of the payload, which moves on. */
+/* Reads the entry at offset *at of the payload, passes it to the sink, and advances *at. */
 static enum status read_entry(struct checkpoint_reader *reader, const char *payload, size_t len,
                               size_t *at)
 {
@@ -237,8 +243,8 @@ static enum status read_end(struct checkpoint_reader *reader, const char *payloa
     return ST_OK;
 }
 
-/* *size: of the block that begins here, with its digest and, before the head, magic and version; 0
- * where too little has come to tell. */
+/* Sets *size to the total size of the block that starts at `bytes`, or to 0 if its length has not
+ * arrived yet. The size of the first block includes the magic string and the version. */
 static enum status block_size(struct checkpoint_reader *reader, const char *bytes, size_t len,
                               size_t *size)
 {
@@ -260,8 +266,7 @@ static enum status block_size(struct checkpoint_reader *reader, const char *byte
     return ST_OK;
 }
 
-/* A block that has come whole, chain included. What it says is believed only when the chain holds.
- */
+/* Processes a complete block. The payload is used only if the digest is correct. */
 static enum status read_block(struct checkpoint_reader *reader, const char *bytes, size_t size)
 {
     unsigned char digest[MD5_SIZE];

@@ -1,11 +1,12 @@
 /*
- * A checkpoint: a whole index at one sequence number, as one stream of bytes. What a joining master
- * fetches and what a backup's file holds are the same (larder-files(5), 'Backups'). Pure:
- * neither disk nor network.
+ * A checkpoint is a copy of the entire index at one sequence number, encoded as a stream of bytes.
+ * A master that joins a cluster downloads one, and a backup file contains one (larder-files(5),
+ * 'Backups'). This module implements only the format, and does no I/O.
  *
- * Each block ends in a digest of itself and of the digest before it. So a block that is damaged,
- * missing, doubled, out of order, or of another checkpoint is met where it stands; and whoever has
- * the digest of the last block that arrived can ask for what follows.
+ * Each block ends with a digest of its content and of the previous block's digest. A reader
+ * therefore detects a block that is corrupt, missing, duplicated, out of order or from another
+ * checkpoint as soon as it reaches that block. The last digest also lets a client resume an
+ * interrupted download.
  */
 #ifndef LARDER_COMMON_CHECKPOINT_H
 #define LARDER_COMMON_CHECKPOINT_H
@@ -22,88 +23,99 @@
 struct buf;
 
 enum {
-    CHECKPOINT_BLOCK = 256 * 1024,          /* bytes after which a writer ends a block */
-    CHECKPOINT_BLOCK_MAX = 16 * 1024 * 1024 /* of a payload; a reader takes no larger one */
+    CHECKPOINT_BLOCK = 256 * 1024,          /* A writer ends a block after this many bytes. */
+    CHECKPOINT_BLOCK_MAX = 16 * 1024 * 1024 /* The largest payload that a reader accepts. */
 };
 
-/* What a checkpoint says of itself. */
+/* The content of a checkpoint's first block. */
 struct checkpoint_head {
-    char id[IDENTITY_SIZE + 1];    /* of this checkpoint; the master holds its snapshot under it */
-    char store[IDENTITY_SIZE + 1]; /* of the index that it was taken from */
-    uint64_t sequence;             /* of the last change that is in it */
-    uint64_t made_ms;              /* unix milliseconds */
+    char id[IDENTITY_SIZE + 1]; /* The checkpoint's ID, which also names the master's snapshot. */
+    char store[IDENTITY_SIZE + 1]; /* The ID of the index that the checkpoint was taken from. */
+    uint64_t sequence;             /* The sequence number of the last change that is included. */
+    uint64_t made_ms;              /* When the checkpoint was taken, in Unix milliseconds. */
 };
 
-/* How far a checkpoint has come, at the end of a block: with the last key, all that it takes to go
- * on behind it. */
+/* A position at the end of a block. Together with the last key, it is enough to resume the
+ * checkpoint from there. */
 struct checkpoint_point {
     uint64_t entries;
-    uint64_t bytes; /* of their keys and values */
+    uint64_t bytes; /* The total size of the keys and values so far. */
     unsigned char chain[MD5_SIZE];
 };
 
-/* --- Writing. All of it appends to `out`, and moves the point on. ST_NO_MEMORY, ST_INTERNAL. ---
+/*
+ * --- Writing ---
+ *
+ * The functions that take `out` append to it and advance `point`. They return ST_OK, ST_NO_MEMORY
+ * or ST_INTERNAL.
  */
 
-/* The beginning; *point is set. */
+/* Writes the start of a checkpoint, and initializes *point. */
 enum status checkpoint_begin(struct buf *out, const struct checkpoint_head *head,
                              struct checkpoint_point *point) MUST_CHECK;
-/* Appends one entry to what is to become a block; keys must ascend over the whole checkpoint.
- * key_len 1 … 65535; an entry has to fit into CHECKPOINT_BLOCK_MAX. */
+/* Appends an entry to `entries`, the payload of the next block. Keys must be in ascending order
+ * throughout the checkpoint, and must be 1 to 65535 bytes long. The entry must fit in
+ * CHECKPOINT_BLOCK_MAX bytes. */
 void checkpoint_add(struct buf *entries, const void *key, size_t key_len, const void *value,
                     size_t value_len);
-/* A block of `count` entries, at least one, that checkpoint_add() has put together. */
+/* Writes a block of `count` entries that checkpoint_add() has collected. `count` must not be 0. */
 enum status checkpoint_block(struct buf *out, const struct buf *entries, uint64_t count,
                              struct checkpoint_point *point) MUST_CHECK;
-/* The end, which tells how much there was. */
+/* Writes the end block, which holds the total numbers of entries and bytes. */
 enum status checkpoint_end(struct buf *out, struct checkpoint_point *point) MUST_CHECK;
 
-/* --- Reading: bytes are pushed in as they come, and what they mean is told, block by block, when
- * the block has proved to be good. --- */
+/*
+ * --- Reading ---
+ *
+ * The caller passes bytes to a reader as they arrive. The reader verifies each block, and then
+ * passes its content to a sink.
+ */
 
 struct checkpoint_reader;
 
-/* Whatever one of these returns but ST_OK ends the reading with it. */
+/* The callbacks of a reader. If one returns an error, the reader stops with that error. */
 struct checkpoint_sink {
     enum status (*head)(void *arg, const struct checkpoint_head *head);
-    /* Key and value are valid during the call. */
+    /* Receives an entry. The key and value are valid only during the call. */
     enum status (*entry)(void *arg, const char *key, size_t key_len, const char *value,
                          size_t value_len);
-    /* After the entries of a block, and after head and end: its bytes as they came; those before
-     * the head are with the head's. May be NULL. */
+    /* Receives the raw bytes of each block, after its content has been processed. The first call
+     * includes the magic string and the version. May be NULL. */
     enum status (*block)(void *arg, const char *bytes, size_t len);
 };
 
-/* `sink` must outlive the reader. NULL: no memory. */
+/* Creates a reader, which `sink` must outlive. Returns NULL if out of memory. */
 struct checkpoint_reader *checkpoint_reader_new(const struct checkpoint_sink *sink,
                                                 void *arg) MUST_CHECK;
 void checkpoint_reader_free(struct checkpoint_reader *reader);
 
-/* Takes bytes. ST_CORRUPT: they are no checkpoint, or a damaged one (checkpoint_reader_fault() says
- * what is wrong, and where); ST_NOT_IMPLEMENTED: of a version that is not known here; ST_NO_MEMORY;
- * or what the sink returned. After a failure it takes no more. */
+/* Processes the next bytes of the stream. Returns ST_CORRUPT if they are not a valid checkpoint, or
+ * ST_NOT_IMPLEMENTED if the format version is not supported; checkpoint_reader_fault() has the
+ * details. May also return ST_NO_MEMORY or an error from the sink. After a failure, every further
+ * call returns the same error. */
 enum status checkpoint_reader_take(struct checkpoint_reader *reader, const void *data,
                                    size_t len) MUST_CHECK;
 
-/* Forgets the part of a block that has come since the last whole one: after the connection broke
- * off, what follows continues behind that. */
+/* Discards the bytes after the last complete block. Call this before resuming an interrupted
+ * download. */
 void checkpoint_reader_cut(struct checkpoint_reader *reader);
-/* As new: for another checkpoint. */
+/* Resets the reader so that it can read another checkpoint. */
 void checkpoint_reader_reset(struct checkpoint_reader *reader);
 
-/* True once the end has come, and its counts are right. Nothing may follow it. */
+/* Returns true once the end block has been read and its counts are correct. No data may follow that
+ * block. */
 bool checkpoint_reader_whole(const struct checkpoint_reader *reader);
-/* True once the head has come. */
+/* Returns true once the header has been read. */
 bool checkpoint_reader_begun(const struct checkpoint_reader *reader);
-/* What the head said; all zero before. */
+/* Returns the header, which is all zeros until it has been read. */
 const struct checkpoint_head *checkpoint_reader_head(const struct checkpoint_reader *reader);
-/* At the end of the last whole block. */
+/* Returns the position at the end of the last complete block. */
 const struct checkpoint_point *checkpoint_reader_point(const struct checkpoint_reader *reader);
-/* The last key of it; "" before the first. */
+/* Returns the last key that was read, which is empty before the first entry. */
 const struct buf *checkpoint_reader_key(const struct checkpoint_reader *reader);
-/* Bytes of the stream up to the end of the last whole block. */
+/* Returns the length of the stream up to the end of the last complete block. */
 uint64_t checkpoint_reader_offset(const struct checkpoint_reader *reader);
-/* Why it returned ST_CORRUPT or ST_NOT_IMPLEMENTED: "byte 1234: …", for people. */
+/* Returns a message such as "byte 1234: ..." that explains ST_CORRUPT or ST_NOT_IMPLEMENTED. */
 const char *checkpoint_reader_fault(const struct checkpoint_reader *reader);
 
 #endif

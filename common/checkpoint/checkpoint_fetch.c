@@ -1,6 +1,8 @@
 /*
- * The path: checkpoint_fetch → attempt (a request, until it ends) → judge: whole, or a failure that
- * ends it, or another attempt after a pause, behind the last whole block.
+ * This file downloads a checkpoint from a master. checkpoint_fetch() calls attempt(), which runs
+ * one HTTP request on a private event loop. If the checkpoint is still incomplete, prepare_retry()
+ * either gives up, or pauses and selects a master. The next attempt resumes after the last complete
+ * block.
  */
 #include "common/checkpoint/checkpoint_fetch.h"
 
@@ -18,10 +20,10 @@
 
 enum {
     TIMEOUT_MS = 60 * 1000,
-    TICK_MS = 500, /* between two questions whether to stop */
+    TICK_MS = 500, /* The interval between checks for a stop request or a timeout. */
     PAUSE_MS = 100,
     PAUSE_MAX_MS = 2000,
-    TRIES = 3, /* with one master, until the next is asked */
+    TRIES = 3, /* The number of attempts to resume from one master before the next is tried. */
     REASON_MAX = 300
 };
 
@@ -30,21 +32,21 @@ struct fetch_state {
     struct loop *loop;
     struct http_client *client;
     struct loop_timer *tick;
-    struct http_call *call; /* under way, or NULL */
-    size_t master;          /* that is asked */
-    unsigned failures;      /* one after the other, without a block between */
+    struct http_call *call; /* The request in progress, or NULL. */
+    size_t master;          /* The position of the current master in spec->masters. */
+    unsigned failures;      /* The number of failed attempts since the last block arrived. */
     uint64_t timeout_ms;
-    uint64_t block_ms; /* loop_now_ms() of the last block, or of the beginning */
-    uint64_t offset;   /* of the reader then */
-    /* of the attempt: */
+    uint64_t block_ms; /* loop_now_ms() at the last block, or at the start of the fetch. */
+    uint64_t offset;   /* The reader's offset at block_ms. */
+    /* The remaining members describe the current attempt. */
     int http;
-    enum status sent; /* how the request ended */
-    enum status read; /* how the reader fared */
+    enum status sent; /* The result of the HTTP request. */
+    enum status read; /* The result of the checkpoint reader. */
     bool stopped;
-    struct buf reason; /* the text of an answer that is no checkpoint */
+    struct buf reason; /* The start of the body of an error response. */
 };
 
-/* --- one request --- */
+/* --- One request --- */
 
 static void add_resume_query(struct buf *url, const struct checkpoint_reader *reader)
 {
@@ -60,7 +62,8 @@ static void add_resume_query(struct buf *url, const struct checkpoint_reader *re
     }
 }
 
-/* True where a block has come since it was last asked. */
+/* Returns true if a block has arrived since the last call, and in that case restarts the
+ * timeout. */
 static bool made_progress(struct fetch_state *state)
 {
     uint64_t offset = checkpoint_reader_offset(state->spec->reader);
@@ -149,9 +152,10 @@ static void attempt(struct fetch_state *state)
     buf_free(&url);
 }
 
-/* --- what came of it --- */
+/* --- Retries and errors --- */
 
-/* Sleeps longer from failure to failure; true where it was asked to stop meanwhile. */
+/* Sleeps for a time that doubles with each failure, up to PAUSE_MAX_MS. Returns true if the caller
+ * asked to stop. */
 static bool pause_fetch(struct fetch_state *state)
 {
     unsigned shift = state->failures < 6 ? state->failures : 6;
@@ -164,8 +168,9 @@ static bool pause_fetch(struct fetch_state *state)
     return state->stopped;
 }
 
-/* The next master, where this one has failed often enough. It does not hold the checkpoint that was
- * begun, and will say so. */
+/* Counts a failure, and switches to the next master if no checkpoint has been started or the
+ * current master has failed TRIES times. The next master does not have the started checkpoint, so
+ * it will return 410 and the download will start over. */
 static void fail_over(struct fetch_state *state)
 {
     const char *const *masters = state->spec->masters;
@@ -178,7 +183,7 @@ static void describe_failure(const struct fetch_state *state, enum status st, st
 {
     const char *master = state->spec->masters[state->master];
     bool from_fetch = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED || !state->read;
-    if (!why || !from_fetch) /* what the sink returned is for its owner to explain */
+    if (!why || !from_fetch) /* The caller explains errors from its own sink. */
         return;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
         buf_addf(why, "the checkpoint from %s is corrupt: %s", master,
@@ -205,7 +210,8 @@ static enum status restart(struct fetch_state *state)
     return spec->anew ? spec->anew(spec->arg) : ST_OK;
 }
 
-/* ST_OK: another attempt may do. */
+/* Decides what to do after an attempt that did not complete the checkpoint. Returns ST_OK if
+ * another attempt should be made, or the error that ends the fetch. */
 static enum status prepare_retry(struct fetch_state *state)
 {
     if (state->read)
@@ -216,13 +222,13 @@ static enum status prepare_retry(struct fetch_state *state)
         return ST_NO_MEMORY;
     if (state->http == 410 && checkpoint_reader_begun(state->spec->reader))
         return restart(state);
-    /* Not begun, and refused for good: by a server of another kind, or an old one. */
+    /* A 4xx status is permanent. For example, the server is not a master, or is too old. */
     bool refused = state->http >= 400 && state->http < 500;
     bool timed_out = has_timed_out(state);
     bool only_master = !state->spec->masters[1];
     if (timed_out || (refused && only_master))
         return state->sent ? state->sent : ST_PEER;
-    /* Without a first block, nobody who listens is no reason to wait, but for the last of them. */
+    /* If the download has not started and even the last master is unreachable, do not wait. */
     if (state->sent == ST_UNAVAILABLE && !checkpoint_reader_begun(state->spec->reader) &&
         !state->spec->masters[state->master + 1])
         return ST_UNAVAILABLE;

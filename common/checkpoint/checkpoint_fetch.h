@@ -1,6 +1,7 @@
 /*
- * A checkpoint from a running master, over HTTP, into a reader: GET /admin/checkpoint, resumed
- * where it breaks off. Blocks; for a thread of its own.
+ * This module downloads a checkpoint from a running master (GET /admin/checkpoint) and passes it to
+ * a checkpoint reader. An interrupted download is resumed. The call blocks, so it must not run on
+ * an event loop.
  */
 #ifndef LARDER_COMMON_CHECKPOINT_FETCH_H
 #define LARDER_COMMON_CHECKPOINT_FETCH_H
@@ -15,25 +16,33 @@ struct buf;
 struct checkpoint_reader;
 
 struct checkpoint_fetch {
-    const char *const *masters; /* "http://host:port", ended by NULL; one that does not answer is
-                                   passed over. Only the one that began a checkpoint has its rest */
-    struct checkpoint_reader *reader; /* as new, or in the middle of one that broke off */
-    /* The master does not hold the snapshot any more: all that came is to be forgotten, a new
-     * checkpoint follows. Whatever it returns but ST_OK ends the fetch with it. May be NULL. */
+    /* A NULL-terminated list of "http://host:port" URLs. A master that does not respond is skipped.
+     * Only the master that started a checkpoint can resume it. */
+    const char *const *masters;
+    struct checkpoint_reader *reader; /* A new reader, or one whose download was interrupted. */
+    /* Called if the master no longer has the snapshot. The callback must discard everything
+     * received so far, because a new checkpoint follows. An error ends the fetch. May be NULL. */
     enum status (*anew)(void *arg);
-    /* Asked at every piece, and at least once a second while nothing comes: true ends it. May be
-     * NULL. */
+    /* Called whenever data arrives, and at least once a second otherwise. If it returns true, the
+     * fetch ends. May be NULL. */
     bool (*stopped)(void *arg);
     void *arg;
-    bool own;             /* the index of one shard will do */
-    unsigned patience_ms; /* gives up where not a block has come for so long; 0: 60 s */
+    bool own;             /* Accept the index of a single shard, even if the store has several. */
+    unsigned patience_ms; /* Give up if no block arrives for this long. 0 means 60 seconds. */
 };
 
-/* Returns when the checkpoint is whole: ST_OK. ST_CLOSED: stopped. ST_UNAVAILABLE: no master
- * answers. ST_PEER, ST_PEER_TIMEOUT: it broke off again and again. ST_CORRUPT,
- * ST_NOT_IMPLEMENTED: see checkpoint_reader_fault(). Else what the reader's sink returned. `why`
- * (may be NULL) gets a text for people where it failed, but for what the sink returned. Nothing is
- * logged. */
+/*
+ * Downloads a checkpoint. Returns ST_OK when it is complete, or one of these errors:
+ *
+ * - ST_CLOSED if the `stopped` callback returned true.
+ * - ST_UNAVAILABLE if no master responds.
+ * - ST_PEER or ST_PEER_TIMEOUT if the download was refused, or failed repeatedly.
+ * - ST_CORRUPT or ST_NOT_IMPLEMENTED; see checkpoint_reader_fault().
+ * - An error from the reader's sink.
+ *
+ * Except for an error from the sink, a message is appended to `why`, which may be NULL. Nothing is
+ * logged.
+ */
 enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *why) MUST_CHECK;
 
 #endif

@@ -1,14 +1,14 @@
 /*
- * checkpoint_load_begin → entries through the sink, as they come → checkpoint_load_finish →
- * checkpoint_load_swap. Up to the swap everything happens in DIR.checkpoint-new, which is this
- * process's alone (LevelDB locks it); DIR is not read, written or opened.
+ * This file builds an index from a checkpoint. The steps are checkpoint_load_begin(), the entries
+ * that arrive through the sink, checkpoint_load_finish() and checkpoint_load_swap(). Until the
+ * swap, only DIR.checkpoint-new is used, and LevelDB's lock keeps other processes out of it.
  *
- * Nothing is believed that was only written: what was put in is summed up on the way, and the
- * finished database is opened as a master will open it and summed up again. Both sums must agree.
- * LevelDB's own checksums do not tell of entries that are missing altogether.
+ * LevelDB's checksums cannot detect entries that are missing altogether. The load therefore
+ * computes its own checksum of the entries that it writes. At the end it reopens the database,
+ * reads everything back, and compares the checksums.
  *
- * Nothing is synced before the end either, since a crash before the swap leaves an index that
- * nobody has begun to use; a leftover is removed by the next begin, or by a master's start.
+ * Nothing is synced until the end, because the new index is not in use before the swap. After a
+ * crash, the next load or the next start of a master removes the leftover directory.
  */
 #include "common/checkpoint/checkpoint_load.h"
 
@@ -29,29 +29,31 @@
 #include "common/format/index_keys.h"
 #include "common/format/ldb.h"
 
-/* Of one write; and of LevelDB's memtable, large because all comes in one go and nobody reads. */
+/* The sizes of one write and of LevelDB's memtable. Both are large to suit a bulk load. */
 enum { BATCH_BYTES = 1024 * 1024, BUFFER_BYTES = 32 * 1024 * 1024 };
 
-/* Order does not matter to it, so what is added to an index may come at any time. */
+/* A checksum of a set of entries. It does not depend on their order, so entries can be written in
+ * any order. */
 struct sum {
     uint64_t entries, bytes;
-    unsigned char digest_xor[MD5_SIZE]; /* of the digests of all entries */
+    unsigned char digest_xor[MD5_SIZE]; /* The XOR of the MD5 digests of all entries. */
 };
 
-/* `db` is there from the beginning to the end of the finish, and what says whether there is
- * anything to remove. */
+/* `db` is open until the load has finished. If it is still open when the load is freed, the
+ * directory is removed. */
 struct checkpoint_load {
     enum checkpoint_load_kind kind;
-    char *path; /* DIR.checkpoint-new */
+    char *path; /* The path DIR.checkpoint-new. */
     struct ldb *db;
     struct ldb_batch *batch;
     size_t batch_bytes;
-    struct sum sum; /* of what was written */
+    struct sum sum; /* The checksum of the entries that were written. */
     struct checkpoint_head head;
-    char *write_error; /* why the sink refused an entry */
+    char *write_error; /* LevelDB's message if the last write failed, or NULL. */
 };
 
-/* Hands `st` on, with a text where one is wanted. */
+/* Returns `st`. If it is an error, stores a message in `why`, unless `why` is NULL or already has
+ * one. */
 PRINTF_LIKE(3, 4)
 static enum status explain(enum status st, struct buf *why, const char *format, ...)
 {
@@ -66,7 +68,8 @@ static enum status explain(enum status st, struct buf *why, const char *format, 
     return st;
 }
 
-/* DIR, without '/' at its end, and the suffix. NULL: no memory. */
+/* Returns an allocated string that consists of `dir`, without trailing slashes, and `suffix`.
+ * Returns NULL if out of memory. */
 static char *sibling_path(const char *dir, const char *suffix)
 {
     size_t len = strlen(dir);
@@ -76,17 +79,15 @@ static char *sibling_path(const char *dir, const char *suffix)
     return asprintf(&path, "%.*s%s", (int)len, dir, suffix) < 0 ? NULL : path;
 }
 
-/* lstat: a link is there, wherever it leads. */
+/* Returns true if the path exists. A dangling symbolic link counts. */
 static bool path_exists(const char *path)
 {
     struct stat info;
     return lstat(path, &info) == 0;
 }
 
-/* --- the database --- */
+/* --- The database --- */
 
-/* The exclusive or of digests: the same whatever the order, so it need not be that of the database.
- */
 static enum status add_sum(struct sum *sum, const char *key, size_t key_len, const char *value,
                            size_t value_len)
 {
@@ -99,7 +100,8 @@ static enum status add_sum(struct sum *sum, const char *key, size_t key_len, con
     return st;
 }
 
-/* A leftover of a killed run is removed first. One of a run that goes on is locked, and stays. */
+/* Creates an empty database, after removing one that a killed process left behind. Returns
+ * ST_LOCKED if another load is still using the directory. */
 static enum status open_fresh(struct checkpoint_load *load, struct buf *why)
 {
     const struct ldb_options options = {
@@ -117,8 +119,8 @@ static enum status open_fresh(struct checkpoint_load *load, struct buf *why)
     return st;
 }
 
-/* The reason is kept: the sink can only hand a status through the reader, and its caller asks for
- * the text afterwards (checkpoint_load_explain). */
+/* Writes the batch. LevelDB's error message is saved for checkpoint_load_explain(), because the
+ * sink can return only a status. */
 static enum status flush(struct checkpoint_load *load, bool sync, struct buf *why)
 {
     free(load->write_error);
@@ -129,8 +131,8 @@ static enum status flush(struct checkpoint_load *load, bool sync, struct buf *wh
     return checkpoint_load_explain(load, st, why);
 }
 
-/* Summed up before it is written, from the caller's bytes: an error on the way to the disk is not
- * in the sum. */
+/* Adds an entry. The checksum is computed from the caller's bytes, so that it reveals any
+ * corruption on the way to the disk. */
 static enum status put(struct checkpoint_load *load, const char *key, size_t key_len,
                        const char *value, size_t value_len)
 {
@@ -142,9 +144,8 @@ static enum status put(struct checkpoint_load *load, const char *key, size_t key
     return st;
 }
 
-/* --- loading --- */
+/* --- Loading --- */
 
-/* Nothing of the checkpoint is needed yet: its head comes through the sink. */
 enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
                                   enum checkpoint_load_kind kind, struct buf *why)
 {
@@ -164,13 +165,13 @@ enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
     return ST_OK;
 }
 
-/* Removing may fail as well; then it is a leftover, which the next one meets. */
+/* If the directory cannot be removed now, the next load removes it. */
 void checkpoint_load_free(struct checkpoint_load *load)
 {
     if (!load)
         return;
     ldb_batch_free(load->batch);
-    if (load->db) { /* else it is finished, or there never was one */
+    if (load->db) { /* Otherwise the load has finished, or never started. */
         ldb_close(load->db);
         (void)!ldb_destroy(load->path);
     }
@@ -186,8 +187,6 @@ enum status checkpoint_load_explain(const struct checkpoint_load *load, enum sta
                    load->write_error ? load->write_error : status_text(st));
 }
 
-/* A master that let its snapshot go begins another checkpoint: not an entry of the first may stay.
- */
 enum status checkpoint_load_anew(struct checkpoint_load *load)
 {
     ldb_close(load->db);
@@ -198,7 +197,7 @@ enum status checkpoint_load_anew(struct checkpoint_load *load)
     return open_fresh(load, NULL);
 }
 
-/* Only a restore has a use for it (put_own). */
+/* Saves the header for put_restore_entries(). */
 static enum status load_head(void *arg, const struct checkpoint_head *head)
 {
     struct checkpoint_load *load = arg;
@@ -206,7 +205,8 @@ static enum status load_head(void *arg, const struct checkpoint_head *head)
     return ST_OK;
 }
 
-/* What an index that goes on from a backup must have of its own. */
+/* Returns true for the entries that describe the old index itself, which a restored index must not
+ * inherit. */
 static bool is_dropped_by_restore(const char *key, size_t len)
 {
     static const char *const names[] = {INDEX_ID,      INDEX_BORN,   INDEX_RESTORED, INDEX_SEQUENCE,
@@ -224,15 +224,20 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     if (load->kind == CHECKPOINT_LOAD_RESTORE && is_dropped_by_restore(key, key_len))
         return ST_OK;
     if (key_len == strlen(INDEX_STORE) && memcmp(key, INDEX_STORE, key_len) == 0)
-        load->head.store[0] = '\0'; /* that one counts */
+        load->head.store[0] = '\0'; /* This entry takes precedence over the header. */
     return put(load, key, key_len, value, value_len);
 }
 
 const struct checkpoint_sink checkpoint_load_sink = {load_head, load_entry, NULL};
 
-/* A number that the lost index gave after the backup must not be given again: who watches would
- * take a new change for one that he knows. The clock in microseconds is beyond them, as long as no
- * index makes a million changes a second. */
+/*
+ * Writes the entries that mark the index as restored.
+ *
+ * The lost index may have assigned more sequence numbers after the backup. They must not be reused,
+ * or a watcher would mistake a new change for one that it has seen. The current time in
+ * microseconds is higher than all of them, provided that no index makes a million changes per
+ * second.
+ */
 static enum status put_restore_entries(struct checkpoint_load *load)
 {
     char text[64];
@@ -240,7 +245,7 @@ static enum status put_restore_entries(struct checkpoint_load *load)
     uint64_t sequence = load->head.sequence < now_us ? now_us : load->head.sequence + 1;
     int len = snprintf(text, sizeof text, "%" PRIu64, sequence);
     enum status st = put(load, INDEX_SEQUENCE, strlen(INDEX_SEQUENCE), text, (size_t)len);
-    /* Volumes know the store by the identity that its first index had. */
+    /* Volumes identify the store by the ID of its first index. */
     if (!st && load->head.store[0])
         st = put(load, INDEX_STORE, strlen(INDEX_STORE), load->head.store, IDENTITY_SIZE);
     len = snprintf(text, sizeof text, "{\"made\":%" PRIu64 ",\"sequence\":%" PRIu64 "}",
@@ -248,9 +253,9 @@ static enum status put_restore_entries(struct checkpoint_load *load)
     return st ? st : put(load, INDEX_RESTORED, strlen(INDEX_RESTORED), text, (size_t)len);
 }
 
-/* --- finishing --- */
+/* --- Finishing --- */
 
-/* All of it, as it can be read back. */
+/* Computes the checksum of all entries that can be read from the database. */
 static enum status sum_database(struct ldb *db, struct sum *sum)
 {
     struct ldb_iter *iter = ldb_iter_new(db);
@@ -270,7 +275,7 @@ static enum status sum_database(struct ldb *db, struct sum *sum)
     return st;
 }
 
-/* Opened anew, as a master will open it. */
+/* Reopens the database, as a master will, and compares its checksum with the expected one. */
 static enum status verify(struct checkpoint_load *load, struct buf *why)
 {
     const struct ldb_options options = {.buffer_bytes = BUFFER_BYTES};
@@ -288,9 +293,8 @@ static enum status verify(struct checkpoint_load *load, struct buf *why)
     return st;
 }
 
-/* In this order: the last batch with a sync, closed, opened and compared, closed, every file
- * synced. From the second closing on it is kept whatever happens: it is whole, and may have cost
- * hours. */
+/* Once the new index has been verified, it is kept even if a later step fails, because it may have
+ * taken hours to build. */
 enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why)
 {
     enum status st = load->kind == CHECKPOINT_LOAD_RESTORE ? put_restore_entries(load) : ST_OK;
@@ -303,26 +307,27 @@ enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why
     }
     if (!st) {
         ldb_close(load->db);
-        load->db = NULL; /* from here on it is not removed any more */
-        /* LevelDB synced its tables, but not every log that it still wants to read. */
+        load->db = NULL; /* checkpoint_load_free() no longer removes the directory. */
+        /* LevelDB has synced its tables, but not every log file that it still needs. */
         st = explain(swap_sync_files(load->path), why, "could not sync %s", load->path);
     }
     return st;
 }
 
-/* --- putting it in its place --- */
+/* --- Replacing the old index --- */
 
 static enum status sync_parent(const char *dir, struct buf *why)
 {
     return explain(swap_sync_parent(dir), why, "could not sync the directory of %s", dir);
 }
 
-/* A crash between the two renames of a file system that cannot exchange names leaves no DIR, but
- * DIR.checkpoint-old: checkpoint_load_clean() has it back. */
+/* Moves the new index to `dir`. On a file system that cannot exchange two names atomically, this
+ * takes two renames. A crash between them leaves DIR.checkpoint-old and no DIR, which
+ * checkpoint_load_clean() repairs. */
 static enum status put_in_place(const char *dir, const char *fresh, const char *old,
                                 struct buf *why)
 {
-    /* Where there is no DIR, or an empty one, a plain rename will do. */
+    /* A simple rename works if DIR is missing or empty. */
     if (rename(fresh, dir) == 0 ||
         ((errno == ENOTEMPTY || errno == EEXIST) && swap_exchange(dir, fresh, old)))
         return sync_parent(dir, why);
@@ -330,7 +335,7 @@ static enum status put_in_place(const char *dir, const char *fresh, const char *
                    strerror(errno));
 }
 
-/* The old one goes when the fresh one has its name durably, not before. */
+/* The old index is removed only after the rename of the new one is durable. */
 enum status checkpoint_load_swap(const char *dir, struct buf *why)
 {
     char *plain_dir = sibling_path(dir, "");
@@ -339,7 +344,7 @@ enum status checkpoint_load_swap(const char *dir, struct buf *why)
     enum status st = ST_NO_MEMORY;
     if (plain_dir && fresh && old)
         st = put_in_place(plain_dir, fresh, old, why);
-    /* What is left of the old one is removed at the next start, where that fails here. */
+    /* If this fails, the next start of the master removes the old index. */
     if (!st && path_exists(old))
         (void)!ldb_destroy(old);
     free(plain_dir);
@@ -357,9 +362,9 @@ static enum status remove_leftover(const char *path, struct buf *why)
                            : explain(st, why, "could not remove %s; remove it by hand", path);
 }
 
-/* Whether another process has DIR open, or holds it for a restore: what is beside it is not left
- * over then, though nobody may have that open just now. Only looked at: a lock that is taken here
- * and let go of would be this process's own. */
+/* Returns true if another process has locked DIR, as a master or for a restore. In that case
+ * DIR.checkpoint-new may still be needed, even if it is not open at the moment. The lock is only
+ * tested, never taken. */
 static bool is_locked(const char *dir)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -372,9 +377,15 @@ static bool is_locked(const char *dir)
     return held;
 }
 
-/* What can stand beside DIR: `fresh` alone (a load that was killed, or is still at work: then DIR
- * is held), `old` beside DIR (a swap that was done), `old` without DIR (one that was cut in two: it
- * goes back, since whether `fresh` was whole is not known any more). */
+/*
+ * There are three cases:
+ *
+ * - `fresh` alone is left from a load that was killed, and is removed. If a load is still running,
+ *   DIR is locked and nothing is done.
+ * - `old` together with DIR is left from a completed swap, and is removed.
+ * - `old` without DIR is left from an interrupted swap. It is moved back, because `fresh` cannot be
+ *   assumed to be complete.
+ */
 enum status checkpoint_load_clean(const char *dir, struct buf *why)
 {
     char *plain_dir = sibling_path(dir, "");
@@ -401,9 +412,9 @@ enum status checkpoint_load_clean(const char *dir, struct buf *why)
     return st;
 }
 
-/* --- all of it --- */
+/* --- Fetching and loading in one call --- */
 
-/* What checkpoint_fetch() gives its functions: the load, and whom its caller wants to be asked. */
+/* The argument of checkpoint_fetch()'s callbacks. */
 struct joining {
     struct checkpoint_load *load;
     bool (*stopped)(void *arg);
@@ -422,7 +433,7 @@ static bool joining_stopped(void *arg)
     return joining->stopped && joining->stopped(joining->arg);
 }
 
-/* The sink and the fetch each fail in their own words: who was first keeps `why`. */
+/* Both the fetch and the sink can fail. `why` keeps the first message that is stored in it. */
 enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
                                   bool (*stopped)(void *arg), void *arg,
                                   struct checkpoint_head *head, struct buf *why)

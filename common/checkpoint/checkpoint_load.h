@@ -1,8 +1,10 @@
 /*
- * From a checkpoint to an index: its entries go into a fresh LevelDB beside the index's directory,
- * DIR.checkpoint-new, which takes the place of DIR in one step when it is whole, verified and on
- * the disk. A crash at any moment leaves the old index or the new one, whole. Everything here
- * blocks.
+ * This module turns a checkpoint into an index. The entries are written to a new LevelDB database
+ * in DIR.checkpoint-new, next to the index directory DIR. When the new database is complete,
+ * verified and synced, it replaces DIR. A crash at any point leaves either the old or the new index
+ * intact.
+ *
+ * All functions block. On failure, those that take `why` store a message in it, unless it is NULL.
  */
 #ifndef LARDER_COMMON_CHECKPOINT_LOAD_H
 #define LARDER_COMMON_CHECKPOINT_LOAD_H
@@ -18,44 +20,49 @@ struct buf;
 struct checkpoint_load;
 
 enum checkpoint_load_kind {
-    /* Every entry as it is, "!m…" included: this master goes on where the other one stood. */
+    /* Copies every entry unchanged, so that a master can continue from the state of another. */
     CHECKPOINT_LOAD_COPY,
-    /* Of a backup: what happened since is lost. The index gets an identity of its own, is marked as
-     * restored ("!mrestored"), and its sequence numbers begin beyond any that was given before. */
+    /* Restores a backup, so later changes are lost. The index gets a new ID and is marked as
+     * restored (INDEX_RESTORED). Its sequence numbers start above any that were used before. */
     CHECKPOINT_LOAD_RESTORE
 };
 
-/* Begins DIR.checkpoint-new; DIR itself is not touched, and may be in use. What an interrupted load
- * left is removed. Where it or one of the others fails, `why` (may be NULL) gets a text for people.
- */
+/* Creates DIR.checkpoint-new, after removing the remains of an interrupted load. DIR itself is not
+ * touched, and may be in use. */
 enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
                                   enum checkpoint_load_kind kind, struct buf *why) MUST_CHECK;
-/* A sink for a checkpoint_reader, with the load as its arg. */
+/* A sink for a checkpoint reader. Its argument is the load. */
 extern const struct checkpoint_sink checkpoint_load_sink;
-/* Where a reader ended with `st`, and the sink was the reason: says why, unless `why` says
- * something already. Returns `st`. */
+/* Stores a message in `why` for the error `st` that the sink returned, unless `why` already has
+ * one. Returns `st`. */
 enum status checkpoint_load_explain(const struct checkpoint_load *load, enum status st,
                                     struct buf *why);
-/* Forgets what has come: another checkpoint follows. */
+/* Discards all entries so far, so that another checkpoint can be loaded. */
 enum status checkpoint_load_anew(struct checkpoint_load *load) MUST_CHECK;
-/* The checkpoint is whole: all is synced, read back and compared. DIR.checkpoint-new is ready
- * afterwards, and the load only to be freed. ST_CORRUPT: it was not read back as it was written. */
+/* Syncs and verifies the new index, after the last entry. DIR.checkpoint-new is then ready for the
+ * swap, and the load can only be freed. Returns ST_CORRUPT if the data that is read back differs
+ * from what was written. */
 enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why) MUST_CHECK;
-/* What was not finished is removed. */
+/* Frees the load. If it was not finished, removes DIR.checkpoint-new. */
 void checkpoint_load_free(struct checkpoint_load *load);
 
-/* Puts DIR.checkpoint-new, finished, in the place of DIR, and removes what was there. Nobody may
- * have DIR open. Durable when it returns. */
+/* Durably replaces DIR with the finished DIR.checkpoint-new, and removes the old index. DIR must
+ * not be open. */
 enum status checkpoint_load_swap(const char *dir, struct buf *why) MUST_CHECK;
-/* For the start of a master, before it opens DIR: ends or takes back a swap that was interrupted,
- * and removes leftovers. ST_OK also where there are none. */
+/* Completes or rolls back an interrupted swap, and removes leftover directories. A master calls
+ * this before it opens DIR. Returns ST_OK if there is nothing to do. */
 enum status checkpoint_load_clean(const char *dir, struct buf *why) MUST_CHECK;
 
-/* All of it for a master that joins: fetches a checkpoint (CHECKPOINT_LOAD_COPY) from one of
- * `masters` ("http://host:port", ended by NULL) into DIR.checkpoint-new, for
- * checkpoint_load_swap(). DIR may be in use meanwhile, for stale reads for example. `stopped` (may
- * be NULL) is asked all the time: true ends it with ST_CLOSED. *head tells what was fetched: go on
- * behind head->sequence. The errors of checkpoint_fetch(), ST_NO_SPACE, ST_IO. */
+/*
+ * Downloads a checkpoint and loads it with CHECKPOINT_LOAD_COPY, for a master that joins a cluster.
+ * The result is ready for checkpoint_load_swap(). DIR may be in use in the meantime, for example
+ * for stale reads.
+ *
+ * `masters` is a NULL-terminated list of "http://host:port" URLs. `stopped`, which may be NULL, is
+ * called regularly; if it returns true, the result is ST_CLOSED. On success, *head is the
+ * checkpoint's header, and the master must apply the changes after head->sequence. The errors are
+ * those of checkpoint_fetch(), ST_NO_SPACE and ST_IO.
+ */
 enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
                                   bool (*stopped)(void *arg), void *arg,
                                   struct checkpoint_head *head, struct buf *why) MUST_CHECK;

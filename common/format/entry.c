@@ -1,3 +1,4 @@
+/* This file encodes and decodes the entries of a master cluster's log (entry.h). */
 #include "common/format/entry.h"
 
 #include <string.h>
@@ -5,7 +6,7 @@
 #include "common/base/buf.h"
 #include "common/base/md5.h"
 
-/* Where the fields stand; `DIGEST` is of everything before it and the operations. */
+/* The offsets of the header's fields. The digest covers the fields before it and the operations. */
 enum { MAGIC = 0, FIRST = 8, COUNT = 16, LENGTH = 20, TERM = 24, TOKEN = 32, DIGEST = 48 };
 enum { OP_HEAD = 8 };
 
@@ -13,7 +14,7 @@ enum { OP_HEAD = 8 };
 
 static const char magic[8] = {'l', 'a', 'r', 'd', 'e', 'r', 'L', '1'};
 
-/* --- little-endian numbers --- */
+/* --- Little-endian numbers --- */
 
 static void put_number(char *to, uint64_t value, size_t size)
 {
@@ -29,7 +30,7 @@ static uint64_t get_number(const char *from, size_t size)
     return value;
 }
 
-/* --- operations --- */
+/* --- Operations --- */
 
 void entry_add_op(struct buf *ops, const char *prefix, const char *key, size_t key_len,
                   const char *value, size_t value_len)
@@ -64,7 +65,7 @@ bool entry_next_op(const char **at, const char *end, struct entry_op *op)
     return true;
 }
 
-/* --- entries --- */
+/* --- Entries --- */
 
 enum status entry_encode(struct buf *out, const struct entry *entry)
 {

@@ -1,6 +1,7 @@
 /*
- * An entry of the log that several masters share: a group of changes of the index, as bytes
- * (larder-protocol(7), 'Log in etcd'). Pure: neither disk nor network.
+ * This module defines the entries of the log that the masters of a cluster share
+ * (larder-protocol(7), 'Log in etcd'). An entry holds a group of index changes, as a list of
+ * operations that each set or remove one LevelDB key. The module does no I/O.
  */
 #ifndef LARDER_COMMON_ENTRY_H
 #define LARDER_COMMON_ENTRY_H
@@ -22,36 +23,37 @@ enum {
 };
 
 struct entry {
-    uint64_t first; /* sequence of its first change, from 1 */
-    uint32_t count; /* of its changes, from 1 */
-    uint64_t term;  /* of the writer who appended it */
+    uint64_t first; /* The sequence number of the first change, at least 1. */
+    uint32_t count; /* The number of changes, at least 1. */
+    uint64_t term;  /* The term of the leader that appended the entry. */
     unsigned char token[ENTRY_TOKEN];
-    const char *ops; /* operations, as entry_add_op() writes them */
+    const char *ops; /* The operations, as written by entry_add_op(). */
     size_t ops_len;
 };
 
-/* Appends the bytes of an entry. ST_TOO_LARGE, ST_NO_MEMORY, ST_INTERNAL. */
+/* Appends the encoded entry to `out`. Returns ST_OK, ST_TOO_LARGE, ST_NO_MEMORY or ST_INTERNAL. */
 enum status entry_encode(struct buf *out, const struct entry *entry) MUST_CHECK;
-/* Reads one; `ops` points into `bytes`. ST_CORRUPT where it is damaged, or no entry, or one whose
- * operations are not whole; so they need no look when they are applied. */
+/* Decodes an entry, whose `ops` then points into `bytes`. Returns ST_CORRUPT if the entry or any of
+ * its operations is invalid, so the operations need no further checks when they are applied. */
 enum status entry_decode(struct entry *entry, const char *bytes, size_t len) MUST_CHECK;
-/* The sequence of its last change. */
+/* Returns the sequence number of the entry's last change. */
 uint64_t entry_last(const struct entry *entry);
 
-/* --- operations --- */
+/* --- Operations --- */
 
 struct entry_op {
     const char *key;
     size_t key_len;
-    const char *value; /* NULL: the key is removed */
+    const char *value; /* NULL if the operation removes the key. */
     size_t value_len;
 };
 
-/* Appends one; its key is `prefix` and `key`. */
+/* Appends an operation whose key is `prefix` followed by `key`. If `value` is NULL, the operation
+ * removes that key. */
 void entry_add_op(struct buf *ops, const char *prefix, const char *key, size_t key_len,
                   const char *value, size_t value_len);
-/* Takes the next one at *at, and moves that on. False at the end, and where what follows is not
- * whole (*at is not `end` then). */
+/* Reads the operation at *at, and advances *at. Returns false at the end, or if the operation is
+ * truncated. In the second case, *at differs from `end`. */
 bool entry_next_op(const char **at, const char *end, struct entry_op *op);
 
 #endif

@@ -1,3 +1,4 @@
+/* This file encodes and decodes an object's metadata (meta.h), and computes its ETag. */
 #include "common/format/meta.h"
 
 #include <inttypes.h>
@@ -8,7 +9,7 @@
 #include "common/base/text.h"
 #include "common/format/stored_headers.h"
 
-enum { MD5_DIGITS = 8 }; /* enough to tell a version from the one before it */
+enum { MD5_DIGITS = 8 }; /* Enough digits to distinguish a version from the previous one. */
 
 void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, const char *md5)
 {
@@ -23,7 +24,7 @@ void meta_add_type(struct buf *headers, const char *type)
         buf_addf(headers, "Content-Type: %s\n", type);
 }
 
-/* Digits, and a blank. */
+/* Reads a decimal number and the space after it. */
 static bool read_number(const char **at, uint64_t *number)
 {
     return decimal_next(at, number) && *(*at)++ == ' ';
@@ -44,7 +45,8 @@ bool meta_look(struct meta *meta, const char *text, uint64_t generation, const c
     return true;
 }
 
-/* S3's clients take a tag with a '-' for no MD5. */
+/* An ETag that is not an MD5 contains a '-', which keeps S3 clients from comparing it with the
+ * content. */
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])
 {
     size_t len;

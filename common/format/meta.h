@@ -1,7 +1,10 @@
 /*
- * What lists and relayed reads tell of a value, as the index keeps it beside the record, under "!i"
- * KEY (larder-files(5), 'Metadata'). It names the version that it is of: minikeyvalue and older
- * masters replace records and know nothing of this. Pure functions.
+ * This module defines an object's metadata: its size, time and stored headers. The index keeps the
+ * metadata under INDEX_META, for listings and relayed reads (larder-files(5), 'Metadata').
+ *
+ * minikeyvalue and earlier releases replace records without updating the metadata. The metadata
+ * therefore includes the generation and part of the MD5 of the version that it describes. In the
+ * functions below, `generation` and `md5` come from the record, and `md5` is "" if it is unknown.
  */
 #ifndef LARDER_COMMON_META_H
 #define LARDER_COMMON_META_H
@@ -13,23 +16,25 @@
 
 struct buf;
 
-#define META_TYPE_DEFAULT "application/octet-stream" /* of a value without a Content-Type */
+#define META_TYPE_DEFAULT "application/octet-stream" /* The default Content-Type. */
 enum { META_TYPE_MAX = 255, META_ETAG = 44 };
 
 struct meta {
     uint64_t size;
-    uint64_t time_ms;   /* when it was stored: unix time */
-    const char *fields; /* lines "Name: value": its type, kept fields, a checksum; never NULL */
+    uint64_t time_ms; /* When the object was stored, in Unix milliseconds. */
+    /* "Name: value" lines for the type, stored headers and checksum. Never NULL. */
+    const char *fields;
 };
 
-/* Appends its text. Generation and MD5 ("": not known) are the record's, here and below. */
+/* Appends the encoded metadata to `out`. */
 void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, const char *md5);
-/* Appends the line of a type that volumes keep; `type` may be NULL. */
+/* Appends a Content-Type line, unless `type` is NULL, empty, too long or the default. */
 void meta_add_type(struct buf *headers, const char *type);
-/* `meta` points into the text afterwards. False: it is of another version, or no such text. */
+/* Decodes `text`, into which `meta` then points. Returns false if the text is invalid or describes
+ * a different version. */
 bool meta_look(struct meta *meta, const char *text, uint64_t generation,
                const char *md5) MUST_CHECK;
-/* The entity tag, with its quotes. */
+/* Writes the object's ETag, including the quotes. */
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG]);
 
 #endif

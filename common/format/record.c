@@ -1,9 +1,9 @@
 /*
- * Records in memory: the moves between states, and the lists. Their text is record_text.c's.
+ * This file manipulates records in memory: their states, lists and invariants. Their text form is
+ * in record_text.c.
  *
- * Lists are arrays that are searched from the front: a key has a few copies, and never more than
- * tens of anything. An addition that fails for want of memory leaves the list as it was, so the
- * caller can give up and free the record.
+ * The lists are arrays that are searched linearly, because they normally have only a few items. If
+ * an addition runs out of memory, the list is unchanged, so the caller can still free the record.
  */
 #include "common/format/record.h"
 
@@ -14,20 +14,20 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 
-/* A move that the table does not allow is an error in larder, not in its data: going on would write
- * it into the index. A state may become itself: a version is replaced, or only the work of the key
- * changes. Nothing comes back from absent but by a new write (PENDING), and a key with a version
- * never becomes PENDING: readers see the old version until the new one is whole. */
+/* A transition that is not in the table is a bug, and continuing would write it to the index. A
+ * state can lead to itself, when a version is replaced or only the work changes. A key that has a
+ * version never becomes PENDING, because readers see the old version until the new one is
+ * complete. */
 void record_move(struct record *rec, enum key_state to)
 {
     static const bool moves[5][5] = {
         [KEY_ABSENT] = {[KEY_PENDING] = true},
-        /* written; or the write failed and its leftovers are gone */
+        /* The write succeeded, or it failed and its files have been removed. */
         [KEY_PENDING] = {[KEY_PENDING] = true, [KEY_LIVE] = true, [KEY_ABSENT] = true},
-        /* overwritten, unlinked, deleted */
+        /* The object was overwritten, unlinked or deleted. */
         [KEY_LIVE] = {[KEY_LIVE] = true, [KEY_UNLINKED] = true, [KEY_DELETED] = true},
         [KEY_UNLINKED] = {[KEY_UNLINKED] = true, [KEY_LIVE] = true, [KEY_DELETED] = true},
-        /* written again; or all its copies are known to be gone */
+        /* The key was written again, or all its replicas have been removed. */
         [KEY_DELETED] = {[KEY_DELETED] = true, [KEY_LIVE] = true, [KEY_ABSENT] = true},
     };
     assert(moves[rec->state][to]);
@@ -63,10 +63,10 @@ void record_free(struct record *rec)
     record_init(rec);
 }
 
-/* --- lists --- */
+/* --- Lists --- */
 
-/* Both allocations first, then the list changes. A longer array is kept also where the string
- * failed: it only has room to spare. */
+/* Appends a copy of `text`. If the string cannot be copied, the array may have grown, which is
+ * harmless. */
 static enum status add_string(char ***list, size_t *count, const char *text)
 {
     char *copy = strdup(text);
@@ -89,7 +89,7 @@ static bool has_string(char *const *list, size_t count, const char *text)
     return false;
 }
 
-/* The order of the others stays: of places it means something. */
+/* Removes `text` if it is present, and preserves the order of the other items. */
 static void drop_string(char **list, size_t *count, const char *text)
 {
     for (size_t i = 0; i < *count; i++)
@@ -101,7 +101,7 @@ static void drop_string(char **list, size_t *count, const char *text)
         }
 }
 
-/* The new list is made first: on failure the old one stays. */
+/* The new list is built first, so that the old one survives a failure. */
 enum status record_set_places(struct record *rec, const char *const *places, size_t count)
 {
     char **list = NULL;
@@ -176,7 +176,7 @@ static enum status add_once(char ***list, size_t *count, const char *text)
     return has_string(*list, *count, text) ? ST_OK : add_string(list, count, text);
 }
 
-/* A volume is in one of the two lists, holders or maybes, never in both. */
+/* A location is either a holder or a maybe, not both. */
 enum status record_add_holder(struct record *rec, const char *place)
 {
     enum status st = add_once(&rec->holders, &rec->holder_count, place);
@@ -191,9 +191,9 @@ enum status record_add_maybe(struct record *rec, const char *place)
     return known ? ST_OK : add_once(&rec->maybes, &rec->maybe_count, place);
 }
 
-/* The tombstone has grown: what the holders keep does not cover it any more. Noted as maybes before
- * they are forgotten as holders: where memory ends in between, they are in both, which costs a
- * request more, and no volume with an old tombstone is forgotten. */
+/* Turns all holders into maybes, because the tombstone now covers a later generation than their
+ * files do. They are added to the maybes first. If memory runs out, some are then in both lists,
+ * which costs an extra request but does not lose track of a tombstone file. */
 static enum status demote_holders(struct record *rec)
 {
     for (size_t i = 0; i < rec->holder_count; i++)
@@ -266,8 +266,8 @@ bool record_has_place(const struct record *rec, const char *place)
     return has_string(rec->places, rec->place_count, place);
 }
 
-/* What volumes keep of an earlier deletion says an older generation, and would not cover this one
- * in an index made anew; so they are asked again. */
+/* Tombstone files from an earlier deletion name an older generation, so they would not cover this
+ * version in a rebuild. demote_holders() causes them to be written again. */
 enum status record_mark_deleted(struct record *rec)
 {
     enum status st = ST_OK;
@@ -287,12 +287,13 @@ enum status record_mark_deleted(struct record *rec)
     rec->few_copies = rec->suspect = false;
     rec->since = 0;
     for (size_t i = 0; i < rec->garbage.count; i++)
-        rec->garbage.list[i].due = 0; /* no reader is owed anything */
+        rec->garbage.list[i].due = 0; /* Deleted objects get no grace period. */
     return st;
 }
 
-/* The wall clock is a lower bound only, for an index that was rebuilt and does not know what it
- * once gave. A clock that goes back does no harm, because what the record knows counts as well. */
+/* The clock is only a lower bound, which helps if the index was rebuilt and has lost earlier
+ * generations. A clock that goes backwards is harmless, because the result also exceeds every
+ * generation in the record. */
 uint64_t record_next_generation(const struct record *rec, uint64_t now_ms)
 {
     if (rec->state == KEY_ABSENT)

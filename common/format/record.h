@@ -1,15 +1,23 @@
 /*
- * What the index knows of a key. It stands in two places (see larder-files(5), 'Records'):
+ * A record is what the index stores about one key. It consists of two entries (larder-files(5),
+ * 'Records'):
  *
- *   KEY        the version that readers see. Text that minikeyvalue wrote and still reads,
- *              [DELETED][HASH<32 hex>]place,place,…; or, for what that cannot say, version 1:
- *              L1 STATE GENERATION NAMING MD5 place,place,…
- *   "!w" KEY   what is still to do for the key: copies to remove, a tombstone, too few copies.
- *              It is there only while there is something to do, so its range is the janitor's
- *              list of work.
+ * - The entry KEY describes the current version of the object. It has minikeyvalue's format if that
+ *   can express the version, and otherwise larder's own:
  *
- * `struct record` is both together. Its strings belong to it, malloc'ed. Nothing here locks: a
- * record is one flow's, or one thread's.
+ *     [DELETED][HASH<32 hex digits>]place,place,...
+ *     L1 STATE GENERATION NAMING MD5 place,place,...
+ *
+ * - The entry "!w" KEY describes the key's "work": garbage to remove, a tombstone, or replicas to
+ *   repair. It exists only while there is work, so the janitor can find all work by scanning that
+ *   prefix.
+ *
+ * A "place" is a replica location: a volume server and one of its disks. A "generation" is the
+ * number of a version. A "tombstone" records that all generations up to a given one are deleted.
+ * While their replicas remain, some volumes keep a tombstone file, so that a rebuild does not bring
+ * the object back.
+ *
+ * struct record combines both entries and owns its strings. It is not thread-safe.
  */
 #ifndef LARDER_COMMON_RECORD_H
 #define LARDER_COMMON_RECORD_H
@@ -25,11 +33,12 @@
 #include "common/format/name.h"
 #include "common/format/placement.h"
 
-enum { RECORD_COPIES_MAX = 64 }; /* places of one version; more in the index is damage */
+/* The most replicas of one version. A record with more is corrupt. */
+enum { RECORD_COPIES_MAX = 64 };
 
-/* absent -> PENDING -> LIVE -> UNLINKED -> DELETED -> absent; record_move() has the table.
- * UNLINKED: hidden, its value kept. PENDING: no version that a reader may see, but files may be
- * there. */
+/* A key normally goes through these states in order, and then becomes absent again; record_move()
+ * has all transitions. A PENDING key has no readable version, but files may exist. An UNLINKED key
+ * is hidden, but its object is kept. A DELETED key still has files to be removed. */
 enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
 
 /*
@@ -49,13 +58,14 @@ enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
  */
 enum { RECORD_INVARIANTS = 4 };
 
-/* Where one copy of one version stands, or may stand: enough to name its file. */
+/* Identifies the file of one replica, which may or may not exist. */
 struct copy {
     uint64_t generation;
     enum naming naming;
-    char *place;  /* "host:port[/path][/svXX]" */
-    uint64_t due; /* of garbage: it stays until then for readers who were sent there (unix
-                     milliseconds); 0: nobody was */
+    char *place; /* The location, as "host:port[/path][/svXX]". */
+    /* The file must be kept until this time, in Unix milliseconds, because a client may still need
+     * it. 0 means that it can be removed at once. */
+    uint64_t due;
 };
 
 struct copies {
@@ -65,72 +75,75 @@ struct copies {
 
 /* Replicas that are known to be bad. Bit N stands for the record's place N. */
 struct bad_replicas {
-    uint64_t missing; /* It is not there, or its volume reports the wrong MD5. */
-    uint64_t corrupt; /* It has the wrong size or content, although its volume may serve it. */
+    uint64_t missing; /* The file is absent, or its volume reports the wrong MD5. */
+    uint64_t corrupt; /* The file has the wrong size or content, but may still be served. */
 };
 
 struct record {
     enum key_state state;
-    uint64_t generation;   /* of the version that readers see */
-    enum naming naming;    /* of its files */
-    char md5[MD5_HEX + 1]; /* of its value; "" where it is not known (--no-md5sum, old data) */
-    char **places;         /* where its copies stand, best first */
+    uint64_t generation;   /* The generation of the current version. */
+    enum naming naming;    /* How the current version's files are named. */
+    char md5[MD5_HEX + 1]; /* The object's MD5, or "" if unknown (--no-md5sum, old data). */
+    char **places;         /* The locations of the current replicas, best first. */
     size_t place_count;
     struct bad_replicas bad;
-    struct copies garbage; /* copies to remove: old versions, a PUT that is under way or failed */
-    uint64_t tombstone;    /* versions up to this one are deleted; valid where has_tombstone */
+    struct copies garbage; /* Files to remove: old versions, and unfinished or failed writes. */
+    uint64_t tombstone;    /* If has_tombstone is set, the highest deleted generation. */
     bool has_tombstone;
-    char **holders; /* volumes ("host:port[/path][/svXX]") that keep a tombstone file for it */
+    char **holders; /* The locations that have an up-to-date tombstone file. */
     size_t holder_count;
-    char **maybes; /* volumes that may keep one, of an older generation or none at all: they are
-                      asked to drop it before the key is forgotten */
+    /* The locations that may have a tombstone file, possibly an outdated one. They are asked to
+     * remove it before the record is deleted. */
+    char **maybes;
     size_t maybe_count;
-    bool few_copies;   /* fewer copies than --replicas: to be repaired */
-    unsigned few_left; /* copies that are left, as decoded from the work; record_encode_work()
-                          writes the number of `places` instead */
-    bool suspect;      /* a copy may be missing or damaged: its copies are to be looked at */
-    uint64_t since;    /* when it became few or suspect (unix milliseconds), 0: not known */
-    uint64_t term;     /* of several masters, the writer's term in which it was read from the index
-                          (larder-design(7)); not part of its text */
+    bool few_copies; /* The object is under-replicated and needs repair. */
+    /* The number of replicas according to the decoded work. record_encode_work() ignores this
+     * member and writes place_count. */
+    unsigned few_left;
+    bool suspect; /* A replica may be missing or corrupt, so all must be checked. */
+    /* When the key became under-replicated or suspect, in Unix milliseconds, or 0 if unknown. */
+    uint64_t since;
+    /* In a master cluster, the leader's term in which the record was read (larder-design(7)). Not
+     * stored. */
+    uint64_t term;
     /* The record_violations() of the record when it was read from the index. Not stored. */
     unsigned inherited;
 };
 
-/* An empty record, KEY_ABSENT. Owns nothing yet. */
+/* Initializes an empty record in the state KEY_ABSENT. */
 void record_init(struct record *rec);
-/* Frees what it owns, and makes it empty again; the struct is the caller's. */
+/* Frees the record's lists and makes it empty again. Does not free the struct itself. */
 void record_free(struct record *rec);
 
-/* Reads the two values (NULL where there is none) into `rec`, which record_init() has made. The
- * state follows from what is there. ST_CORRUPT for text that no version of larder or minikeyvalue
- * wrote, ST_NO_MEMORY; the record is empty then. */
+/* Decodes a key's two entries into `rec`, which must be empty. `value` or `work` is NULL if that
+ * entry does not exist, and the state depends on which ones do. Returns ST_CORRUPT if the text is
+ * invalid, or ST_NO_MEMORY. After a failure the record is empty. */
 enum status record_decode(struct record *rec, const char *value, size_t value_len, const char *work,
                           size_t work_len) MUST_CHECK;
 
-/* The version that readers see, where nothing is to be kept or changed: no allocation. */
+/* A read-only view of a key's current version, which needs no allocation. */
 struct record_view {
     enum key_state state;
     uint64_t generation;
     enum naming naming;
-    bool has_dirs;         /* somebody has computed */
-    unsigned char dirs[2]; /* … name_dirs() of the key */
+    bool has_dirs;         /* Whether `dirs` has been computed. */
+    unsigned char dirs[2]; /* The result of name_dirs() for the key. */
     char md5[MD5_HEX + 1];
-    const char *places[RECORD_COPIES_MAX]; /* into the text that was read */
+    const char *places[RECORD_COPIES_MAX]; /* Pointers into the decoded text. */
     size_t place_count;
 };
 
-/* Reads the value under KEY as record_decode() does, with the same errors, and writes NULs into it:
- * the text is the caller's, and the view is good as long as it stays. `value` has room for a NUL
- * behind its `len` bytes. */
+/* Decodes the entry KEY in place, by writing NULs into `value`. The buffer must have space for len
+ * + 1 bytes, and must outlive the view. Returns ST_CORRUPT if the text is invalid. */
 enum status record_view_decode(struct record_view *view, char *value, size_t len) MUST_CHECK;
 
-/* Appends the value under KEY to `out` (ask buf_ok()); nothing is written, and false returned,
- * where there is none to write (PENDING, DELETED, absent). `key` decides whether minikeyvalue's
- * form can say it. */
+/* Appends the value of the entry KEY to `out`, which the caller must check with buf_ok(). Returns
+ * false, and appends nothing, unless the record is LIVE or UNLINKED. `key` is needed to decide
+ * whether minikeyvalue's format can be used. */
 bool record_encode(const struct record *rec, const struct key *key, struct buf *out) MUST_CHECK;
 
-/* Appends the value under "!w" KEY; false where there is nothing to do for the key, so that it is
- * to be removed from there. */
+/* Appends the value of the entry "!w" KEY to `out`. Returns false if the key has no work, in which
+ * case that entry must be removed. */
 bool record_encode_work(const struct record *rec, struct buf *out) MUST_CHECK;
 
 /* Returns the invariants that the record violates, with bit N set for invariant N, or 0 if they all
@@ -141,61 +154,64 @@ unsigned record_violations(const struct record *rec, const struct key *key) MUST
  * inherited ones. Otherwise logs an error for each new violation and returns false. */
 bool record_check(const struct record *rec, const struct key *key) MUST_CHECK;
 
-/* Moves it to another state; asserts that the table in record.c allows it. */
+/* Changes the record's state, and asserts that the transition is allowed. */
 void record_move(struct record *rec, enum key_state to);
 
-/* The key is deleted: its copies become garbage that may go at once, under a tombstone that covers
- * every version so far. */
+/* Marks the key as deleted. Its replicas become garbage that can be removed at once, and a
+ * tombstone covers every generation so far. */
 enum status record_mark_deleted(struct record *rec) MUST_CHECK;
 
-/* The generation for a next version: 0 for a key without any record, else more than any generation
- * that the record knows, and at least `now_ms`, so that it is not one that a lost index once gave.
- */
+/* Returns the generation for a new version. That is 0 if the key is absent. Otherwise it is higher
+ * than every generation in the record and at least `now_ms`, so that it does not repeat one that a
+ * lost index assigned. */
 uint64_t record_next_generation(const struct record *rec, uint64_t now_ms);
 
-/* Replaces the list of places, and forgets which replicas were bad. Copies the strings. */
+/* Replaces the replica locations with copies of the given strings, and clears `bad`. */
 enum status record_set_places(struct record *rec, const char *const *places,
                               size_t count) MUST_CHECK;
 
-/* At the end of the list, whether it is in it or not. The string is copied. ST_NO_MEMORY: the list
- * is as before. */
+/* Appends a copy of `place` to the replica locations, without checking for duplicates. On
+ * ST_NO_MEMORY the list is unchanged. */
 enum status record_add_place(struct record *rec, const char *place) MUST_CHECK;
-/* A copy that may go at once. One that is on the list already stays there as it is. */
+/* Adds a file that can be removed at once to the garbage list. If the list already has this
+ * generation at this location, it is unchanged. */
 enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                const char *place) MUST_CHECK;
-/* A copy that readers may have been sent to, to be removed from `due` on; one that is on the list
- * already stays there until the later of both times. */
+/* Adds a file that must not be removed before `due` to the garbage list. If the list already has
+ * this generation at this location, the later of the two times applies. */
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
                                     const char *place, uint64_t due) MUST_CHECK;
-/* True where something could be removed at `now` (unix milliseconds), as far as the record tells:
- * garbage that is due, or a tombstone and its files where there is no garbage. A record of the work
- * alone will do. */
+/* Returns true if something can be removed at `now`, in Unix milliseconds. That is either garbage
+ * that is due or, once there is no garbage, a tombstone and its files. Only the record's work is
+ * used. */
 bool record_has_due(const struct record *rec, uint64_t now) MUST_CHECK;
-/* A volume that keeps the tombstone as it is now; it is no maybe any more. */
+/* Records that a location has an up-to-date tombstone file, and removes it from the maybes. */
 enum status record_add_holder(struct record *rec, const char *place) MUST_CHECK;
 
-/* Takes one copy off the garbage list; no-op where it is not in it. */
+/* Removes a file from the garbage list, if it is listed. */
 void record_drop_garbage(struct record *rec, uint64_t generation, const char *place);
-/* Off both lists, holders and maybes. */
+/* Removes a location from both the holders and the maybes. */
 void record_drop_holder(struct record *rec, const char *place);
-/* Notes a volume that is about to be asked to keep a tombstone; no-op for one of either list. */
+/* Records a location that is about to be sent a tombstone, unless it is already a holder or a
+ * maybe. */
 enum status record_add_maybe(struct record *rec, const char *place) MUST_CHECK;
 
 /* Returns the bit that stands for `place` in struct bad_replicas, or 0 if the record lacks it. */
 uint64_t record_place_bit(const struct record *rec, const char *place);
 /* Returns the bits of all replicas that are missing or corrupt. */
 uint64_t record_bad_bits(const struct record *rec);
-/* Returns the unix time in milliseconds since which the key has been suspect, or 0 if it is not. */
+/* Returns when the key became suspect, in Unix milliseconds, or 0 if it is not suspect. */
 uint64_t record_suspect_since(const struct record *rec);
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
-/* Identifies the replicas that such bits refer to: the MD5 of the object's MD5 and of its places,
- * each followed by a newline. Returns ST_OK, ST_NO_MEMORY or ST_INTERNAL. */
+/* Computes a fingerprint of the replicas that the bits in struct bad_replicas refer to. It is the
+ * MD5 of the object's MD5 and places, each followed by a newline. Returns ST_OK, ST_NO_MEMORY or
+ * ST_INTERNAL. */
 enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]) MUST_CHECK;
 
-/* True where one of the places is `place`. */
+/* Returns true if the current version has a replica at `place`. */
 bool record_has_place(const struct record *rec, const char *place);
 
-/* "absent", "pending", …: as in JSON (larder-protocol(7)). */
+/* Returns the state's name as it appears in JSON, such as "pending" (larder-protocol(7)). */
 const char *key_state_text(enum key_state state);
 
 #endif

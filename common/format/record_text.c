@@ -1,13 +1,13 @@
 /*
- * Records as the index keeps them: reading and writing the two texts of a key. larder-files(5),
- * 'Records', has the formats.
+ * This file converts records to and from the text that the index stores. The formats are described
+ * in larder-files(5), 'Records'.
  *
- * Reading is strict: what no version wrote is ST_CORRUPT, and never half believed. A record of
- * which a part was passed over would look as if a copy, or work to do, had never been; and what is
- * written back from it would make that true.
+ * Decoding is strict, and anything unknown is ST_CORRUPT. If the decoder skipped part of a record,
+ * the next write of that record would lose a replica or some work for good.
  *
- * Writing prefers minikeyvalue's form wherever it says all there is to say, so that its master can
- * take the index over. One text for one record: masters compare their indexes byte by byte.
+ * Encoding uses minikeyvalue's format whenever possible, so that minikeyvalue can take over the
+ * index. A record always has the same encoding, because the masters of a cluster compare their
+ * indexes byte by byte.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -19,17 +19,16 @@
 
 enum { PLACE_MAX = VOLUME_NAME_MAX + 15 };
 
-/* --- words. What is read is a copy that may be cut into strings. --- */
+/* --- Words --- */
 
-/* Without a third kind: what is neither word is no record of ours. */
+/* Parses "mkv" or "larder". Returns false for any other word. */
 static bool parse_naming(const char *word, enum naming *naming)
 {
     *naming = strcmp(word, "mkv") == 0 ? NAMING_MKV : NAMING_LARDER;
     return *naming == NAMING_MKV || strcmp(word, "larder") == 0;
 }
 
-/* The 32 digits that `text` begins with. Taken over in lower case, whatever minikeyvalue or
- * somebody's tool wrote. */
+/* Parses the 32 hex digits at the start of `text`, and stores them in lower case. */
 static bool parse_hash(const char *text, char md5[MD5_HEX + 1])
 {
     char hex[MD5_HEX + 1];
@@ -40,7 +39,8 @@ static bool parse_hash(const char *text, char md5[MD5_HEX + 1])
     return md5_parse(hex, md5) == 0;
 }
 
-/* A place stands in lists and URLs: printable, and no separators. */
+/* Returns true if `place` can be used in lists and URLs. It must be printable ASCII without spaces
+ * or commas. */
 static bool is_valid_place(const char *place)
 {
     const char *at = place;
@@ -49,9 +49,9 @@ static bool is_valid_place(const char *place)
     return at > place && !*at && at - place <= PLACE_MAX;
 }
 
-/* --- the version that readers see --- */
+/* --- The current version --- */
 
-/* [DELETED][HASH<32 hex>]place,place,… ; *text begins at the places afterwards. */
+/* Decodes the "[DELETED][HASH<32 hex digits>]" prefix, and advances *text to the list of places. */
 static enum status decode_mkv(struct record_view *view, char **text)
 {
     view->state = KEY_LIVE;
@@ -68,7 +68,7 @@ static enum status decode_mkv(struct record_view *view, char **text)
     return ST_OK;
 }
 
-/* L1 STATE GENERATION NAMING MD5 place,place,… ; *text begins behind "L1 ", afterwards at the
+/* Decodes "STATE GENERATION NAMING MD5 ", which follows "L1 ", and advances *text to the list of
  * places. */
 static enum status decode_v1(struct record_view *view, char **text)
 {
@@ -87,12 +87,12 @@ static enum status decode_v1(struct record_view *view, char **text)
     return valid ? ST_OK : ST_CORRUPT;
 }
 
-/* The hot path of a GET: nothing is allocated. A record without a place is damaged: whoever is
- * visible has a copy somewhere. */
+/* This is on the hot path of a GET, and must not allocate. A version without replicas is
+ * corrupt. */
 enum status record_view_decode(struct record_view *view, char *value, size_t len)
 {
-    memset(view, 0, offsetof(struct record_view, places)); /* which are written before they are
-                                                              counted */
+    /* The large `places` array needs no clearing. */
+    memset(view, 0, offsetof(struct record_view, places));
     view->place_count = 0;
     if (memchr(value, 0, len))
         return ST_CORRUPT;
@@ -125,8 +125,8 @@ static const char *naming_text(enum naming naming)
     return naming == NAMING_MKV ? "mkv" : "larder";
 }
 
-/* Whether minikeyvalue's form says all there is to say, and is not misread: a place must not look
- * like one of its markers. */
+/* Returns true if minikeyvalue's format can express the version. The first place must not start
+ * with one of that format's markers, or it would be misread. */
 static bool fits_mkv(const struct record *rec, const struct key *key)
 {
     if (rec->generation || (rec->naming != NAMING_MKV && !name_same(key)))
@@ -135,7 +135,6 @@ static bool fits_mkv(const struct record *rec, const struct key *key)
            strncmp(rec->places[0], "HASH", 4) != 0;
 }
 
-/* False where there is nothing to be seen of the key: its value is removed then. */
 bool record_encode(const struct record *rec, const struct key *key, struct buf *out)
 {
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
@@ -154,9 +153,9 @@ bool record_encode(const struct record *rec, const struct key *key, struct buf *
     return true;
 }
 
-/* --- what is still to do --- */
+/* --- Work --- */
 
-/* garbage GENERATION NAMING place ; `text` begins behind "garbage ". */
+/* Decodes "GENERATION NAMING PLACE", which follows "garbage ". */
 static enum status decode_garbage(struct record *rec, char *text, uint64_t due)
 {
     uint64_t number;
@@ -169,8 +168,9 @@ static enum status decode_garbage(struct record *rec, char *text, uint64_t due)
     return record_add_late_garbage(rec, number, naming, text, due);
 }
 
-/* `due` is that of the garbage that follows, as the lines so far say. A line that is not known ends
- * it, even if a later version wrote it: going on would lose that line with the next write. */
+/* Decodes one line of work. *due is the value of the last "due" line, which applies to the garbage
+ * after it. An unknown line is an error even if a later release wrote it, because the next write
+ * would drop that line. */
 static enum status decode_work_line(struct record *rec, char *rest, uint64_t *due)
 {
     char *word = strsep(&rest, " ");
@@ -203,8 +203,8 @@ static enum status decode_work_line(struct record *rec, char *rest, uint64_t *du
     return valid ? ST_OK : ST_CORRUPT;
 }
 
-/* False where nothing is to be done: the work is removed then. PENDING has a text of its own even
- * where it says nothing, since that it is there is what it says. */
+/* A PENDING record always has a work entry, even an empty one, because the entry's presence is what
+ * makes the key PENDING. */
 bool record_encode_work(const struct record *rec, struct buf *out)
 {
     bool pending = rec->state == KEY_PENDING;
@@ -215,8 +215,8 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     buf_adds(out, "W1\n");
     if (rec->has_tombstone)
         buf_addf(out, "tombstone %llu\n", (unsigned long long)rec->tombstone);
-    /* How many are left stands in the work too, so that the janitor finds those first that have the
-     * fewest, without a look at the versions. */
+    /* The work includes the number of replicas, so that the janitor can find the most urgent keys
+     * without reading their versions. */
     if (rec->few_copies)
         buf_addf(out, "few %zu\n", rec->place_count);
     if (rec->suspect)
@@ -243,7 +243,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     return true;
 }
 
-/* --- both together --- */
+/* --- Both entries together --- */
 
 static enum status decode_version(struct record *rec, char *value, size_t len)
 {
@@ -272,7 +272,6 @@ static enum status decode_work(struct record *rec, char *text, size_t len)
     return st;
 }
 
-/* The state follows from which of the two are there (larder-files(5), 'Records'). */
 enum status record_decode(struct record *rec, const char *value, size_t value_len, const char *work,
                           size_t work_len)
 {

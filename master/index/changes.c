@@ -1,6 +1,7 @@
 /*
- * A ring of events in the order of their numbers, so a watcher's position is found by halving. The
- * oldest go as soon as all of them take too many bytes.
+ * This file keeps the recent events in a ring buffer (changes.h). The ring is ordered by sequence
+ * number, so a binary search finds a watcher's position. When the events exceed the size limit, the
+ * oldest are dropped.
  */
 #include "master/index/changes.h"
 
@@ -16,27 +17,29 @@
 
 enum {
     BYTES_MIN = 64 * 1024,
-    READ_MAX = 512 /* events that are looked at in one go, with the lock held */
+    READ_MAX = 512 /* The most events that one changes_read() examines while it holds the lock. */
 };
 
 struct event {
-    struct changes_item item; /* its texts are the event's own */
-    struct event *next;       /* while it is staged */
+    struct changes_item item; /* Its strings point to `key` and `md5` below. */
+    struct event *next;       /* The next staged event. */
     char md5[MD5_HEX + 1];
     char key[];
 };
 
 struct changes {
-    struct event *staged, **staged_end; /* the applier's own: without numbers yet */
+    /* The events of the group that is being applied, which have no numbers yet. Only the applying
+     * thread uses them. */
+    struct event *staged, **staged_end;
     size_t staged_count;
-    bool staged_lost; /* something has changed that no event tells of */
+    bool staged_lost; /* An event could not be staged, so watchers must start over. */
 
-    pthread_mutex_t lock; /* over all below */
+    pthread_mutex_t lock; /* Protects all the members below. */
     struct event **ring;
-    size_t capacity, first, count; /* of the ring: events */
-    size_t used_bytes, limit;      /* bytes of its events */
+    size_t capacity, first, count; /* The ring's dimensions, counted in events. */
+    size_t used_bytes, limit;      /* The current and maximum total size of the events. */
     uint64_t oldest, newest;
-    uint64_t objects, bytes; /* changes_sizes() */
+    uint64_t objects, bytes; /* The counters for changes_sizes(). */
     struct changes_watcher *waiting;
     unsigned watchers;
     bool stopped;
@@ -114,7 +117,7 @@ void changes_free(struct changes *changes)
     free(changes);
 }
 
-/* --- what an operation carries: "put SIZE MD5", "delete" --- */
+/* --- The text of an event, such as "put SIZE MD5" or "delete" --- */
 
 void changes_encode(struct buf *out, enum changes_event event, uint64_t size, const char *md5)
 {
@@ -123,7 +126,8 @@ void changes_encode(struct buf *out, enum changes_event event, uint64_t size, co
         buf_addf(out, " %" PRIu64 "%s%s", size, *md5 ? " " : "", md5);
 }
 
-/* False where no version of larder has written it, or it tells of no key. */
+/* Parses an event's text. Returns false if it is invalid or is a reset, since both mean that
+ * watchers must start over. */
 static bool decode(struct event *event, const char *value, size_t len)
 {
     char text[80];
@@ -144,7 +148,7 @@ static bool decode(struct event *event, const char *value, size_t len)
     return which < CHANGES_RESET;
 }
 
-/* --- applying --- */
+/* --- Applying changes --- */
 
 void changes_stage(struct changes *changes, const char *key, size_t key_len, const char *value,
                    size_t value_len)
@@ -179,7 +183,7 @@ static void stop_waiting(struct changes *changes, struct changes_watcher *watche
     watcher->waiting = false;
 }
 
-/* Those who want the event; all, where there is none. */
+/* Wakes the waiting watchers that match `item`, or all of them if `item` is NULL. */
 static void wake(struct changes *changes, const struct changes_item *item)
 {
     struct changes_watcher *next;
@@ -208,14 +212,14 @@ void changes_publish(struct changes *changes, uint64_t sequence)
         changes->ring[(changes->first + changes->count++) % changes->capacity] = event;
         changes->used_bytes += size_of(event);
         changes->objects += event->item.has_size;
-        changes->bytes += event->item.size; /* 0 without one */
+        changes->bytes += event->item.size; /* The size is 0 if the event has none. */
         wake(changes, &event->item);
     }
     changes->newest = sequence;
     for (struct changes_watcher *at = changes->waiting; at; at = at->next)
-        at->seen = sequence; /* or it would seem to fall behind */
+        at->seen = sequence; /* Otherwise an idle watcher would appear to fall behind. */
     (void)pthread_mutex_unlock(&changes->lock);
-    changes->staged = NULL; /* they are the ring's now */
+    changes->staged = NULL; /* The ring owns the events now. */
     drop_staged(changes);
 }
 
@@ -228,7 +232,7 @@ void changes_lose(struct changes *changes, uint64_t sequence)
     drop_staged(changes);
 }
 
-/* --- watching --- */
+/* --- Watching --- */
 
 void changes_range(struct changes *changes, uint64_t *oldest, uint64_t *newest)
 {
@@ -238,7 +242,7 @@ void changes_range(struct changes *changes, uint64_t *oldest, uint64_t *newest)
     (void)pthread_mutex_unlock(&changes->lock);
 }
 
-/* Which event is the first behind this number. */
+/* Returns the position of the first event whose number is greater than `sequence`. */
 static size_t find_after(const struct changes *changes, uint64_t sequence)
 {
     size_t low = 0;

@@ -1,12 +1,11 @@
 /*
- * The recent changes of the index, for watchers: a ring in memory, bounded by bytes. Whoever
- * applies changes to the index feeds it, in their order: the committer of a single master, or what
- * applies the entries of a log, so that every master can serve watches from what it applies.
+ * This module keeps the index's recent changes for watchers, in a ring buffer of limited size. The
+ * thread that applies changes to the index also adds their events, in order. Followers do so too,
+ * so every master can serve watches.
  *
- * In memory, not in the index: there, every PUT would write its event as well and have it deleted
- * later, on the path that limits writes, so that watchers need not list again after a restart of
- * the master. One that had seen everything before the restart does not have to anyway: the numbers
- * go on.
+ * The events are kept only in memory. Storing them in the index would add a write and a later
+ * delete to every PUT. The cost is that a watcher must list the keys again after a restart of the
+ * master, unless it had already seen every change.
  */
 #ifndef LARDER_MASTER_CHANGES_H
 #define LARDER_MASTER_CHANGES_H
@@ -23,92 +22,96 @@ struct buf;
 struct changes;
 
 enum changes_event {
-    CHANGES_PUT,       /* a key that was not visible is */
-    CHANGES_OVERWRITE, /* a visible key has another value */
+    CHANGES_PUT,       /* A key has become visible. */
+    CHANGES_OVERWRITE, /* A visible key has a new object. */
     CHANGES_DELETE,
     CHANGES_UNLINK,
-    CHANGES_MARK, /* keys have come or left; for every watcher. Its key is a text: see
-                     shards/merged_watch.h */
-    CHANGES_RESET /* more has changed than events could tell: watchers begin anew */
+    /* Keys have moved between shards. Every watcher receives this event, whose key is a text that
+     * shards/merged_watch.h describes. */
+    CHANGES_MARK,
+    CHANGES_RESET /* More has changed than events can describe, so watchers must start over. */
 };
 
-/* "put", "overwrite", "delete", "unlink". */
+/* Returns the event's name, such as "put" or "overwrite". */
 const char *changes_event_text(enum changes_event event);
 
-/* `max_bytes` of events are kept. NULL: no memory. */
+/* Creates a ring that keeps `max_bytes` of events. Returns NULL if out of memory. */
 struct changes *changes_new(size_t max_bytes) MUST_CHECK;
-/* When nobody feeds or watches it any more. */
+/* Frees the ring, which must no longer be in use. */
 void changes_free(struct changes *changes);
 
-/* --- For whoever applies changes; one thread at a time. --- */
+/* --- For the thread that applies changes. Only one thread at a time may call these. --- */
 
-/* What an event says beside its key, as an operation carries it. */
+/* Appends the text of an event, which becomes the value of an INDEX_EVENT operation. */
 void changes_encode(struct buf *out, enum changes_event event, uint64_t size, const char *md5);
 
-/* Keeps an event of the group of changes that is being applied; `value` is what changes_encode()
- * made. */
+/* Saves an event of the group of changes that is being applied. `value` comes from
+ * changes_encode(). */
 void changes_stage(struct changes *changes, const char *key, size_t key_len, const char *value,
                    size_t value_len);
-/* The group was applied, and is visible; `sequence` is that of its last change. Its n events get
- * the last n numbers up to it: each at least its change's own, and all of them the same on every
- * master that applies the same groups. */
+/* Publishes the staged events, after their group has become visible. `sequence` is the number of
+ * the group's last change, and n events get the n numbers that end with it. So no event has a lower
+ * number than its change, and all masters assign the same numbers. */
 void changes_publish(struct changes *changes, uint64_t sequence);
-/* The index stands at `sequence`, and not all is known that has changed before: at the start, or
- * where the group may have been applied or not. What was staged is dropped, and watchers begin
- * anew. */
+/* Drops all events, including staged ones, and continues at `sequence`. Watchers that have not
+ * reached that number must start over. This is used when the preceding changes are unknown, such as
+ * at startup or after a failed write. */
 void changes_lose(struct changes *changes, uint64_t sequence);
 
-/* --- For watchers. Any thread. --- */
+/* --- For watchers. These functions are thread-safe. --- */
 
-/* One who watches keys with a prefix; the struct is its owner's. */
+/* A watcher of the keys that start with a prefix. The caller owns the struct. */
 struct changes_watcher {
     const char *prefix;
     size_t prefix_len;
-    uint64_t seen;           /* of all events up to this one nothing more is wanted */
-    void (*wake)(void *arg); /* on `loop`, once after each changes_wait() that said so */
+    uint64_t seen; /* The watcher needs no events up to and including this number. */
+    /* Called on `loop`, once for each changes_wait() that returned true. */
+    void (*wake)(void *arg);
     void *arg;
     struct loop *loop;
-    /* the ring's own: */
+    /* The remaining members are private. */
     struct loop_message message;
     bool waiting;
     struct changes_watcher *prev, *next;
 };
 
-/* One event, for its watcher to look at only. */
+/* A read-only event. */
 struct changes_item {
     uint64_t sequence;
     enum changes_event event;
     const char *key;
     size_t key_len;
-    uint64_t size; /* valid where has_size */
+    uint64_t size; /* Valid only if has_size is set. */
     bool has_size;
-    const char *md5; /* "": not known */
+    const char *md5; /* The object's MD5, or "" if it is unknown. */
 };
 
-/* What the ring has: events behind *oldest, up to *newest. Whoever has seen less than *oldest has
- * missed some. */
+/* Reports that the ring has the events after *oldest, up to and including *newest. A watcher whose
+ * `seen` is below *oldest has missed events. */
 void changes_range(struct changes *changes, uint64_t *oldest, uint64_t *newest);
 
-/* Calls fn for each event behind watcher->seen that it wants, until fn returns false, and moves
- * `seen` on past what it has looked at. Looks at a bounded number of events in one go: true where
- * there may be more. ST_GONE: some were missed. fn must not call the ring. */
+/* Calls fn for each matching event after watcher->seen, until fn returns false, and advances
+ * `seen`. One call examines a limited number of events, and sets *more if any remain. Returns
+ * ST_GONE if the watcher has missed events. fn must not call into this module. */
 enum status changes_read(struct changes *changes, struct changes_watcher *watcher,
                          bool (*fn)(void *arg, const struct changes_item *item), void *arg,
                          bool *more) MUST_CHECK;
-/* Has wake() called when there is something to read, or the ring is stopped. False where that is
- * so already, and nothing will be called. `seen` moves on past what the watcher does not want. */
+/* Arranges for wake() to be called when a matching event arrives or the ring is stopped. In the
+ * meantime, `seen` advances past other events. Returns false, and does not wait, if there are
+ * unread events or the ring is already stopped. */
 bool changes_wait(struct changes *changes, struct changes_watcher *watcher) MUST_CHECK;
-/* True where it waits no more, and wake() will not be called; false where it is under way. On the
- * watcher's loop. */
+/* Cancels changes_wait(). Returns true if wake() will not be called, or false if the call has
+ * already been posted. Must be called on the watcher's loop. */
 bool changes_cancel(struct changes *changes, struct changes_watcher *watcher) MUST_CHECK;
-/* Counts a watcher in, or says that there are `most` already. */
+/* Counts a new watcher, until changes_leave(). Returns false if there are already `limit` watchers
+ * or the ring is stopped. */
 bool changes_admit(struct changes *changes, unsigned limit) MUST_CHECK;
 void changes_leave(struct changes *changes);
 
-/* How many values were put since the start, and how many bytes they had. Any thread. */
+/* Reports the number and total size of the objects that were stored since startup. */
 void changes_sizes(struct changes *changes, uint64_t *objects, uint64_t *bytes);
 
-/* All who wait are woken, and nobody waits any more. */
+/* Wakes all waiting watchers, and refuses further waits. */
 void changes_stop(struct changes *changes);
 bool changes_stopped(struct changes *changes);
 

@@ -1,12 +1,15 @@
 /*
- * The path of a change: index_change_…() (what it does, as bytes: common/format/entry.h) →
- * index_commit (any loop: into the queue) → next_group (the committer takes what waits) →
- * commit_group → commit_locally, or with several masters index_commit_to_log() (index_log.c) →
- * tell_owners → change_done (on the loop of whoever wanted it: `committed`).
+ * This file builds and commits changes, and opens and closes the index. A change takes these steps:
  *
- * A write to LevelDB that failed leaves its log in a state that LevelDB itself does not know: what
- * is written behind a torn entry may be lost at the next start. So after a failed write nothing
- * more is written; the committer opens the database anew first, as soon as its disk has room again.
+ * 1. The index_change_*() functions encode its operations (common/format/entry.h).
+ * 2. index_commit() adds it to the queue.
+ * 3. The committer takes a group of queued changes in next_group().
+ * 4. commit_group() writes them with commit_locally() or, in a cluster, index_commit_to_log().
+ * 5. post_results() schedules each change's `committed` callback on its event loop.
+ *
+ * A failed write can leave a torn entry in LevelDB's log, and anything written after that entry
+ * could be lost at the next start. After a failure, nothing more is written until the database has
+ * been reopened, which requires some free space.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -28,13 +31,14 @@
 #include "master/index/index_state.h"
 
 enum {
-    GROUP_MAX = 4 * 1024 * 1024,    /* bytes of operations in one write */
-    REOPEN_SPACE = 8 * 1024 * 1024, /* LevelDB writes a few files when it opens */
-    SPACE_CHECK_MS = 10 /* so long it is believed that there is room: the usual reserve of 16 MiB is
-                    not written in that time */
+    GROUP_MAX = 4 * 1024 * 1024,    /* The approximate limit on the bytes in one write. */
+    REOPEN_SPACE = 8 * 1024 * 1024, /* LevelDB writes a few files when it opens. */
+    /* How long a successful check of the free space stays valid. The usual reserve of 16 MiB cannot
+     * be used up in this time. */
+    SPACE_CHECK_MS = 10
 };
 
-/* --- changes --- */
+/* --- Building changes --- */
 
 void index_change_begin(struct index_change *change, struct loop *loop,
                         void (*committed)(void *arg, enum status st), void *arg)
@@ -48,7 +52,8 @@ void index_change_begin(struct index_change *change, struct loop *loop,
     change->st = ST_OK;
 }
 
-/* KEY becomes `value`, which is emptied, or is removed. */
+/* Adds an operation that sets an entry to `value`, or removes it unless `present` is set. Empties
+ * `value`. */
 static void add_op(struct index_change *change, const char *prefix, const struct key *key,
                    struct buf *value, bool present)
 {
@@ -160,15 +165,15 @@ void index_change_free(struct index_change *change)
     buf_free(&change->ops);
 }
 
-/* --- the batch --- */
+/* --- Writing to LevelDB --- */
 
 static bool is_entry(const struct entry_op *op, const char *key)
 {
     return op->key_len == strlen(key) && memcmp(op->key, key, op->key_len) == 0;
 }
 
-/* What an operation on one of the index's own keys means beside what it stores. True where it is
- * not to be stored. */
+/* Updates the in-memory state for an operation on an internal entry. Returns true if the operation
+ * must not be stored. */
 static bool apply_internal(struct index *index, const struct entry_op *op)
 {
     size_t event = strlen(INDEX_EVENT);
@@ -194,7 +199,7 @@ static bool apply_internal(struct index *index, const struct entry_op *op)
     }
     index->shards_changed |= is_entry(op, SHARD_MAP_ENTRY) || is_entry(op, INDEX_RESTORED);
     if (is_entry(op, INDEX_RESTORED)) {
-        /* A value that is there says of when the backup is: it is kept. */
+        /* Keep an existing value, because it may hold the time of the backup. */
         bool kept = index->restored_next && op->value;
         if (op->value && !kept)
             index->requested = op->value_len > strlen(INDEX_OUTDATED);
@@ -238,7 +243,8 @@ bool index_has_spare(const struct index *index, uint64_t bytes)
     return free_bytes(index) >= index->options.reserve_bytes + bytes;
 }
 
-/* Whether the reserve is free. Asked for each group it would be a fiftieth of the master's work. */
+/* Returns true if the reserve is free. The result is cached briefly, because a check for every
+ * group would take 2% of the master's CPU time. */
 static bool has_free_space(struct index *index)
 {
     uint64_t now = loop_now_ms();
@@ -250,7 +256,8 @@ static bool has_free_space(struct index *index)
     return true;
 }
 
-/* From the database, since that is what counts after a write that failed. */
+/* Passes the shard map to options.shards. The map is read from the database, because a failed write
+ * may or may not have changed it. */
 static void notify_shards(struct index *index)
 {
     struct buf map = BUF_INIT;
@@ -263,7 +270,7 @@ static void notify_shards(struct index *index)
     buf_free(&map);
 }
 
-/* Opens the database anew after a failed write. Readers wait meanwhile, a few milliseconds. */
+/* Reopens the database after a failed write. Readers wait for a few milliseconds. */
 static enum status reopen(struct index *index)
 {
     if (free_bytes(index) < REOPEN_SPACE)
@@ -275,10 +282,10 @@ static enum status reopen(struct index *index)
     index->reopenings++;
     index_suspect_all(index);
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
-    /* What the failed write was to change may have changed with this, and not before. */
+    /* Reopening may have made the failed write visible. */
     if (index->record_cache)
         record_cache_forget(index->record_cache);
-    /* While it is not open nothing keeps another process from putting another index there. */
+    /* While the database is closed, another process could replace it. */
     if (st && index->key_filter)
         key_filter_void(index->key_filter);
     (void)pthread_rwlock_unlock(&index->db_lock);
@@ -313,7 +320,8 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
     if (index->suspects_next)
         index->suspicions++;
     index->suspects_next = false;
-    /* First: who is told of the change must not meet what was before it. */
+    /* Update the cache first, so that a client that is notified of the change cannot read the old
+     * record. */
     if (index->record_cache)
         record_cache_changed(index->record_cache);
     if (st)
@@ -324,8 +332,8 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
         index->restored_made_ms = 0;
     if (index->db && (index->shards_changed || index->reopened))
         notify_shards(index);
-    /* Opened anew, the database may show what a failed write has left in its log: changes of which
-     * nobody was told. With the first numbers behind them everyone begins anew. */
+    /* Reopening may have made a failed write visible without any events, so watchers must start
+     * over. */
     if (changes && (st || index->reopened))
         changes_lose(changes, sequence);
     else if (changes)
@@ -334,10 +342,10 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
     return st;
 }
 
-/* --- the committer --- */
+/* --- The committer --- */
 
-/* A group may have so many bytes of operations. In the log of several masters that is exact: one
- * change beyond it belongs to the next entry. */
+/* Returns true if `next` can join a group that already has `bytes` of operations. The limit is
+ * exact only in a cluster, in which the group must fit in one log entry. */
 static bool fits(const struct index *index, size_t bytes, const struct index_change *next)
 {
     if (index->options.log)
@@ -345,8 +353,9 @@ static bool fits(const struct index *index, size_t bytes, const struct index_cha
     return bytes < GROUP_MAX;
 }
 
-/* Takes a group of changes off the queue; NULL at the end. Of several masters only those of the
- * term, or all of another: *term is theirs. */
+/* Waits for changes, and takes a group of them off the queue. All changes in a group have the same
+ * term, which is stored in *term. Returns NULL when the index is stopping and the queue is
+ * empty. */
 static struct index_change *next_group(struct index *index, uint64_t *term, uint32_t *count)
 {
     (void)pthread_mutex_lock(&index->lock);
@@ -378,7 +387,8 @@ static void change_done(void *arg)
     change->committed(change->arg, change->st);
 }
 
-/* The change belongs to its caller again as soon as the returned message is posted. */
+/* Returns the message that delivers the result `st`. Once it is posted, the caller owns the change
+ * again. */
 static struct loop_message *result_of(struct index_change *change, enum status st)
 {
     change->st = st;
@@ -386,7 +396,7 @@ static struct loop_message *result_of(struct index_change *change, enum status s
     return &change->message;
 }
 
-/* Empties the list. */
+/* Posts the result to every change in the group, and empties the list. */
 static void post_results(struct index_change **group, enum status st)
 {
     struct loop_group results = {0};
@@ -395,7 +405,7 @@ static void post_results(struct index_change **group, enum status st)
     loop_group_post(&results);
 }
 
-/* The log of a single master: LevelDB's synced write. */
+/* Commits a group on a single master, with one LevelDB write. */
 static enum status commit_locally(struct index *index, const struct index_change *group,
                                   uint32_t count)
 {
@@ -418,11 +428,11 @@ static void commit_group(struct index *index, struct index_change *group, uint64
 {
     if (planted("ack-before-commit"))
         post_results(&group, ST_OK);
-    enum status st = ST_NO_SPACE; /* also with a log: what is in it must be applied here, too */
+    enum status st = ST_NO_SPACE; /* A leader needs space too, to apply what it logs. */
     if (has_free_space(index))
         st = index->options.log ? index_commit_to_log(index, group, term, count)
                                 : commit_locally(index, group, count);
-    if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) /* those say nothing of the log */
+    if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) /* These are not storage failures. */
         index->health = st;
     index->writes++;
     index->changes += count;
@@ -469,7 +479,7 @@ void index_commit(struct index *index, struct index_change *change)
     (void)pthread_mutex_unlock(&index->lock);
 }
 
-/* --- open, close --- */
+/* --- Opening and closing --- */
 
 static const char *advice_for(enum status st)
 {
@@ -503,7 +513,7 @@ static void log_open_failure(enum status st, const char *path, const char *error
 enum status index_open_db(struct index *index)
 {
     char *error = NULL;
-    if (mkdir(index->path, 0755) == 0) /* LevelDB does not sync the one above it */
+    if (mkdir(index->path, 0755) == 0) /* LevelDB does not sync the parent directory. */
         (void)!swap_sync_parent(index->path);
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     index_suspect_all(index);
@@ -538,7 +548,7 @@ static void init_locks(struct index *index)
 {
     pthread_rwlockattr_t kind;
     (void)pthread_rwlockattr_init(&kind);
-    /* Many readers must not keep the committer from opening the database anew. */
+    /* A steady stream of readers must not prevent the database from being reopened. */
     (void)pthread_rwlockattr_setkind_np(&kind, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
     (void)pthread_rwlock_init(&index->db_lock, &kind);
     (void)pthread_rwlockattr_destroy(&kind);
@@ -549,15 +559,17 @@ static void init_locks(struct index *index)
     (void)pthread_cond_init(&index->queued, NULL);
 }
 
-/* A key filter as large as the index asks for, with room to grow to four times the keys: on the
- * disk a short key has some 36 bytes, and ten bits of the filter will do for one. None for an index
- * that has more than the largest one can tell apart; without one it is only slower. */
+/* Creates a key filter with space for about four times the current number of keys. A short key
+ * takes about 36 bytes on disk and needs 10 bits in the filter. Returns NULL if the index is too
+ * large for a filter of the maximum size to be useful. Lookups then work without one, but are
+ * slower. */
 static struct key_filter *make_filter(const struct index *index)
 {
     enum { DISK_BYTES_PER_BYTE = 8, OVERLOAD_MAX = 4 };
     size_t max_bytes = index->options.key_filter_bytes;
     size_t min_bytes = max_bytes / 4;
-    uint64_t wanted = ldb_size(index->db, "/", "0") / DISK_BYTES_PER_BYTE; /* '0' is behind '/' */
+    /* '0' is the character after '/'. */
+    uint64_t wanted = ldb_size(index->db, "/", "0") / DISK_BYTES_PER_BYTE;
     if (!max_bytes || wanted / OVERLOAD_MAX > max_bytes)
         return NULL;
     return key_filter_new(wanted < min_bytes   ? min_bytes
@@ -586,7 +598,7 @@ enum status index_open(struct index **to, const struct index_options *options)
         index->key_filter = make_filter(index);
         index_recheck_suspects(index);
         if (options->changes)
-            changes_lose(options->changes, index->sequence); /* nothing was told yet */
+            changes_lose(options->changes, index->sequence); /* The ring starts empty. */
         st = thread_start(&index->committer, committer, index) ? ST_OK : ST_NO_MEMORY;
     }
     if (st) {
@@ -597,7 +609,8 @@ enum status index_open(struct index **to, const struct index_options *options)
     return ST_OK;
 }
 
-/* At the end, so that minikeyvalue can go on with the index: it does not read all of a log. */
+/* Moves the content of LevelDB's log into tables at shutdown. minikeyvalue needs this, because it
+ * ignores some entries in the log. */
 static void flush_tables(struct index *index)
 {
     (void)pthread_rwlock_rdlock(&index->db_lock);
@@ -617,7 +630,7 @@ void index_stop(struct index *index)
         return;
     (void)pthread_join(index->committer, NULL);
     index->stopped = true;
-    /* It may be the end: a master that cannot wait for its flows closes nothing. */
+    /* A master that exits with requests in progress does not call index_close(). */
     flush_tables(index);
 }
 
@@ -632,7 +645,7 @@ void index_close(struct index *index)
     free_index(index);
 }
 
-/* --- for status and metrics --- */
+/* --- Status and metrics --- */
 
 uint64_t index_sequence(struct index *index)
 {

@@ -1,6 +1,8 @@
 /*
- * A page is a run of entries, each as its two lengths, the key, the value and a NUL. The first has
- * few, for those who want no more; later ones more, up to what takes about a millisecond.
+ * This file implements cursors and snapshots (index_cursor.h). A cursor copies entries from LevelDB
+ * into a buffer, called a page. Each entry in a page consists of struct lengths, the key, the value
+ * and a NUL. The first page is small, because many callers need only a few entries. Later pages
+ * grow until reading one takes about a millisecond.
  */
 #include "master/index/index_cursor.h"
 
@@ -14,7 +16,7 @@ enum {
     ENTRIES_AFTER_SEEK = 4,
     ENTRIES_FIRST = 64,
     ENTRIES_MAX = 1024,
-    PAGE_BYTES = 60 * 1024 /* a larger buffer would be a mapping of its own */
+    PAGE_BYTES = 60 * 1024 /* malloc() would use a separate mapping for a larger buffer. */
 };
 
 struct lengths {
@@ -23,8 +25,8 @@ struct lengths {
 
 struct index_snapshot {
     struct index *index;
-    struct ldb_snapshot *ldb;    /* NULL: the database was opened anew; guarded by db_lock */
-    struct index_snapshot *next; /* of the index; guarded by snapshots_lock */
+    struct ldb_snapshot *ldb;    /* NULL if the database was reopened. Protected by db_lock. */
+    struct index_snapshot *next; /* The index's next snapshot. Protected by snapshots_lock. */
 };
 
 void index_cursor_begin(struct index_cursor *cursor, struct index *index, const char *prefix,
@@ -60,7 +62,7 @@ static void fill_page(struct index_cursor *cursor, struct ldb_iter *iter)
         *(char *)mempcpy(to, value, lengths.value) = 0;
         if (n == (cursor->expected ? cursor->expected : cursor->entries) ||
             cursor->page.len >= PAGE_BYTES) {
-            /* The next page begins at the first key that can be behind this one. */
+            /* The next page starts at the smallest key that is greater than this one. */
             buf_clear(&cursor->next);
             buf_add(&cursor->next, key, lengths.key);
             buf_addc(&cursor->next, 0);
@@ -71,7 +73,8 @@ static void fill_page(struct index_cursor *cursor, struct ldb_iter *iter)
     }
 }
 
-/* LevelDB's iterator goes on behind a block that it cannot read, and tells of it afterwards. */
+/* Reads the next page. LevelDB's iterator skips a block that it cannot read, and reports the error
+ * only in its status. */
 static enum status read_page(struct index_cursor *cursor)
 {
     struct index *index = cursor->index;
@@ -142,7 +145,8 @@ static bool is_before(const char *bytes, size_t len, const struct buf *key)
     return key_order(bytes, len, buf_text(key), key->len) < 0;
 }
 
-/* Who has passed over the rest of a page is likely to do so again: the next one is short. */
+/* A caller that skips the rest of a page is likely to do so again, so the next page is made
+ * small. */
 bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
 {
     for (bool skips = false; !cursor->key || is_before(cursor->key, cursor->key_len, key);
@@ -168,7 +172,7 @@ enum status index_cursor_end(struct index_cursor *cursor)
     return cursor->st;
 }
 
-/* --- snapshots --- */
+/* --- Snapshots --- */
 
 enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct buf *after,
                                 bool (*fn)(void *arg, const char *key, size_t key_len,
@@ -179,13 +183,13 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct bu
     index_cursor_begin(&cursor, snapshot->index, "", 0, after);
     cursor.snapshot = snapshot;
     if (after->len)
-        buf_addc(&cursor.next, 0); /* the first key that can be behind it */
+        buf_addc(&cursor.next, 0); /* This is the smallest key that is greater than `after`. */
     for (bool more = true; more && index_cursor_next(&cursor);)
         more = fn(arg, cursor.key, cursor.key_len, cursor.value, cursor.value_len);
     return index_cursor_end(&cursor);
 }
 
-/* The number stands in every batch, so the one in the snapshot is that of its last change. */
+/* Reads the sequence number of the snapshot's last change, which is written with every batch. */
 static enum status read_sequence(struct index_snapshot *snapshot, uint64_t *sequence)
 {
     struct index_cursor cursor;
@@ -195,7 +199,7 @@ static enum status read_sequence(struct index_snapshot *snapshot, uint64_t *sequ
     if (found)
         *sequence = strtoull(cursor.value, NULL, 10);
     enum status st = index_cursor_end(&cursor);
-    if (st == ST_GONE) /* opened anew meanwhile */
+    if (st == ST_GONE) /* The database was reopened. */
         return ST_BUSY;
     return st || found ? st : ST_CORRUPT;
 }
@@ -211,7 +215,8 @@ enum status index_snapshot_take(struct index *index, struct index_snapshot **tak
     enum status st = index->db ? ST_NO_MEMORY : ST_IO;
     if (index->db)
         snapshot->ldb = ldb_snapshot_new(index->db);
-    /* Before db_lock is let go: a reopening must find it. */
+    /* Add the snapshot to the list before releasing db_lock, so that reopening the database finds
+     * it. */
     (void)pthread_mutex_lock(&index->snapshots_lock);
     snapshot->next = index->snapshots;
     index->snapshots = snapshot;

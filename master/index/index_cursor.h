@@ -1,16 +1,18 @@
 /*
- * A way through the index, from one entry to the next: the one for all who look at many. It reads a
- * page at a time, and nothing is locked between pages, nor while an entry is looked at. So a scan
- * of any length keeps nobody waiting, and whoever scans may read the index. Blocks on the disk.
+ * A cursor iterates over the entries of the index, and is the basis of all scans. It reads a page
+ * of entries at a time, and holds a lock only while it does so. A long scan therefore does not
+ * delay other threads, and the caller may read the index between entries. Cursors block on the
+ * disk.
  *
- *     struct index_cursor cursor;
- *     index_cursor_begin(&cursor, index, "/", 1, NULL);
- *     while (index_cursor_next(&cursor))
- *         look_at(cursor.key, cursor.key_len, cursor.value, cursor.value_len);
- *     enum status st = index_cursor_end(&cursor);
+ *       struct index_cursor cursor;
+ *       index_cursor_begin(&cursor, index, "/", 1, NULL);
+ *       while (index_cursor_next(&cursor))
+ *           use(cursor.key, cursor.key_len, cursor.value, cursor.value_len);
+ *       enum status st = index_cursor_end(&cursor);
  *
- * And snapshots: the index as it was at one sequence number, while it goes on. LevelDB keeps what a
- * snapshot still needs, so one that is held for long costs disk space.
+ * A snapshot is a view of the index at one sequence number, which later changes do not affect.
+ * LevelDB keeps all the data that a snapshot needs, so holding one for a long time costs disk
+ * space.
  */
 #ifndef LARDER_MASTER_INDEX_CURSOR_H
 #define LARDER_MASTER_INDEX_CURSOR_H
@@ -28,52 +30,55 @@ struct index;
 struct index_snapshot;
 
 struct index_cursor {
-    /* The entry, until the next call. The value may be written to, and a NUL is behind it. */
+    /* The current entry, which is valid until the next call. The value is NUL-terminated and may be
+     * modified. */
     const char *key;
     size_t key_len;
     char *value;
     size_t value_len;
-    /* The cursor's own: */
+    /* The remaining members are used only within master/index. */
     struct index *index;
-    struct index_snapshot *snapshot; /* NULL: each page is of its own moment */
+    struct index_snapshot *snapshot; /* If NULL, each page shows the latest data. */
     struct buf prefix;
-    struct buf next; /* the next page begins here */
+    struct buf next; /* The key at which the next page starts. */
     struct buf page;
-    size_t at;         /* in the page */
-    unsigned entries;  /* that the next page has at most */
-    uint64_t expected; /* … or so many, until they were read */
-    bool is_last_page; /* it is the page here */
+    size_t at;         /* The offset of the next entry in the page. */
+    unsigned entries;  /* The maximum number of entries in the next page. */
+    uint64_t expected; /* If not 0, the number of entries still expected. Overrides `entries`. */
+    bool is_last_page; /* No page follows the current one. */
     enum status st;
 };
 
-/* Over the entries whose keys (clients' or the index's own) begin with `prefix`, from `start` on,
- * bytewise; NULL or one that is before all of them: from the first. What changes meanwhile may be
- * seen or not. */
+/* Prepares to iterate over the entries whose keys begin with `prefix`, which may also select
+ * internal entries. Iteration starts at `start`, or at the first match if `start` is NULL or sorts
+ * before the prefix. Concurrent changes may or may not be seen. */
 void index_cursor_begin(struct index_cursor *cursor, struct index *index, const char *prefix,
                         size_t prefix_len, const struct buf *start);
-/* So many entries will be wanted, and a look at one more: no more are read ahead. */
+/* Limits read-ahead for a caller that expects to need this many entries, plus one to detect the
+ * end. */
 void index_cursor_expect(struct index_cursor *cursor, uint64_t entries);
-/* False behind the last entry, and where nothing more can be read. */
+/* Advances to the next entry. Returns false at the end, or if nothing more can be read. */
 bool index_cursor_next(struct index_cursor *cursor) MUST_CHECK;
-/* The same, to the first entry that is not before `key`; the one where it is counts. */
+/* Advances to the first entry that is not less than `key`, which may be the current entry. Returns
+ * false if there is none. */
 bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key) MUST_CHECK;
-/* True where index_cursor_next() will read a page. */
+/* Returns true if the next index_cursor_next() will read a page. */
 bool index_cursor_reads(const struct index_cursor *cursor) MUST_CHECK;
-/* Frees what it has. ST_OK, or what could not be read up to where it came, or up to a page further:
- * ST_CORRUPT and ST_IO, after which the readable rest was seen; ST_GONE where a snapshot is no
- * more; ST_NO_MEMORY. */
+/* Frees the cursor's buffers, and returns the first error in any page that it read. After
+ * ST_CORRUPT or ST_IO, the cursor has continued with the entries that were readable. ST_GONE means
+ * that the snapshot is no longer valid. ST_NO_MEMORY is also possible. */
 enum status index_cursor_end(struct index_cursor *cursor) MUST_CHECK;
 
-/* Takes one of now; *sequence is that of the last change in it. ST_NO_MEMORY, ST_IO, ST_CORRUPT,
- * ST_BUSY: it can be asked again. */
+/* Takes a snapshot, and sets *sequence to the number of its last change. Returns ST_OK,
+ * ST_NO_MEMORY, ST_IO or ST_CORRUPT, or ST_BUSY if the caller should try again. */
 enum status index_snapshot_take(struct index *index, struct index_snapshot **taken,
                                 uint64_t *sequence) MUST_CHECK;
-/* Before the index is closed. NULL is fine. */
+/* Frees a snapshot, which may be NULL. This must be done before the index is closed. */
 void index_snapshot_free(struct index_snapshot *snapshot);
-/* Calls fn for each entry of the index, its own ("!…") too, behind the key `after` (empty: from the
- * first on), until fn returns false. ST_OK, or why it ended early: ST_GONE where the index had to
- * be opened anew after a failed write, which no snapshot survives. Key and value are fn's to look
- * at only. Any number of threads at the same time. */
+/* Calls fn for each entry after the key `after`, including internal entries, until fn returns
+ * false. An empty `after` selects all entries. The key and value are valid only during the call.
+ * Returns ST_GONE if the database was reopened, which invalidates all snapshots. Several threads
+ * may scan a snapshot at once. */
 enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct buf *after,
                                 bool (*fn)(void *arg, const char *key, size_t key_len,
                                            const char *value, size_t value_len),

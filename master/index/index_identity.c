@@ -1,14 +1,14 @@
 /*
- * What the index says of itself: its identity, its numbers and its turns.
+ * This file manages the entries that describe the index itself: its ID, sequence number and epochs.
  *
- * No number of a change is given twice. What a power loss takes of changes that were not synced
- * (lazy ones) was numbered, and watchers have heard of those numbers: given again to others, those
- * would be missed. So they are jumped over, unless the index was closed in good order.
+ * A sequence number is never used twice. A power failure can lose unsynced changes whose numbers
+ * watchers have already seen. If those numbers were reused, the watchers would miss the new
+ * changes. The index therefore skips ahead at startup, unless it was closed cleanly.
  *
- * Turns: each run of an index, and with several masters each term of a writer, has a name of its
- * own, by which volumes know whose changes they make (larder-protocol(7), 'Owners'). The index
- * remembers every turn that it has had, and how far it had come in it: who knows neither of a turn
- * nor of all its changes is an older copy, and no volume obeys it.
+ * An epoch is one run of a single master, or one term of a leader. Volumes use its ID to decide
+ * whose changes to accept (larder-protocol(7), 'Owners'). The index records every epoch that it has
+ * had, with that epoch's last sequence number. An index that lacks an epoch, or some of its
+ * changes, is an outdated copy, and volumes refuse its changes.
  */
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -22,10 +22,11 @@
 #include "master/index/index_state.h"
 
 enum {
-    /* Unsynced are at most the logs of two memtables of LevelDB's, 8 MiB, and a change has 16 bytes
-     * at least. (With --sync=none there is no bound.) */
+    /* The most changes that a power failure can lose. At most the logs of two LevelDB memtables (8
+     * MiB) are unsynced, and a change takes at least 16 bytes. With --sync=none there is no
+     * limit. */
     LOST_MAX = 1 << 20,
-    NUMBER_SIZE = 24, /* as text */
+    NUMBER_SIZE = 24, /* The size of a buffer for a decimal number. */
     EPOCH_KEY = sizeof INDEX_EPOCHS + IDENTITY_SIZE
 };
 
@@ -52,9 +53,10 @@ static const char *epoch_key(char key[EPOCH_KEY], const char *id)
     return key;
 }
 
-/* --- opening --- */
+/* --- Opening --- */
 
-/* True where the value is there; else `text` is empty. No-op after a failure. */
+/* Reads an entry into `text`, and returns true if it exists. Otherwise `text` is empty. Stores an
+ * error in *st, and reads nothing if *st already holds one. */
 static bool load_text(struct index *index, const char *key, struct buf *text, enum status *st)
 {
     buf_clear(text);
@@ -67,15 +69,15 @@ static bool load_text(struct index *index, const char *key, struct buf *text, en
     return false;
 }
 
-/* 0 where there is none. */
+/* Reads a number as load_text() reads text. Returns 0 if the entry does not exist. */
 static uint64_t load_number(struct index *index, const char *key, struct buf *text, enum status *st)
 {
     return load_text(index, key, text, st) ? strtoull(buf_text(text), NULL, 10) : 0;
 }
 
-/* Of one master: numbers go on, perhaps behind a gap, in a new turn. Both in one write: else a copy
- * that is started, killed and started again would say of its last turn that it had come as far as
- * the jump. */
+/* Starts a new epoch on a single master, and skips sequence numbers unless the index was `closed`
+ * cleanly. Both go into the same write. Otherwise a crash between them would make the previous
+ * epoch appear to include the skipped numbers. */
 static enum status begin_epoch(struct index *index, bool closed)
 {
     char key[EPOCH_KEY];
@@ -85,7 +87,7 @@ static enum status begin_epoch(struct index *index, bool closed)
     index_put_number(index, INDEX_SEQUENCE, index->sequence);
     if (index->epoch[0]) {
         index_put_number(index, epoch_key(key, index->epoch), index->recorded);
-    } else { /* what is older may be another store's */
+    } else { /* This is the first epoch. Older files may belong to another store. */
         index->owning_ms = loop_wall_ms();
         index_put_number(index, INDEX_OWNING, index->owning_ms);
     }
@@ -94,9 +96,10 @@ static enum status begin_epoch(struct index *index, bool closed)
     return st;
 }
 
-/* Of several masters: from where on the log is to be applied. What was synced last may be behind
- * what is in the tables: that is applied again. One master forgets the log: it goes its own way
- * from here on, so it may not come back. */
+/* Handles an index that has followed a cluster's log. In a cluster, the log is applied again from
+ * the last synced number, even if the tables have later changes. A single master removes the
+ * INDEX_CLUSTER entry, because its index will diverge from the log and must not rejoin the
+ * cluster. */
 static void load_log(struct index *index, struct buf *text, enum status *st)
 {
     if (!load_text(index, INDEX_CLUSTER, text, st))
@@ -117,7 +120,7 @@ static void load_log(struct index *index, struct buf *text, enum status *st)
     remove_value(index, INDEX_SYNCED);
 }
 
-/* When the backup was made that it comes from. */
+/* Returns the time of the backup from the value of INDEX_RESTORED, or 0 if the value has none. */
 static uint64_t made_ms(const struct buf *text)
 {
     struct json *json = json_parse(buf_text(text), text->len, NULL);
@@ -126,7 +129,8 @@ static uint64_t made_ms(const struct buf *text)
     return made > 0 ? (uint64_t)made : 0;
 }
 
-/* Who it is; a new index becomes somebody. */
+/* Reads the IDs and the creation time. For a new index, generates them and adds them to the
+ * batch. */
 static enum status load_identity(struct index *index, struct buf *text)
 {
     enum status st = ST_OK;
@@ -148,7 +152,6 @@ static enum status load_identity(struct index *index, struct buf *text)
     return st;
 }
 
-/* What is new is written at once, with a sync. */
 enum status index_load(struct index *index)
 {
     struct buf text = BUF_INIT;
@@ -164,9 +167,9 @@ enum status index_load(struct index *index)
     index->requested = text.len > strlen(INDEX_OUTDATED);
     index->restored = index->restored_next;
     index->restored_made_ms = index->restored ? made_ms(&text) : 0;
-    /* Of several masters that says nothing any more: what is applied from now on is not synced, so
-     * a power loss may take it all back to just that number; used alone again, the index would give
-     * the log's numbers once more. */
+    /* INDEX_CLOSED must be removed in a cluster too. Log entries are applied without a sync, so a
+     * power failure could take the index back to exactly that number. A single master would then
+     * see a clean shutdown, and reuse the log's sequence numbers. */
     uint64_t closed = load_number(index, INDEX_CLOSED, &text, &st);
     if (text.len)
         remove_value(index, INDEX_CLOSED);
@@ -189,7 +192,7 @@ void index_note_end(struct index *index)
     (void)!index_write(index, true);
 }
 
-/* --- turns --- */
+/* --- Epochs --- */
 
 void index_hold_epoch(struct index *index, const char *id, uint64_t term)
 {
@@ -199,7 +202,7 @@ void index_hold_epoch(struct index *index, const char *id, uint64_t term)
     (void)pthread_mutex_unlock(&index->lock);
 }
 
-/* What is in the log of several masters is as good as synced. */
+/* In a cluster, every applied change is durable, because it is in the log. */
 bool index_epoch(struct index *index, struct epoch *epoch)
 {
     bool shared = index->options.log != NULL;
@@ -235,7 +238,6 @@ bool index_knows_epoch(struct index *index, const struct epoch *epoch)
     return (current || index_epoch_last(index, epoch->id, &last) == ST_OK) && last >= epoch->number;
 }
 
-/* An index that has keys at its first start here; any other has none to remember, for ever. */
 enum status index_listed(struct index *index, const char *volumes, struct buf *out)
 {
     (void)pthread_mutex_lock(&index->write_lock);
@@ -250,8 +252,8 @@ enum status index_listed(struct index *index, const char *volumes, struct buf *o
     return st || buf_ok(out) ? st : ST_NO_MEMORY;
 }
 
-/* Opening a broken database again is left to the next commit. Nothing is written after
- * index_stop(), which leaves LevelDB's log empty. */
+/* After a failed write, this function leaves it to the next commit to reopen the database. It
+ * writes nothing after index_stop(), so that LevelDB's log stays empty. */
 enum status index_save_disks(struct index *index, const char *volume, const char *value)
 {
     char key[sizeof INDEX_DISKS + VOLUME_NAME_MAX];
@@ -272,7 +274,7 @@ enum status index_save_disks(struct index *index, const char *volume, const char
     return st;
 }
 
-/* --- who and how old it is --- */
+/* --- Accessors --- */
 
 void index_store(struct index *index, char id[IDENTITY_SIZE + 1])
 {

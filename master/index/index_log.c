@@ -1,8 +1,8 @@
 /*
- * The index of one of several masters: its state is what the log's entries have made of it
- * (larder-design(7), 'Several masters'). The writer's committer appends an entry and applies it; on
- * the others the follower applies what it has fetched. Whoever comes second finds it applied
- * already.
+ * This file connects the index to the shared log of a master cluster (larder-design(7)). The
+ * database is the result of applying the log's entries in order. On the leader, the committer
+ * appends each entry and then applies it. Followers apply the entries that they fetch. An entry
+ * that has already been applied is ignored.
  */
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -15,22 +15,22 @@
 
 #define NO_TERM UINT64_MAX
 
-/* --- terms --- */
+/* --- Terms --- */
 
 uint64_t index_term(struct index *index)
 {
     return index->term;
 }
 
-/* Not 0 outside of a term: that would mean 'now' to index_commit(), which may be in the next one.
- */
+/* A follower must not return 0. index_commit() replaces 0 with the current term, and this master
+ * may be the leader by then. */
 uint64_t index_reading_term(struct index *index)
 {
     uint64_t term = index->options.log ? index->term : 0;
     return index->options.log && !term ? NO_TERM : term;
 }
 
-/* With the lock held. What an earlier term met says nothing of this one. */
+/* Sets the term, and clears any error from the previous one. The caller must hold index->lock. */
 static void set_term(struct index *index, uint64_t term)
 {
     index->term = term;
@@ -44,8 +44,8 @@ void index_begin_term(struct index *index, uint64_t term)
     (void)pthread_mutex_unlock(&index->lock);
 }
 
-/* Who ends a term may come late: the committer learns only from the answer to an append what became
- * of it, and by then the next term of this master may have begun. */
+/* This call can come late. By the time that the committer gets the result of an append, this
+ * master's next term may have begun. */
 void index_end_term(struct index *index, uint64_t term)
 {
     (void)pthread_mutex_lock(&index->lock);
@@ -54,9 +54,9 @@ void index_end_term(struct index *index, uint64_t term)
     (void)pthread_mutex_unlock(&index->lock);
 }
 
-/* --- applying --- */
+/* --- Applying entries --- */
 
-/* What entries say of volumes belongs in their table, too. */
+/* Reports the entry's volume operations, so that the in-memory table of volumes is updated too. */
 static void notify_volumes(const struct index *index, const struct entry *entry)
 {
     static const size_t prefix = sizeof INDEX_VOLUME - 1;
@@ -77,7 +77,7 @@ static void notify_volumes(const struct index *index, const struct entry *entry)
     }
 }
 
-/* Where it was applied before, nothing happens. */
+/* Applies an entry, unless it has already been applied. */
 static enum status apply(struct index *index, const struct entry *entry)
 {
     const struct index_log *log = index->options.log;
@@ -90,7 +90,7 @@ static enum status apply(struct index *index, const struct entry *entry)
     } else if (fresh) {
         index_fill_batch(index, entry->ops, entry->ops_len);
         st = index_write_changes(index, false, last);
-        if (!st) /* what it stands for can be read */
+        if (!st) /* Advance the number only after the changes are readable. */
             index->sequence = last;
     }
     (void)pthread_mutex_unlock(&index->write_lock);
@@ -101,13 +101,14 @@ static enum status apply(struct index *index, const struct entry *entry)
 
 enum status index_apply(struct index *index, const struct entry *entry)
 {
-    /* First, so that who begins to write when all is applied knows all volumes. */
+    /* Update the volumes first, so that a new leader has all of them as soon as the log is
+     * applied. */
     if (entry->first == index->sequence + 1)
         notify_volumes(index, entry);
     return apply(index, entry);
 }
 
-/* An entry that is in the log, and could not be applied here, counts. */
+/* The result includes an entry that is in the log but could not be applied locally. */
 uint64_t index_logged(struct index *index)
 {
     uint64_t logged = index->logged;
@@ -115,14 +116,14 @@ uint64_t index_logged(struct index *index)
     return logged > sequence ? logged : sequence;
 }
 
-/* On the committer's thread. */
+/* Runs on the committer thread. */
 enum status index_commit_to_log(struct index *index, const struct index_change *group,
                                 uint64_t term, uint32_t count)
 {
     const struct index_log *log = index->options.log;
     struct buf *ops = &index->ops;
-    /* A group has one term. That it is still the present one is what makes its records valid;
-     * that nobody else appends between this look and the append is etcd's part. */
+    /* The group's records are valid only if its term is still current. etcd ensures that no other
+     * master appends between this check and the append. */
     if (term == 0 || term != index->term)
         return ST_NOT_LEADER;
     buf_clear(ops);
@@ -138,17 +139,18 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
     enum status st = log->append(log->arg, term, entry.first, count, ops);
     if (!st)
         index->logged = entry_last(&entry);
-    /* What is in the log is answered 'done'. But who writes goes on from what is here, so the term
-     * is over where that is not the same. (Volumes are told of by the flow that changes them.) */
+    /* A change that is in the log has succeeded. But the leader bases its next changes on the local
+     * database, so the term must end if that may differ from the log. notify_volumes() is not
+     * needed, because the code that changes a volume updates the table itself. */
     if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER || (!st && apply(index, &entry)))
         index_end_term(index, term);
     return st;
 }
 
-/* --- the disk --- */
+/* --- Flushing to disk --- */
 
-/* Up to this sequence all is on the disk. With a sync, but for --sync=none: it is relied upon at
- * the next start. With write_lock held. */
+/* Records that all changes up to `sequence` are on disk. The next start relies on this entry, so it
+ * is synced unless --sync=none is set. The caller must hold write_lock. */
 static enum status note_synced(struct index *index, uint64_t sequence)
 {
     index_put_number(index, INDEX_SYNCED, sequence);
@@ -158,7 +160,7 @@ static enum status note_synced(struct index *index, uint64_t sequence)
     return st;
 }
 
-/* The same, and from now on it follows the log without a break. */
+/* Calls note_synced(), and records in the same write that the index follows the log. */
 static enum status note_following(struct index *index, uint64_t sequence)
 {
     index_put_text(index, INDEX_CLUSTER, "1");
@@ -174,13 +176,13 @@ enum status index_flush(struct index *index, uint64_t *synced)
     (void)pthread_mutex_unlock(&index->write_lock);
     if (done)
         return ST_OK;
-    /* Entries are applied meanwhile. */
+    /* write_lock is not held here, so entries can be applied during the flush. */
     (void)pthread_rwlock_rdlock(&index->db_lock);
     if (index->db)
         ldb_flush(index->db);
     (void)pthread_rwlock_unlock(&index->db_lock);
     (void)pthread_mutex_lock(&index->write_lock);
-    if (index->sequence < sequence) /* another index has taken its place */
+    if (index->sequence < sequence) /* The database was replaced. */
         sequence = index->sequence;
     enum status st = index->broken ? ST_IO : note_synced(index, sequence);
     *synced = index->synced;
@@ -188,7 +190,7 @@ enum status index_flush(struct index *index, uint64_t *synced)
     return st;
 }
 
-/* --- whether it belongs to the log --- */
+/* --- Joining the log --- */
 
 bool index_is_blank(struct index *index)
 {
@@ -198,7 +200,7 @@ bool index_is_blank(struct index *index)
     return !index_cursor_end(&cursor) && !present;
 }
 
-/* From the disk, since it is asked for once or twice in a process' life. */
+/* The result is not cached, because a process needs it only once or twice. */
 bool index_follows_log(struct index *index)
 {
     struct buf text = BUF_INIT;
@@ -213,14 +215,14 @@ bool index_follows_log(struct index *index)
 enum status index_note_log(struct index *index)
 {
     uint64_t synced;
-    /* After an unclean stop it is to be read again from where it was synced last. This log has
-     * nothing to be read again: what the index holds is its beginning. */
+    /* After an unclean shutdown, the sequence number was set back so that the log would be applied
+     * again. A new log has nothing to apply, because it starts from the index's current content. */
     if (index->sequence < index->recorded)
         index->sequence = index->recorded;
-    /* Changes of a single master that were lazy are on the disk only now. */
+    /* This also makes the lazy changes of a single master durable. */
     enum status st = index_flush(index, &synced);
     (void)pthread_mutex_lock(&index->write_lock);
-    if (!st) /* also where nothing was to be done: see index_adopt() */
+    if (!st) /* Write this even if there was nothing to flush; see index_adopt(). */
         st = note_following(index, synced);
     (void)pthread_mutex_unlock(&index->write_lock);
     return st;
@@ -233,7 +235,7 @@ enum status index_adopt(struct index *index, const char *id, uint64_t born_ms)
     (void)pthread_mutex_lock(&index->write_lock);
     index_put_text(index, INDEX_ID, id);
     index_put_number(index, INDEX_BORN, born_ms);
-    /* Else a power loss before the first flush could leave a hole that nobody knows of. */
+    /* Without INDEX_SYNCED, a power failure before the first flush could lose changes unnoticed. */
     enum status st = note_following(index, index->sequence);
     if (!st) {
         (void)pthread_mutex_lock(&index->lock);
@@ -245,7 +247,7 @@ enum status index_adopt(struct index *index, const char *id, uint64_t born_ms)
     return st;
 }
 
-/* Readers and scans wait for db_lock; the committer and the follower for write_lock. */
+/* db_lock holds back readers and scans, and write_lock holds back commits and log entries. */
 enum status index_replace(struct index *index, enum status (*swap)(void *arg, const char *path),
                           void *arg)
 {
@@ -257,9 +259,9 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
     ldb_close(index->db);
     index->db = NULL;
     enum status st = swap(arg, index->path);
-    (void)pthread_mutex_lock(&index->lock); /* sequence and identity are others from here on */
+    (void)pthread_mutex_lock(&index->lock); /* The sequence number and IDs are about to change. */
     enum status opened = index_open_db(index);
-    if (index->record_cache) /* nobody has read of the new one yet */
+    if (index->record_cache) /* No reader has seen the new database yet. */
         record_cache_forget(index->record_cache);
     if (!st && !opened)
         index->sequence = index->recorded;
@@ -269,7 +271,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
     if (!st)
         st = opened;
     if (!st) {
-        if (index->options.changes) /* what was between is known to nobody here */
+        if (index->options.changes) /* The events between the old and new states are unknown. */
             changes_lose(index->options.changes, index->sequence);
         st = note_following(index, index->sequence);
     }

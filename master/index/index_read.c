@@ -1,12 +1,12 @@
 /*
- * Reads and scans of the index: local, immediate, and blocking for the disk at most. All take
- * db_lock for reading, and the database may be away (NULL) while the committer fails to open it
- * anew: then they are ST_IO.
+ * This file implements reads and scans of the index. They are local, but may block on the disk.
+ * Each holds db_lock for reading while it uses LevelDB. If the database could not be reopened after
+ * a failed write, index->db is NULL and they return ST_IO.
  *
  * LevelDB's checksums catch corruption on the disk, so a record that cannot be parsed comes from a
- * later release, from another program, or from a bug.
- * It is an error for whoever asks for its key, never an absence; a scan of what is to be done
- * passes it over, or one record would hide all behind it.
+ * later release, from another program, or from a bug. Reading such a record is an error, and is
+ * never reported as a missing key. A scan of the work skips it, so that one bad record does not
+ * block the keys after it.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,10 +18,11 @@
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
 
-/* --- records that cannot be understood --- */
+/* --- Records that cannot be parsed --- */
 
-/* True the first time, as long as there is room to remember it: the janitor meets a record several
- * times a second. Two keys of one hash, one of which is not told then, do no harm. */
+/* Returns true the first time that a key's hash is seen, unless the table is full. This limits
+ * logging, since the janitor reads the same record several times per second. A hash collision only
+ * suppresses a log line. */
 static bool remember_corrupt(struct index *index, uint64_t hash)
 {
     (void)pthread_mutex_lock(&index->corrupt_lock);
@@ -34,7 +35,8 @@ static bool remember_corrupt(struct index *index, uint64_t hash)
     return is_new;
 }
 
-/* `st` is what became of the text of the key's record. */
+/* Returns `st`, the result of decoding a key's record. Logs the key the first time that the result
+ * is ST_CORRUPT. */
 static enum status report_if_corrupt(struct index *index, enum status st, const char *key,
                                      size_t len)
 {
@@ -61,7 +63,7 @@ uint64_t index_damaged(struct index *index)
     return count;
 }
 
-/* --- one key --- */
+/* --- Reading one key --- */
 
 static enum status get(struct index *index, const char *prefix, const struct key *key, bool once,
                        struct buf *out)
@@ -96,7 +98,8 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
     struct buf value = BUF_INIT;
     struct buf work = BUF_INIT;
     record_init(rec);
-    /* Before it is read: a term that begins meanwhile may rest on what another master changed. */
+    /* Get the term first. If a new term begins after the read, another master may have changed the
+     * record in between. */
     uint64_t term = index_reading_term(index);
     enum status value_st = get(index, "", key, false, &value);
     enum status work_st = get(index, INDEX_WORK, key, false, &work);
@@ -150,9 +153,10 @@ void index_recalled(struct index *index, uint64_t *hits, uint64_t *misses, uint6
         record_cache_counters(index->record_cache, hits, misses, keys);
 }
 
-/* --- scans --- */
+/* --- Scans --- */
 
-/* Without the '/' the range would hold what is not a key. */
+/* Starts a cursor over the keys of objects. An empty prefix becomes "/", which excludes internal
+ * entries. */
 static void begin_keys(struct index_cursor *cursor, struct index *index, const struct buf *prefix,
                        const struct buf *start)
 {
@@ -160,7 +164,7 @@ static void begin_keys(struct index_cursor *cursor, struct index *index, const s
     index_cursor_begin(cursor, index, all ? "/" : prefix->data, all ? 1 : prefix->len, start);
 }
 
-/* Only records that hold `text` are looked at; NULL: all are. */
+/* Calls fn for each record that contains `text`, or for every record if `text` is NULL. */
 static enum status
 scan(struct index *index, const struct buf *prefix, const struct buf *start, const char *text,
      bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec), void *arg)
@@ -262,7 +266,7 @@ enum status index_scan_volumes(struct index *index,
     return index_cursor_end(&cursor);
 }
 
-/* --- what several masters compare --- */
+/* --- The digest that the masters of a cluster compare --- */
 
 /* Adds the snapshot's entries to the digest, except for those that may differ between masters. */
 static enum status digest_snapshot(struct index *index, struct index_snapshot *snapshot,
@@ -301,5 +305,5 @@ enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys
     if (!st)
         md5_hex(bytes, digest);
     md5_free(md5);
-    return st == ST_GONE ? ST_BUSY : st; /* opened anew meanwhile: it can be asked again */
+    return st == ST_GONE ? ST_BUSY : st; /* The database was reopened, so try again. */
 }

@@ -1,4 +1,7 @@
-/* What the files index_*.c share; nobody else's business. */
+/*
+ * This header defines the index's private state, which only the index_*.c files and their tests may
+ * use.
+ */
 #ifndef LARDER_MASTER_INDEX_STATE_H
 #define LARDER_MASTER_INDEX_STATE_H
 
@@ -21,106 +24,113 @@ struct index {
     struct ldb_options db_options;
     _Atomic uint64_t born_ms;
     _Atomic uint64_t owning_ms;
-    _Atomic uint64_t restored_made_ms; /* when its backup was made; 0: not known */
+    _Atomic uint64_t restored_made_ms; /* When the restored backup was made, or 0 if unknown. */
     _Atomic bool restored;
-    _Atomic bool requested; /* an operator made it count as restored; see index_outdated() */
+    _Atomic bool requested; /* An operator asked for the restored state; see index_outdated(). */
 
-    /* The first rises when the database is opened, and after a write that makes a key suspect or
-     * marks a replica. The second is its value before the last scan that found no such key. */
+    /* `suspicions` is incremented when the database is opened, and after a write that makes a key
+     * suspect or marks a replica as bad. `suspicions_cleared` is the value that it had before the
+     * last scan that found no such key. If they are equal, no key is suspect. */
     _Atomic uint64_t suspicions, suspicions_cleared;
-    _Atomic uint64_t suspects[INDEX_SUSPECT_WORDS]; /* a bitmap of the hashes of such keys */
+    _Atomic uint64_t suspects[INDEX_SUSPECT_WORDS]; /* A bitmap of the hashes of suspect keys. */
 
-    pthread_rwlock_t db_lock; /* written only to open the database anew */
+    pthread_rwlock_t db_lock; /* Locked for writing only to reopen or replace the database. */
     struct ldb *db;
-    struct record_cache *record_cache; /* NULL: nothing is kept. Its own locks */
-    struct key_filter *key_filter;     /* NULL: LevelDB is asked. Needs no lock */
+    struct record_cache *record_cache; /* May be NULL. Has its own locks. */
+    struct key_filter *key_filter;     /* May be NULL. Needs no lock. */
 
-    pthread_mutex_t snapshots_lock; /* guards the list; taken inside of db_lock */
+    pthread_mutex_t snapshots_lock; /* Protects `snapshots`. Taken after db_lock. */
     struct index_snapshot *snapshots;
 
-    /* Keys whose records could not be understood, by their hashes. Taken with any other held. */
+    /* The hashes of the keys whose records could not be parsed. This lock may be taken while any
+     * other is held. */
     pthread_mutex_t corrupt_lock;
     uint64_t corrupt_keys[INDEX_CORRUPT_MAX];
     size_t corrupt_count;
 
-    /* index_warm.c's: */
+    /* The state of index_warm.c. */
     _Atomic bool stop_warming;
-    _Atomic bool is_reading; /* it is not at its end yet */
-    bool warmer_started;     /* `warmer` is to be joined */
-    bool fills_cache;        /* all records fit */
+    _Atomic bool is_reading; /* The thread has not finished yet. */
+    bool warmer_started;     /* The thread `warmer` must be joined. */
+    bool fills_cache;        /* All records fit in the record cache. */
     uint64_t (*stamp)(void *arg, const struct key *key, const struct record_view *view);
     void *stamp_arg;
     pthread_t warmer;
 
-    pthread_mutex_t lock; /* guards the queue and what follows; atomics may be read without it */
+    /* Protects the queue and the members up to write_lock. Atomic members may be read without
+     * it. */
+    pthread_mutex_t lock;
     pthread_cond_t queued;
     struct index_change *first, **last;
     _Atomic size_t waiting;
     bool ending;
-    bool stopped; /* the committer has ended */
+    bool stopped; /* The committer has exited. */
     _Atomic uint64_t sequence;
     _Atomic uint64_t changes, writes, reopenings;
     _Atomic enum status health;
     char id[IDENTITY_SIZE + 1];
-    _Atomic uint64_t term;         /* of several masters: in which this one writes, or 0 */
-    _Atomic uint64_t logged;       /* … the last sequence that it has put into the log */
-    char store[IDENTITY_SIZE + 1]; /* "": as `id` */
-    char epoch[IDENTITY_SIZE + 1]; /* that runs, or of several masters the last one's */
-    uint64_t epoch_term;           /* … the term in which it is ours */
-    _Atomic uint64_t durable;      /* of one master: the last change that was synced */
+    _Atomic uint64_t term;   /* The term in which this master is the leader, or 0. */
+    _Atomic uint64_t logged; /* The last sequence number that this master appended to the log. */
+    char store[IDENTITY_SIZE + 1]; /* The store's ID, or "" if it is the same as `id`. */
+    char epoch[IDENTITY_SIZE + 1]; /* The ID of the current or most recent epoch. */
+    uint64_t epoch_term;           /* In a cluster, the term in which this master holds `epoch`. */
+    _Atomic uint64_t durable;      /* On a single master, the number of the last synced change. */
 
-    pthread_mutex_t write_lock; /* one writes to the database at a time; guards what follows */
-    bool broken;                /* the last write failed */
-    bool reopened;              /* after that; watchers were not told yet */
-    bool shards_changed;        /* options.shards is to be called */
-    bool suspects_next;         /* the batch raises `suspicions` */
-    bool restored_next;         /* `restored`, once what is in the batch is written */
-    _Atomic uint64_t space_ok_until_ms; /* until then the disk has room, loop_now_ms() */
-    struct ldb_batch *batch;            /* empty between two writes */
-    uint64_t synced;                    /* of several masters: up to here all is on the disk */
+    pthread_mutex_t write_lock; /* Serializes writes, and protects the members below. */
+    bool broken;                /* The last write failed. */
+    bool reopened;       /* The database was reopened, and watchers have not been reset yet. */
+    bool shards_changed; /* options.shards needs to be called. */
+    bool suspects_next;  /* Writing the batch must increment `suspicions`. */
+    bool restored_next;  /* The value that `restored` has once the batch is written. */
+    _Atomic uint64_t space_ok_until_ms; /* Until this loop_now_ms(), free space is not rechecked. */
+    struct ldb_batch *batch;            /* Empty between writes. */
+    uint64_t synced; /* In a cluster, the last sequence number that is on disk. */
 
-    uint64_t recorded; /* the last sequence when it was opened */
-    struct buf ops;    /* the committer's: of a group */
+    uint64_t recorded; /* The stored sequence number when the database was opened. */
+    struct buf ops;    /* The committer's buffer for the operations of one group. */
     pthread_t committer;
 };
 
-/* --- index_commit.c. With write_lock held. --- */
+/* --- index_commit.c. The caller must hold write_lock. --- */
 
-/* Writes what is in the batch, and empties it. */
+/* Writes the batch and empties it. */
 enum status index_write(struct index *index, bool sync) MUST_CHECK;
-/* Adds operations of changes to the batch, and notes what they mean for others. */
+/* Adds operations to the batch, and updates the key filter, the record cache and other in-memory
+ * state for them. */
 void index_fill_batch(struct index *index, const char *ops, size_t len);
-/* Writes them; `sequence` is that of the last change. Then they are visible, and others are told:
- * the one place from which watchers are. */
+/* Writes a batch of changes, the last of which has the number `sequence`, and then notifies
+ * watchers. */
 enum status index_write_changes(struct index *index, bool sync, uint64_t sequence) MUST_CHECK;
-/* Opens the database at index->path, and reads what it says of itself. */
+/* Opens the database at index->path, and calls index_load(). */
 enum status index_open_db(struct index *index) MUST_CHECK;
 
-/* --- index_identity.c: what the index says of itself --- */
+/* --- index_identity.c --- */
 
-/* Adds one of these values to the batch. */
+/* These two functions add an internal entry to the batch. */
 void index_put_text(struct index *index, const char *key, const char *text);
 void index_put_number(struct index *index, const char *key, uint64_t number);
-/* While opening: reads all of them, and begins a turn where there is one master. */
+/* Reads the entries that describe the index, and durably creates any that are missing. On a single
+ * master, also starts a new epoch. */
 enum status index_load(struct index *index) MUST_CHECK;
-/* While closing, when all is written: numbers go on just there. Where it fails, or the last write
- * did, they jump, which does no harm. */
+/* Records a clean shutdown after the last commit, so that sequence numbers continue without a gap.
+ * If this or the previous write fails, the next start skips ahead, which is harmless. */
 void index_note_end(struct index *index);
 
-/* --- others --- */
+/* --- Other files --- */
 
-/* index_suspects.c: notes an entry that is put into the batch. With write_lock held. */
+/* Updates the bitmap of suspect keys for an entry that is added to the batch. The caller must hold
+ * write_lock. */
 void index_note_suspect(struct index *index, const char *key, size_t key_len, const char *value,
                         size_t value_len);
 /* Treats every key as suspect until the next index_recheck_suspects(). */
 void index_suspect_all(struct index *index);
-/* index_log.c: a group of changes through the log of several masters. */
+/* Commits a group of changes through the cluster's log. */
 enum status index_commit_to_log(struct index *index, const struct index_change *group,
                                 uint64_t term, uint32_t count) MUST_CHECK;
-/* index_cursor.c: the database is about to be closed, and snapshots end. With db_lock held for
+/* Invalidates all snapshots before the database is closed. The caller must hold db_lock for
  * writing. */
 void index_drop_snapshots(struct index *index);
-/* index_warm.c: ends index_warm(), where it was begun. */
+/* Stops the thread of index_warm(), if it was started. */
 void index_warm_stop(struct index *index);
 
 #endif

@@ -1,7 +1,8 @@
 /*
- * Tracks which keys may be suspect or have replicas that are marked as missing or corrupt. That is
- * stored in a key's work, which an ordinary GET should not have to read. A bitmap of key hashes
- * rules out all other keys. A write sets bits, and a scan of the work clears them again.
+ * This file tracks which keys may be suspect, or may have replicas that are marked as missing or
+ * corrupt. That information is stored in a key's work, which an ordinary GET should not have to
+ * read. A bitmap of key hashes rules out nearly all other keys. Writes set bits, and a scan of the
+ * work clears them again.
  */
 #include <string.h>
 
@@ -9,8 +10,8 @@
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
 
-/* The lines are those of record_encode_work(). They are not parsed, since every write comes here.
- */
+/* Returns true if the work marks the key as suspect or a replica as bad. This runs for every write,
+ * so it searches for the lines of record_encode_work() instead of parsing the text. */
 static bool shows_suspect(const char *work, size_t len)
 {
     static const char *const lines[] = {"\nsuspect\n", "\nmissing ", "\ncorrupt "};

@@ -1,16 +1,16 @@
 /*
- * At the start the index is read once, from its first key to its last, beside the readers.
+ * This file warms up the index. At startup, a background thread reads every key once, while the
+ * master is already serving requests.
  *
- * All keys go into the key filter, so that LevelDB need not be asked for those that are not there.
- * Keys that are put meanwhile are added by who puts them: what a page's iterator does not show was
- * put later than that, when the key filter was there already. So with the last page it is complete,
- * unless something could not be read.
+ * Each key is added to the key filter. Keys that are written during the scan are added by the
+ * thread that writes them. The filter is therefore complete at the end of the scan, unless part of
+ * the index could not be read.
  *
- * Where all records fit into what may be kept of them they are learnt, so that LevelDB need not be
- * asked for each key a first time. Of a larger index only those that are asked for are kept.
+ * If all records fit in the record cache, they are added to it too. For a larger index, records are
+ * cached only when they are requested.
  *
- * A million keys with their records take a second or two of a processor, keys alone a third of
- * that.
+ * A million keys take one or two seconds of CPU time with their records, and a third of that
+ * without.
  */
 #include <pthread.h>
 #include <stdatomic.h>
@@ -21,10 +21,11 @@
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
 
-/* Keys are compressed better on the disk, and take about twice as much in memory. */
+/* A record takes about twice as much space in the cache as in the compressed tables. */
 enum { GROWTH = 2 };
 
-/* What cannot be read here is left to who asks for it, and will be told. */
+/* Adds the cursor's record to the cache. An invalid record is skipped, and is reported when a
+ * request reads it. */
 static void cache_record(struct index *index, const struct index_cursor *cursor, uint64_t time)
 {
     struct key name;
@@ -46,7 +47,8 @@ static void *warm(void *arg)
     uint64_t began = loop_now_ms();
     index_cursor_begin(&cursor, index, "/", 1, NULL);
     while (!index->stop_warming) {
-        /* As of before the page: what changes from then on is refused. */
+        /* Take the time before each page is read, so that the cache rejects records that change
+         * later. */
         if (index->fills_cache && index_cursor_reads(&cursor))
             time = record_cache_now(index->record_cache);
         if (!index_cursor_next(&cursor))
@@ -57,7 +59,7 @@ static void *warm(void *arg)
             cache_record(index, &cursor, time);
         keys++;
     }
-    /* What could not be read may have hidden keys. */
+    /* After a read error, the filter may lack some keys. */
     bool all = !index_cursor_end(&cursor) && !index->stop_warming;
     if (all && index->key_filter)
         key_filter_complete(index->key_filter);
@@ -72,14 +74,15 @@ bool index_warming(struct index *index)
     return index->is_reading;
 }
 
-/* Where no thread is to be had readers are slower at first, and nothing else. */
+/* If the thread cannot be started, the only effect is that reads are slower. */
 void index_warm(struct index *index,
                 uint64_t (*stamp)(void *arg, const struct key *key, const struct record_view *view),
                 void *arg)
 {
-    /* Of several masters one may be getting another database just now. */
+    /* In a cluster, the database may be in the middle of being replaced. */
     (void)pthread_rwlock_rdlock(&index->db_lock);
-    uint64_t size = index->db ? ldb_size(index->db, "/", "0") : 0; /* '0' is behind '/' */
+    /* '0' is the character after '/'. */
+    uint64_t size = index->db ? ldb_size(index->db, "/", "0") : 0;
     (void)pthread_rwlock_unlock(&index->db_lock);
     index->fills_cache = index->record_cache && size <= index->options.record_cache_bytes / GROWTH;
     if (!index->fills_cache && !index->key_filter)

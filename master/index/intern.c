@@ -1,7 +1,7 @@
 /*
- * A hash table with open addressing that only ever grows towards a fixed size, so it needs neither
- * deletion nor a second table. Three quarters of a megabyte, of which the kernel gives no page
- * before it is written to.
+ * This file implements string interning (intern.h) with an open-addressing hash table of fixed
+ * size. Nothing is ever deleted or rehashed. The table takes 768 KiB, but the kernel allocates its
+ * pages only when they are written.
  */
 #include "master/index/intern.h"
 
@@ -11,13 +11,13 @@
 
 #include "common/base/table.h"
 
-enum { SLOTS = 2 * (INTERN_MAX + 1) }; /* a power of two; half of them at most are in use */
+enum { SLOTS = 2 * (INTERN_MAX + 1) }; /* The table is at most half full. */
 
 struct intern {
-    pthread_mutex_t lock; /* of additions */
-    unsigned count;       /* texts[1] to texts[count] are there, and stay */
+    pthread_mutex_t lock; /* Protects `count` and `slots`. */
+    unsigned count;       /* texts[1] to texts[count] are set, and never change. */
     char *texts[INTERN_MAX + 1];
-    uint16_t slots[SLOTS]; /* numbers; 0: empty */
+    uint16_t slots[SLOTS]; /* The number of a string, or 0 for an empty slot. */
 };
 
 struct intern *intern_new(void)
@@ -42,7 +42,8 @@ void intern_free(struct intern *intern)
     free(intern);
 }
 
-/* With the lock held. `slot` is the empty one where the search has ended. */
+/* Adds a string in the empty slot at which the search ended. Returns its number, or 0 on failure.
+ * The caller must hold the lock. */
 static uint16_t add(struct intern *intern, size_t slot, const char *text)
 {
     char *copy = intern->count < INTERN_MAX ? strdup(text) : NULL;

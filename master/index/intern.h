@@ -1,7 +1,7 @@
 /*
- * Texts that come again and again, each kept once and called by a number: the places of copies, of
- * which a store has as many as it has disks. Nothing is forgotten before the end, so a text may be
- * pointed to without a lock; hence the bound.
+ * This module interns strings: it keeps one copy of each, and identifies it by a 16-bit number. The
+ * record cache uses it for replica locations, of which a store has one per disk. Strings are never
+ * removed, so pointers to them stay valid without a lock.
  */
 #ifndef LARDER_MASTER_INTERN_H
 #define LARDER_MASTER_INTERN_H
@@ -14,17 +14,17 @@ enum { INTERN_MAX = UINT16_MAX };
 
 struct intern;
 
-/* NULL: no memory. */
+/* Creates an empty table. Returns NULL if out of memory. */
 struct intern *intern_new(void) MUST_CHECK;
-/* With all its texts. NULL is fine. */
+/* Frees the table and its strings. `intern` may be NULL. */
 void intern_free(struct intern *intern);
 
-/* The number of a text, which is copied where it is new; 0: there is no room for another, or no
- * memory. Any thread. */
+/* Returns the number of `text`, which is copied into the table if it is new. Returns 0 if the table
+ * is full or memory runs out. Thread-safe. */
 uint16_t intern_number(struct intern *intern, const char *text) MUST_CHECK;
 
-/* The text of a number that intern_number() has given, on this thread or before a lock that both
- * threads have held; valid as long as `intern`. */
+/* Returns the string for a number from intern_number(). If another thread obtained the number, it
+ * must have been passed on under a lock. The string lives as long as the table. */
 const char *intern_text(const struct intern *intern, uint16_t number) MUST_CHECK;
 
 #endif

@@ -1,12 +1,11 @@
 /*
- * A Bloom filter in blocks of 64 bytes, one to a line of the processor's cache (Putze, Sanders,
- * Singler: Cache-, Hash- and Space-Efficient Bloom Filters, 2007): a key has one block, and one bit
- * in each of its eight words. So a look costs one miss of the cache, where LevelDB's search for a
- * table, for a block in its index and for that block's own filter costs a dozen.
+ * This file implements a blocked Bloom filter (Putze, Sanders and Singler, "Cache-, Hash- and
+ * Space-Efficient Bloom Filters", 2007). A block is one 64-byte cache line. Each key maps to one
+ * block, and to one bit in each of the block's eight words. A lookup therefore costs one CPU cache
+ * miss, compared with about a dozen in LevelDB.
  *
- * Bits are only ever set, each for itself, so there is no lock. Who adds a key sets its bits before
- * he writes it, and tells others of it afterwards, under locks: so whoever can know of the key sees
- * them.
+ * Bits are set atomically and never cleared, so no lock is needed. A writer sets a key's bits
+ * before it writes the key, so any thread that has learned of the write also sees the bits.
  */
 #include "master/index/key_filter.h"
 
@@ -16,7 +15,7 @@
 
 #include "common/base/table.h"
 
-enum { WORDS = 8 }; /* of a block */
+enum { WORDS = 8 }; /* The number of words in a block. */
 
 enum state { KEY_FILTER_FILLING, KEY_FILTER_COMPLETE, KEY_FILTER_DISABLED };
 
@@ -27,7 +26,7 @@ struct block {
 struct key_filter {
     struct block *blocks;
     uint64_t count;
-    uint64_t seed; /* so that nobody can choose keys that are taken for others */
+    uint64_t seed; /* Random, so that clients cannot choose keys that collide. */
     _Atomic enum state state;
 };
 
@@ -58,8 +57,8 @@ static struct block *block_of(const struct key_filter *key_filter, uint64_t hash
     return &key_filter->blocks[(hash >> 32) * key_filter->count >> 32];
 }
 
-/* Eight numbers of six bits each choose the bits: from the lower half of the hash, which has not
- * chosen the block, spread over a whole word. */
+/* Returns eight 6-bit numbers, which select one bit in each word. They are derived from the lower
+ * half of the hash, because the upper half selects the block. */
 static uint64_t choice_of(uint64_t hash)
 {
     return (hash & UINT32_MAX) * 0x9e3779b97f4a7c15 >> 16;

@@ -1,10 +1,11 @@
 /*
- * Which keys may be in the index: a filter in memory, ahead of LevelDB. It never says of a key that
- * is there that it is not; of one that is not there it says so nearly always. Every key of the
- * index is added to it before it can be found there; none is ever taken out.
+ * The key filter is an in-memory Bloom filter that lets most lookups of missing keys skip LevelDB.
+ * It never reports an existing key as missing. Every key is added before it becomes visible in the
+ * index, and keys are never removed.
  *
- * It says nothing before all keys that were there at the start have been added (index_warm.c), and
- * nothing any more once the index has been replaced by another.
+ * The filter takes effect only after the keys that existed at startup have been added
+ * (index_warm.c). It is disabled permanently if the database is replaced. All functions are
+ * thread-safe, except for those that create and free it.
  */
 #ifndef LARDER_MASTER_KEY_FILTER_H
 #define LARDER_MASTER_KEY_FILTER_H
@@ -16,21 +17,20 @@
 
 struct key_filter;
 
-/* Of `bytes` of memory; with ten bits a key it is wrong of one missing key in a hundred. NULL: no
- * memory. */
+/* Creates a filter of the given size. With ten bits per key, about 1% of missing keys are false
+ * positives. Returns NULL if out of memory. */
 struct key_filter *key_filter_new(size_t bytes) MUST_CHECK;
-/* NULL is fine. */
+/* Frees the filter, which may be NULL. */
 void key_filter_free(struct key_filter *key_filter);
 
-/* The key is about to be put into the index, or is there already. Any thread. */
+/* Adds a key that is in the index or is about to be written. */
 void key_filter_add(struct key_filter *key_filter, const char *key, size_t len);
-/* All keys were added that the index had when the first of key_filter_add() was called. Any thread.
- */
+/* Enables the filter, after all existing keys have been added. */
 void key_filter_complete(struct key_filter *key_filter);
-/* The index is about to be another one: from now on it says nothing. Any thread. */
+/* Disables the filter permanently, because the database may be replaced. */
 void key_filter_void(struct key_filter *key_filter);
 
-/* True where the key is not in the index for sure. Any thread. */
+/* Returns true if the key is certainly not in the index. */
 bool key_filter_lacks(const struct key_filter *key_filter, const char *key, size_t len) MUST_CHECK;
 
 #endif

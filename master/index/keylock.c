@@ -1,9 +1,9 @@
 /*
- * A hash table of the keys that are held. A lock of a key is an entry, not a mutex: flows hold it
- * over many turns of a loop, and may let it go on another thread than they took it on. So nobody
- * can wait for it, and there is nothing that could be locked in a wrong order.
+ * This file implements key locks as entries in a hash table. They are not mutexes, because a
+ * request holds its lock across many iterations of an event loop, and may release it on another
+ * thread. No thread ever waits for a key lock, so there can be no deadlock.
  *
- * What is held at a time are requests under way, thousands at most; so the table does not grow.
+ * Only operations in progress hold locks, a few thousand at most, so the table has a fixed size.
  */
 #include "master/index/keylock.h"
 
@@ -16,19 +16,20 @@
 
 enum { BUCKETS = 4096 };
 
-/* One key that is held; owned by its bucket. */
+/* A locked key. Its bucket owns the struct. */
 struct held {
     struct held *next;
-    bool background; /* no client waits for it to end */
+    bool background; /* The holder is background work, not a client's request. */
     size_t len;
     char bytes[];
 };
 
 struct keylock {
     uint64_t seed;
-    bool (*closed)(const void *arg, const struct key *key); /* NULL: never */
+    bool (*closed)(const void *arg, const struct key *key); /* May be NULL. */
     const void *closed_arg;
-    pthread_mutex_t lock; /* over all below; held for some hundred nanoseconds a write */
+    /* Protects the members below. A write holds it for a few hundred nanoseconds. */
+    pthread_mutex_t lock;
     size_t count;
     struct held *buckets[BUCKETS];
 };
@@ -63,7 +64,8 @@ void keylock_free(struct keylock *locks)
     free(locks);
 }
 
-/* Takes the lock of the table. Where the key's entry hangs, or would be hung. */
+/* Locks the table. Returns the link that points to the key's entry, or the NULL link at the end of
+ * its bucket. */
 static struct held **lock_and_find(struct keylock *locks, const struct key *key)
 {
     struct held **link = &locks->buckets[hash_bytes(locks->seed, key->bytes, key->len) % BUCKETS];
@@ -82,7 +84,8 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
     *held = (struct held){.background = background, .len = key->len};
     memcpy(held->bytes, key->bytes, key->len);
     struct held **link = lock_and_find(locks, key);
-    /* Asked in here: whoever closes it and then counts the locks sees all that got through. */
+    /* Call closed() under the table's lock. A thread that closes keys and then counts the locks is
+     * thus sure to see every lock that was granted. */
     bool taken = !*link && !(locks->closed && locks->closed(locks->closed_arg, key));
     if (taken) {
         *link = held;

@@ -1,6 +1,7 @@
 /*
- * Locks of keys: whoever writes or deletes a key holds its lock from before it reads the record
- * until after its last commit. Nobody waits here: a second writer is told so, and may ask again.
+ * This module provides a lock for each key. Code that changes a key holds its lock from before it
+ * reads the record until after its last commit. Locking never blocks: if the key is already locked,
+ * the attempt fails and the caller may retry.
  */
 #ifndef LARDER_MASTER_KEYLOCK_H
 #define LARDER_MASTER_KEYLOCK_H
@@ -16,24 +17,25 @@ struct keylock;
 struct keylock *keylock_new(void) MUST_CHECK;
 void keylock_free(struct keylock *locks);
 
-/* From now on no lock is given while closed(arg, key) says so; those that are held stay. Before the
- * first lock. */
+/* Installs a callback that makes locking fail for any key for which it returns true. Locks that are
+ * already held are not affected. Call this before the first lock is taken. */
 void keylock_guard(struct keylock *locks, bool (*closed)(const void *arg, const struct key *key),
                    const void *arg);
 
-/* False where another has it, or memory is short. From any thread. */
+/* Locks a key. Returns false if it is already locked, if the guard refuses it, or if memory runs
+ * out. Thread-safe. */
 bool keylock_try(struct keylock *locks, const struct key *key) MUST_CHECK;
-/* The same for work that no client has asked for. */
+/* Locks a key as keylock_try() does, but on behalf of background work. */
 bool keylock_try_quietly(struct keylock *locks, const struct key *key) MUST_CHECK;
-/* True where the key is locked by such work. */
+/* Returns true if background work holds the key's lock. */
 bool keylock_is_quiet(struct keylock *locks, const struct key *key);
-/* By whoever holds it, on any thread. */
+/* Releases a lock that the caller holds. Any thread may do this. */
 void keylock_release(struct keylock *locks, const struct key *key);
-/* Calls fn for each key that is held; it must not come here. */
+/* Calls fn for each locked key. fn must not call into this module. */
 void keylock_each(struct keylock *locks, void (*fn)(void *arg, const char *key, size_t len),
                   void *arg);
 
-/* How many are held. */
+/* Returns the number of locked keys. */
 size_t keylock_count(struct keylock *locks);
 
 #endif

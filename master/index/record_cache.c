@@ -1,16 +1,20 @@
 /*
- * Shards, each with a lock of its own, held for a search or a copy of some sixty bytes. A shard is
- * a hash table whose entries stand one behind the other, with one gap. New ones go to the gap's
- * beginning. Where it is too small those behind it go, but for entries that were asked for since
- * the gap last came by: they move in front of it. So it wanders through the memory, again and again
- * (a 'clock' with entries of any length: nothing is allocated, nothing is left over between them,
- * and finding an entry writes one bit).
+ * This file implements the record cache (record_cache.h). The cache is divided into shards, which
+ * are unrelated to the shards of a store. Each shard is a hash table with its own lock, which is
+ * held only to search for or copy one small entry.
  *
- * Places are kept as numbers (intern.h): so an entry takes 64 bytes for a key of 17 bytes with
- * three copies, where its block in LevelDB's cache has 112 and the allocator's share.
+ * Eviction uses the CLOCK algorithm, adapted to entries of variable size. A shard's entries are
+ * stored back to back, with one gap, and a new entry goes at the start of the gap. If the gap is
+ * too small, it is extended over the entries that follow it. Such an entry is evicted, unless it
+ * was used since the gap last passed; in that case it is moved to before the gap. The gap thus
+ * cycles through the shard's memory. There is no allocation and no fragmentation.
  *
- * A clock ticks after each change, and a shard knows when one of its keys changed last. There are
- * many shards, so that writes keep few readers from leaving what they have read.
+ * Replica locations are interned (intern.h). A 17-byte key with three replicas takes 64 bytes,
+ * compared with more than 112 in LevelDB's block cache.
+ *
+ * A logical clock advances with each change, and each shard records the time of its last change. A
+ * record that was read before that time is not cached. There are many shards, so that one write
+ * affects few readers.
  */
 #include "master/index/record_cache.h"
 
@@ -26,38 +30,39 @@
 #include "master/index/intern.h"
 
 enum {
-    SHARDS = 1024,   /* a power of two */
-    UNIT = 8,        /* entries begin at multiples of it */
-    MOVES_MAX = 100, /* entries that move for a new one: some ten microseconds, under the lock */
+    SHARDS = 1024, /* Must be a power of two. */
+    UNIT = 8,      /* The alignment of entries. */
+    /* The most entries moved for one insertion, which takes about 10 microseconds. */
+    MOVES_MAX = 100,
     BYTES_MIN = 2 * 1024 * 1024
 };
 
-/* Entries are named by 32 bits. */
+/* Entries are addressed by 32-bit handles, which limits the size of a shard. */
 static const size_t BYTES_MAX = (size_t)UINT32_MAX * SHARDS;
 
-/* In `bits`; a state is never more than STATE. */
+/* The layout of entry.bits. STATE is the mask for the enum key_state. */
 enum {
     STATE = 7,
     IS_MKV = 8,
     HAS_MD5 = 16,
     HAS_GENERATION = 32,
-    USED = 64, /* asked for since the gap came by */
-    GONE = 128 /* forgotten; its bytes are still there */
+    USED = 64, /* The entry was read since the gap last passed it. */
+    GONE = 128 /* The entry was removed, but its bytes have not been reclaimed. */
 };
 
 struct entry {
     uint64_t stamp;
-    uint32_t next; /* in its bucket's list: its name */
-    uint32_t hash; /* of the key: the upper half */
-    uint16_t size; /* of all of it, bytes */
+    uint32_t next; /* The handle of the next entry in the bucket. */
+    uint32_t hash; /* The upper half of the key's hash. */
+    uint16_t size; /* The size of the entire entry, in bytes. */
     uint16_t key_len;
     uint8_t place_count;
     uint8_t bits;
-    unsigned char dirs[2]; /* name_dirs() of the key */
-    char bytes[]; /* the key; the generation and the digest, where there is one; places' numbers */
+    unsigned char dirs[2]; /* The result of name_dirs() for the key. */
+    char bytes[]; /* The key, the generation and MD5 if present, and the interned locations. */
 };
 
-/* One that has no place among the others yet, and room for any record. */
+/* A buffer in which an entry is built before it is inserted. Any record fits. */
 union draft {
     struct entry entry;
     char bytes[sizeof(struct entry) + KEY_CAPACITY + sizeof(uint64_t) + MD5_SIZE +
@@ -68,38 +73,40 @@ _Static_assert(BYTES_MIN / SHARDS - BYTES_MIN / SHARDS / 8 >= sizeof(union draft
                "a shard has room for any");
 
 struct shard {
-    pthread_mutex_t lock; /* over all below but next_changing */
-    char *memory;         /* `room` bytes of entries */
-    uint32_t *buckets;    /* the first entry of each list, by its name */
-    size_t gap, gap_end;  /* where the gap begins and ends */
-    size_t end;           /* of the entries behind the gap; without any all three are `room` */
-    bool changing;        /* one of its keys */
-    uint64_t changed;     /* when one had changed last */
+    pthread_mutex_t lock; /* Protects all members except next_changing. */
+    char *memory;         /* The entries. The size is shard_bytes. */
+    uint32_t *buckets;    /* The handle of the first entry in each bucket. */
+    size_t gap, gap_end;  /* The offsets at which the gap starts and ends. */
+    /* The end of the entries after the gap. If there are none, this and gap_end equal
+     * shard_bytes. */
+    size_t end;
+    bool changing;    /* A change to one of the shard's keys is in progress. */
+    uint64_t changed; /* The logical time of the last change. */
     uint64_t hits, misses, keys;
-    struct shard *next_changing; /* the changer's own */
+    struct shard *next_changing; /* Used only by the thread that changes the index. */
 };
 
 struct record_cache {
-    size_t shard_bytes;  /* of a shard */
-    size_t bucket_count; /* of a shard; a power of two */
-    uint64_t seed;       /* so that nobody can choose keys that share a bucket */
+    size_t shard_bytes;  /* The space for entries in each shard. */
+    size_t bucket_count; /* The number of buckets per shard, a power of two. */
+    uint64_t seed;       /* Random, so that clients cannot choose keys that collide. */
     _Atomic uint64_t clock;
     struct intern *places;
-    char *memory; /* of all shards: their entries, then their buckets */
+    char *memory; /* The entries of all shards, followed by their buckets. */
     struct shard *changing;
     struct shard shards[SHARDS];
 };
 
-/* A key, in its shard, which is locked. */
+/* The result of looking up a key. The key's shard is locked. */
 struct lookup {
     struct shard *shard;
     uint32_t hash;
-    uint32_t *link; /* to its entry, or the end of its bucket's list */
+    uint32_t *link; /* Points to the entry's handle, or to the 0 that ends the bucket. */
 };
 
-/* --- the memory of a shard; with its lock held --- */
+/* --- A shard's memory. These functions run with the shard locked. --- */
 
-/* An entry's name is its offset / UNIT + 1; 0: none. */
+/* Returns the entry for a handle. A handle is offset / UNIT + 1, so that 0 can mean none. */
 static struct entry *entry_of(const struct shard *shard, uint32_t handle)
 {
     return (struct entry *)(void *)(shard->memory + (size_t)(handle - 1) * UNIT);
@@ -120,7 +127,7 @@ static uint32_t *find(const struct record_cache *cache, const struct shard *shar
 
 static struct lookup lock_and_find(struct record_cache *cache, const char *key, size_t len)
 {
-    /* Half of the hash chooses the shard, the other half the bucket. */
+    /* One half of the hash selects the shard, and the other half the bucket. */
     uint64_t hash = hash_bytes(cache->seed, key, len);
     struct lookup lookup = {.shard = &cache->shards[hash % SHARDS], .hash = (uint32_t)(hash >> 32)};
     (void)pthread_mutex_lock(&lookup.shard->lock);
@@ -128,7 +135,7 @@ static struct lookup lock_and_find(struct record_cache *cache, const char *key, 
     return lookup;
 }
 
-/* Its bytes stay until the gap comes by. */
+/* Removes an entry from its bucket. Its bytes are reclaimed when the gap reaches them. */
 static void drop(struct shard *shard, uint32_t *link)
 {
     struct entry *entry = entry_of(shard, *link);
@@ -137,7 +144,8 @@ static void drop(struct shard *shard, uint32_t *link)
     shard->keys--;
 }
 
-/* The first entry behind the gap goes, or moves in front of it. True where it has moved. */
+/* Evicts the first entry after the gap, or moves it to before the gap. Returns true if the entry
+ * was moved. */
 static bool advance_gap(const struct record_cache *cache, struct shard *shard, bool may_move)
 {
     struct entry *entry = (struct entry *)(void *)(shard->memory + shard->gap_end);
@@ -154,7 +162,7 @@ static bool advance_gap(const struct record_cache *cache, struct shard *shard, b
         drop(shard, link);
     }
     shard->gap_end += size;
-    if (shard->gap_end == shard->end) /* what follows is free */
+    if (shard->gap_end == shard->end) /* The rest of the shard is free. */
         shard->gap_end = shard->end = cache->shard_bytes;
     return moves;
 }
@@ -165,7 +173,7 @@ static void insert(const struct record_cache *cache, const struct lookup *lookup
     struct shard *shard = lookup->shard;
     unsigned moves = 0;
     while (shard->gap_end - shard->gap < draft->entry.size) {
-        if (shard->gap_end == cache->shard_bytes) { /* from the beginning again */
+        if (shard->gap_end == cache->shard_bytes) { /* Wrap around to the start. */
             shard->end = shard->gap;
             shard->gap = shard->gap_end = 0;
         }
@@ -180,9 +188,9 @@ static void insert(const struct record_cache *cache, const struct lookup *lookup
     shard->keys++;
 }
 
-/* --- entries --- */
+/* --- Encoding entries --- */
 
-/* False: a place has no number, and gets none; or the key's digest cannot be had. */
+/* Builds an entry. Returns false if a location cannot be interned or name_dirs() fails. */
 static bool write_entry(union draft *draft, const struct key *key, const struct record_view *view,
                         uint64_t stamp, struct intern *places)
 {
@@ -238,7 +246,7 @@ static void read_entry(const struct entry *entry, const struct intern *places,
     }
 }
 
-/* --- readers --- */
+/* --- Lookups and insertions --- */
 
 uint64_t record_cache_now(const struct record_cache *cache)
 {
@@ -280,9 +288,10 @@ void record_cache_keep(struct record_cache *cache, const struct key *key,
     (void)pthread_mutex_unlock(&lookup.shard->lock);
 }
 
-/* --- changes --- */
+/* --- Invalidation --- */
 
-/* With the lock held, so that the later of two changes has the later time. */
+/* Records the time of a change. The caller must hold the shard's lock, so that the shard's time
+ * never goes backwards. */
 static void note_change(struct record_cache *cache, struct shard *shard)
 {
     shard->changed = atomic_fetch_add(&cache->clock, 1) + 1;
@@ -312,16 +321,16 @@ void record_cache_changed(struct record_cache *cache)
     }
 }
 
-/* With the lock held. */
+/* Removes all entries. The caller must hold the shard's lock. */
 static void empty(const struct record_cache *cache, struct shard *shard)
 {
-    if (shard->keys) /* else its buckets may take no memory yet */
+    if (shard->keys) /* Avoid touching pages that the kernel has not allocated yet. */
         memset(shard->buckets, 0, cache->bucket_count * sizeof *shard->buckets);
     shard->gap = shard->keys = 0;
     shard->gap_end = shard->end = cache->shard_bytes;
 }
 
-/* Shards that are changing stay so. */
+/* A shard that has a change in progress keeps its `changing` flag. */
 void record_cache_forget(struct record_cache *cache)
 {
     for (size_t i = 0; i < SHARDS; i++) {
@@ -347,14 +356,14 @@ void record_cache_counters(struct record_cache *cache, uint64_t *hits, uint64_t 
     }
 }
 
-/* --- making and freeing --- */
+/* --- Creating and freeing --- */
 
 static size_t memory_size(const struct record_cache *cache)
 {
     return SHARDS * (cache->shard_bytes + cache->bucket_count * sizeof(uint32_t));
 }
 
-/* An eighth at most for buckets, which are a power of two; all else for entries. */
+/* The buckets take at most an eighth of the memory, and the entries take the rest. */
 struct record_cache *record_cache_new(size_t bytes)
 {
     struct record_cache *cache = calloc(1, sizeof *cache);

@@ -1,16 +1,16 @@
 /*
- * The records of keys that were asked for lately, so that a GET of one of them reads nothing and
- * computes nothing: a bounded table in memory, ahead of LevelDB. (Keys that are not there are not
- * in it: key_filter.h tells of those.)
+ * The record cache keeps the records of recently read keys in memory, so that a GET need not read
+ * LevelDB or parse a record. Its size is fixed. Missing keys are not cached, because the key filter
+ * (key_filter.h) handles them.
  *
- * It never says what has ceased to be true. Whoever changes the index
- *   1. tells it of all keys that are about to change (record_cache_changing): they are forgotten,
- * and nothing is learnt of them any more;
- *   2. makes the change;
- *   3. says so (record_cache_changed), and only then tells anybody else.
- * So while the index may say the one or the other, all ask the index; and a reader that has seen
- * the new version, or was told of it, never meets the old one here. A reader that asked the index
- * before 3 and comes with its answer afterwards is refused: its ticket is of an earlier time.
+ * The cache never returns an outdated record, provided that a writer follows these steps:
+ *
+ * 1. Call record_cache_changing() for each key. This evicts the key and keeps it from being cached.
+ * 2. Change the index.
+ * 3. Call record_cache_changed(), and only then report the change to clients.
+ *
+ * During the change, all readers therefore use the index. A reader that read the index before step
+ * 3 cannot cache its result later, because its ticket is too old.
  */
 #ifndef LARDER_MASTER_RECORD_CACHE_H
 #define LARDER_MASTER_RECORD_CACHE_H
@@ -25,42 +25,42 @@
 
 struct record_cache;
 
-/* From record_cache_find() to record_cache_keep(). */
+/* State that a reader carries from record_cache_find() to record_cache_keep(). */
 struct record_cache_ticket {
-    uint64_t time;  /* as of when the index is asked: record_cache_now() */
-    uint64_t stamp; /* what the finder knows of the key besides; 0: nothing */
-    bool known;     /* it was found */
+    uint64_t time;  /* The value of record_cache_now() before the index was read. */
+    uint64_t stamp; /* A value that the caller caches along with the record, or 0. */
+    bool known;     /* The key was found in the cache. */
 };
 
-/* Of `bytes` of memory, two megabytes at least; an eighth of them is for finding the rest. NULL: no
- * memory. */
+/* Creates a cache of the given size, but at least 2 MiB. Returns NULL if out of memory. */
 struct record_cache *record_cache_new(size_t bytes) MUST_CHECK;
-/* NULL is fine. */
+/* Frees the cache, which may be NULL. */
 void record_cache_free(struct record_cache *record_cache);
 
-/* True where the key's record is known: `view` is filled, and its places stay valid as long as
- * `record_cache`. False: ask the index. The ticket is filled in any case. Any thread. */
+/* Looks up a key. On a hit, fills `view`, whose strings live as long as the cache, and returns
+ * true. Always fills `ticket`. Thread-safe. */
 bool record_cache_find(struct record_cache *record_cache, const struct key *key,
                        struct record_view *view, struct record_cache_ticket *ticket) MUST_CHECK;
 
-/* The time, for whoever asks the index for many keys. Any thread. */
+/* Returns the logical time for a ticket. This is for callers that read many records from the index
+ * at once. Thread-safe. */
 uint64_t record_cache_now(const struct record_cache *record_cache) MUST_CHECK;
 
-/* What the index has said, asked after the ticket's time. With it the ticket's stamp, which is the
- * caller's: the next finder gets it too. Of a key that is known only the stamp is kept. No-op where
- * the key has changed, or may have, and where there is no memory. Any thread. */
+/* Caches a record that was read from the index after ticket->time, together with ticket->stamp. If
+ * the key is already cached, only updates its stamp. Does nothing if the key may have changed since
+ * that time, or if memory runs out. Thread-safe. */
 void record_cache_keep(struct record_cache *record_cache, const struct key *key,
                        const struct record_view *view, const struct record_cache_ticket *ticket);
 
-/* Steps 1 and 3 of a change of the index; one thread at a time, for any number of keys between two
- * calls of record_cache_changed(), which ends the change of all of them. */
+/* These functions are steps 1 and 3 above. Only one thread at a time may use them.
+ * record_cache_changed() ends the changes of all keys that were announced since its last call. */
 void record_cache_changing(struct record_cache *record_cache, const char *key, size_t len);
 void record_cache_changed(struct record_cache *record_cache);
-/* The whole index is about to be another one, or may be: everything is forgotten, and no ticket
- * that was given before is good any more. Called before readers see the new one. Any thread. */
+/* Empties the cache and invalidates all tickets. When the database is reopened or replaced, call
+ * this before readers can see the new one. Thread-safe. */
 void record_cache_forget(struct record_cache *record_cache);
 
-/* How often record_cache_find() was true, and false; the keys that are known. Any thread. */
+/* Reports the numbers of hits, misses and cached keys. Thread-safe. */
 void record_cache_counters(struct record_cache *record_cache, uint64_t *hits, uint64_t *misses,
                            uint64_t *keys);
 

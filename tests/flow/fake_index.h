@@ -1,6 +1,6 @@
 /*
- * An index of one key, whose commits are made when the test says so, and fail where it says so.
- * What it holds is what a restart would find.
+ * A fake index that holds one key. The test decides when each commit completes and whether it
+ * fails. The stored text is what a restarted master would find.
  */
 #ifndef LARDER_TESTS_FLOW_FAKE_INDEX_H
 #define LARDER_TESTS_FLOW_FAKE_INDEX_H
@@ -16,22 +16,22 @@ struct index {
 };
 
 static struct {
-    /* as on the disk; "" where there is none */
+    /* The key's two entries, or "" for one that does not exist. */
     char value[4096], work[128 * 1024];
-    struct index_change *pending; /* handed over, not decided yet */
-    char event[64];               /* the last that was told, "" before */
-    unsigned commits;             /* so far */
-    unsigned fail_at;             /* the commit that fails, from 1; 0: none */
+    struct index_change *pending; /* The commit in progress. */
+    char event[64];               /* The last event, or "". */
+    unsigned commits;             /* The number of commits so far. */
+    unsigned fail_at;             /* The commit that fails, counted from 1, or 0 for none. */
     enum status fail_with;
     enum status health;
     bool restored;
     enum status read_fails;
-    unsigned kept; /* times that what was read was kept */
-    bool knows;    /* what it says is known, with `stamp` */
+    unsigned kept; /* The number of index_keep() calls. */
+    bool knows;    /* Reads count as cache hits, with `stamp`. */
     uint64_t stamp;
 } fake_index;
 
-/* The index begins with this; lines of `work` end with ';'. */
+/* Resets the index to the given entries. The lines of `work` end with ';'. */
 static inline void index_holds(const char *value, const char *work)
 {
     memset(&fake_index, 0, sizeof fake_index);
@@ -45,7 +45,7 @@ static inline void index_holds(const char *value, const char *work)
         ck_assert_str_eq(fake_index.work, expected_work);                                          \
     } while (0)
 
-/* Lines in the text of a test end with ';'. */
+/* Converts between newlines and the ';' that ends lines in tests. */
 static inline void swap_ends(char *text, char from, char to)
 {
     for (; *text; text++)
@@ -66,7 +66,7 @@ static inline enum status read_index(struct record *rec, bool with_work)
                          strlen(work));
 }
 
-/* There is one master only. */
+/* The fake is a single master. */
 uint64_t index_reading_term(struct index *index UNUSED)
 {
     return 0;
@@ -131,7 +131,7 @@ void index_change_record(struct index_change *change, const struct key *key,
     (void)there;
 }
 
-/* It keeps no metadata, like an index of minikeyvalue. */
+/* The fake stores no metadata, like an index from minikeyvalue. */
 enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
                            const struct record *rec UNUSED, struct buf *text UNUSED,
                            struct meta *meta UNUSED)
@@ -144,7 +144,7 @@ void index_change_meta(struct index_change *change UNUSED, const struct key *key
 {
 }
 
-/* Noted when it is said, so a test sees which commit it belongs to. */
+/* Records the event at once, so that a test can see which commit it belongs to. */
 void index_change_event(struct index_change *change UNUSED, enum changes_event event,
                         const struct key *key UNUSED, uint64_t size, const char *md5)
 {
@@ -156,7 +156,7 @@ void index_change_event(struct index_change *change UNUSED, enum changes_event e
 
 void index_change_free(struct index_change *change)
 {
-    ck_assert_ptr_ne(change, fake_index.pending); /* the committer has it still */
+    ck_assert_ptr_ne(change, fake_index.pending); /* The commit is still in progress. */
     buf_free(&change->ops);
 }
 
@@ -182,7 +182,7 @@ void index_commit(struct index *index UNUSED, struct index_change *change)
     note("%s", change->lazy ? "commit-lazy" : "commit");
 }
 
-/* The committer has written what it was given, or failed to. */
+/* Completes the pending commit. */
 static inline void index_commits(void)
 {
     struct index_change *change = fake_index.pending;

@@ -1,18 +1,21 @@
 /*
- * The life of a new index: begin (hold: DIR is looked at and locked) → entries → newindex_finish
- * (swap). Writing, syncing and reading back is checkpoint_load's; here is what stands in it, and
- * that nothing of the old one is lost.
+ * This file creates a new index for `larder rebuild` and `larder restore` (newindex.h). It locks
+ * DIR, produces the entries, and finally swaps the directories. checkpoint_load.c writes, syncs and
+ * verifies the database.
  *
- * Invariant: DIR is at any moment the old index or the new one, whole, but for two renames in
- * between where the file system cannot exchange names. Whatever fails before the swap removes the
- * new one; once it was read back it is kept, as it is whole and cost hours.
+ * DIR always holds either the old or the new index intact, except between two renames on a file
+ * system that cannot exchange names atomically. A failure removes the new index, unless it has
+ * already been verified: by then it may have taken hours to build.
  *
- * Three traps. LevelDB changes the files of an index by opening it, and may not open a damaged one
- * at all: so the old one is locked as LevelDB (fcntl on LOCK) and goleveldb (ldb_lock()) lock it,
- * and what is to be read of it is read from a shadow. Closing any descriptor of a file drops this
- * process's fcntl locks on it, so LOCK is opened nowhere else. And between a look at the directory
- * and its lock others may have begun, and ended: what was seen before counts only if it is seen
- * again with the lock held.
+ * There are three pitfalls:
+ *
+ * - LevelDB modifies an index when it opens it, and may be unable to open a corrupt one. The old
+ *   index is therefore never opened. Its LOCK file is locked directly, as both LevelDB and
+ *   goleveldb do, and its entries are read from a temporary copy, called the shadow.
+ * - Closing any descriptor of a file releases all of this process's fcntl locks on that file. LOCK
+ *   must therefore be opened only once.
+ * - Another process can change the directory before the lock is taken, so the directory is
+ *   inspected again afterwards.
  */
 #include "tools/larder/recovery/newindex.h"
 
@@ -44,19 +47,20 @@
 #include "tools/larder/terminal/output.h"
 
 struct newindex {
-    char *dir;       /* without '/' at its end */
-    char *lock_path; /* of LOCK in it */
-    int lock;        /* descriptor that holds the lock, or -1 */
-    bool made;       /* the directory was not there */
-    bool fresh;      /* no index is in it, nothing but the lock */
-    bool restores;   /* from a backup: an old index has no keys, and is not kept */
-    bool in_place;   /* the new index has the name DIR */
+    char *dir;       /* DIR, without trailing slashes. */
+    char *lock_path; /* The path DIR/LOCK. */
+    int lock;        /* The descriptor that holds the lock, or -1. */
+    bool made;       /* This process created DIR. */
+    bool fresh;      /* DIR holds no index, at most a lock file and info logs. */
+    /* A backup is being restored. An old index must have no keys, and is not kept. */
+    bool restores;
+    bool in_place; /* The new index has been moved to DIR. */
     struct checkpoint_load *load;
     char id[IDENTITY_SIZE + 1];
-    uint64_t now_ms; /* unix time at the beginning, as of which volumes were added */
+    uint64_t now_ms; /* The start time, in Unix milliseconds. */
 };
 
-/* Says and frees `why`, and returns `st` for the caller to hand on. */
+/* Prints `why` if `st` is an error, frees `why`, and returns `st`. */
 static enum status print_error(enum status st, struct buf *why)
 {
     if (st && why->len)
@@ -65,7 +69,7 @@ static enum status print_error(enum status st, struct buf *why)
     return st;
 }
 
-/* --- the directory --- */
+/* --- The directory --- */
 
 static bool is_table(const char *name)
 {
@@ -73,15 +77,16 @@ static bool is_table(const char *name)
     return dot && dot != name && (strcmp(dot, ".ldb") == 0 || strcmp(dot, ".sst") == 0);
 }
 
-/* LevelDB begins a diary before it finds that it is refused, so a directory of ours may have one.
- */
+/* Returns true for LevelDB's informational log files. LevelDB creates one even if it then fails to
+ * get the lock, so they can appear in a directory that holds no index. */
 static bool is_info_log(const char *name)
 {
     return strcmp(name, "LOG") == 0 || strcmp(name, "LOG.old") == 0;
 }
 
-/* What is in the directory: nothing (*fresh) but lock and diary, an index, or ST_EXISTS for
- * anything else: a slip in --db must not move somebody's directory away. */
+/* Sets *fresh if the directory holds nothing but a lock file and info logs. Returns ST_EXISTS if it
+ * has files but does not look like an index, so that a typo in --db cannot move an unrelated
+ * directory away. */
 static enum status classify_files(const char *dir, bool *fresh)
 {
     bool any = false, index = false;
@@ -92,7 +97,7 @@ static enum status classify_files(const char *dir, bool *fresh)
     const struct dirent *entry;
     while ((errno = 0, entry = readdir(list))) {
         const char *name = entry->d_name;
-        bool lock = strcmp(name, "LOCK") == 0; /* also what a run that was killed leaves */
+        bool lock = strcmp(name, "LOCK") == 0; /* A killed run also leaves this file. */
         if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
             continue;
         any = true;
@@ -105,7 +110,8 @@ static enum status classify_files(const char *dir, bool *fresh)
     return st;
 }
 
-/* A link is not followed: the swap would replace the link. */
+/* Checks that DIR is empty or an index, and otherwise prints an error. A symbolic link is refused,
+ * because the swap would replace the link itself. */
 static enum status inspect_directory(struct newindex *index)
 {
     struct stat info;
@@ -121,8 +127,8 @@ static enum status inspect_directory(struct newindex *index)
     return st;
 }
 
-/* Whether the file that is locked still has the name LOCK: another command may have been there
- * first, and have put its index into this place, or removed the directory that it had made. */
+/* Returns true if the locked file is still DIR/LOCK. Another command may have replaced or removed
+ * the directory since the file was opened. */
 static bool lock_is_current(const struct newindex *index)
 {
     struct stat named, locked;
@@ -134,8 +140,9 @@ static enum status lock(struct newindex *index)
 {
     struct flock range = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     int fd = open(index->lock_path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-    enum status st = fd >= 0           ? ldb_lock(fd)
-                     : errno == ENOENT ? ST_LOCKED /* another command had made it, and failed */
+    enum status st = fd >= 0 ? ldb_lock(fd)
+                     /* Another command created DIR and removed it again. */
+                     : errno == ENOENT ? ST_LOCKED
                                        : status_of_errno(errno);
     if (!st && fcntl(fd, F_SETLK, &range) != 0)
         st = errno == EAGAIN || errno == EACCES ? ST_LOCKED : status_of_errno(errno);
@@ -155,8 +162,8 @@ static enum status lock(struct newindex *index)
     return st;
 }
 
-/* Looked at before the lock, so that nothing is made in a directory that is no index; and once more
- * with it. */
+/* Creates DIR if necessary, and locks it. DIR is inspected before locking, so that no lock file is
+ * created in an unrelated directory, and again with the lock held. */
 static enum status acquire(struct newindex *index)
 {
     index->made = mkdir(index->dir, 0755) == 0;
@@ -171,8 +178,9 @@ static enum status acquire(struct newindex *index)
     return st ? st : inspect_directory(index);
 }
 
-/* A directory that was fresh is what it was before. The name of the lock goes last, and while it is
- * held: who has opened it meanwhile finds that out (is_named). */
+/* Removes what this run created in a directory that held no index. LOCK is removed last, while it
+ * is still locked. A process that has opened it in the meantime detects that with
+ * lock_is_current(). */
 static void clean_up(const struct newindex *index)
 {
     static const char *const names[] = {"LOG", "LOG.old", "LOCK"};
@@ -184,12 +192,12 @@ static void clean_up(const struct newindex *index)
     if (dir >= 0)
         (void)close(dir);
     if (index->made)
-        (void)rmdir(index->dir); /* only where it is empty, so never another's */
+        (void)rmdir(index->dir); /* This fails if another process has added files. */
 }
 
-/* --- the old index --- */
+/* --- Reading the old index --- */
 
-/* O_EXCL: the shadow was just made, and is empty. */
+/* Copies a file into the shadow, which must not have a file of that name yet. */
 static enum status copy_file(int from_dir, int to_dir, const char *name)
 {
     ssize_t n = -1;
@@ -207,10 +215,9 @@ static enum status copy_file(int from_dir, int to_dir, const char *name)
     return st;
 }
 
-/* Tables never change once they are written, so links will do, where the file system can: the
- * shadow costs no space. The rest is replaced, or appended to, so it is copied; the lock and the
- * diary are LevelDB's own. The first file that fails ends it: a shadow with a part missing could
- * look like another index. */
+/* Creates the shadow. Tables never change, so they are hard-linked if possible, which takes no
+ * space. Other files are copied, except for the lock file and info logs. Any failure is an error,
+ * because an incomplete shadow could look like a valid index with different content. */
 static enum status make_shadow(const char *dir, const char *shadow)
 {
     DIR *list = mkdir(shadow, 0755) == 0 ? opendir(dir) : NULL;
@@ -230,7 +237,7 @@ static enum status make_shadow(const char *dir, const char *shadow)
     return st;
 }
 
-/* That of this run, or of one that was killed. All that is in it are plain files. */
+/* Removes the shadow, which may be left from a killed run. It contains only regular files. */
 static void remove_shadow(const char *shadow)
 {
     DIR *list = opendir(shadow);
@@ -242,7 +249,8 @@ static void remove_shadow(const char *shadow)
     (void)rmdir(shadow);
 }
 
-/* Has `read` look at the entries of the old index, which nobody writes to, as its lock is held. */
+/* Calls `read` with an iterator over a shadow of the old index. The old index cannot change in the
+ * meantime, because it is locked. */
 static enum status read_old(const struct newindex *index,
                             enum status (*read)(struct ldb_iter *iter, void *to), void *to)
 {
@@ -256,7 +264,7 @@ static enum status read_old(const struct newindex *index,
     if (!st)
         st = ldb_open(&db, shadow, &options, NULL);
     if (st == ST_NOT_FOUND)
-        st = ST_CORRUPT; /* there are files of an index, but no whole one */
+        st = ST_CORRUPT; /* The files do not form a complete index. */
     struct ldb_iter *iter = st ? NULL : ldb_iter_new(db);
     if (!st)
         st = iter ? read(iter, to) : ST_NO_MEMORY;
@@ -269,7 +277,8 @@ static enum status read_old(const struct newindex *index,
     return st;
 }
 
-/* The entry under the iterator, where its key begins so; else NULL. *rest is what follows. */
+/* If the iterator's key starts with `prefix`, returns the rest of the key and stores its length in
+ * *rest. Otherwise returns NULL. */
 static const char *entry_with(const struct ldb_iter *iter, const char *prefix, size_t *rest)
 {
     size_t len, prefix_len = strlen(prefix);
@@ -280,7 +289,8 @@ static const char *entry_with(const struct ldb_iter *iter, const char *prefix, s
     return key + prefix_len;
 }
 
-/* The value is JSON; one without an address is a volume that is reached at its name. */
+/* Adds the old index's volumes to the inventory `to`. If a volume's JSON has no address, its name
+ * is its address. */
 static enum status read_volumes(struct ldb_iter *iter, void *to)
 {
     enum status st = ST_OK;
@@ -304,7 +314,7 @@ enum status newindex_old_volumes(const struct newindex *index, struct inventory 
     return index->fresh ? ST_OK : read_old(index, read_volumes, inventory);
 }
 
-/* Work is left to do for a key that is not visible any more: it is one all the same. */
+/* Sets the bool `to` if the index has any key. A key that has only work counts too. */
 static enum status read_any_key(struct ldb_iter *iter, void *to)
 {
     bool *any = to;
@@ -316,9 +326,9 @@ static enum status read_any_key(struct ldb_iter *iter, void *to)
     return ST_OK;
 }
 
-/* Volumes may have registered themselves at a master that was started with an empty index by
- * mistake; that is no reason to keep it. Keys are. Looked for with the lock held, so that none
- * comes afterwards. */
+/* Refuses to restore over an index that has keys. Volumes do not count, because they may have
+ * registered with a master that was started on an empty index by mistake. The lock is held, so no
+ * key can be added after this check. */
 static enum status check_no_keys(const struct newindex *index)
 {
     bool any = false;
@@ -333,7 +343,7 @@ static enum status check_no_keys(const struct newindex *index)
     return any ? ST_EXISTS : st;
 }
 
-/* --- making --- */
+/* --- Creating and freeing --- */
 
 static enum status begin(struct newindex **made, const char *dir, bool restores)
 {
@@ -375,8 +385,8 @@ enum status newindex_restore(struct newindex **made, const char *dir)
     return begin(made, dir, true);
 }
 
-/* The lock goes last, with its descriptor: until then no master can start on DIR. After the swap
- * LOCK is that of another index, and not touched. */
+/* The lock is released last, so that no master can start on DIR during the cleanup. After the swap,
+ * DIR/LOCK belongs to the new index and is left alone. */
 void newindex_free(struct newindex *index)
 {
     if (!index)
@@ -391,14 +401,14 @@ void newindex_free(struct newindex *index)
     free(index);
 }
 
-/* --- filling --- */
+/* --- Adding entries --- */
 
 struct checkpoint_load *newindex_load(struct newindex *index)
 {
     return index->load;
 }
 
-/* Not synced: before newindex_finish() there is nothing that a crash could lose. */
+/* Adds an entry whose key is `prefix` followed by `name`. Prints a message if the write fails. */
 static enum status put(struct newindex *index, const char *prefix, const void *name, size_t len,
                        const struct buf *value)
 {
@@ -430,8 +440,7 @@ static enum status put_number(struct newindex *index, const char *prefix, const 
     return put_text(index, prefix, name, text);
 }
 
-/* A record and its mark of work are two entries, as the master writes them; the janitor looks for
- * the marks alone. */
+/* Writes the version and the work as two entries, as the master does. */
 enum status newindex_add(struct newindex *index, const struct key *key, const struct record *record)
 {
     struct buf value = BUF_INIT;
@@ -445,7 +454,8 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
     return st;
 }
 
-/* As master/volumes/volumes_facts.c writes and reads it; `added` is the time of this rebuild. */
+/* The JSON must match what master/volumes/volumes_facts.c reads. `added` is the time of this
+ * rebuild. */
 enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
                                 const char *identity)
 {
@@ -494,9 +504,10 @@ const char *newindex_id(const struct newindex *index)
     return index->id;
 }
 
-/* --- putting it in its place --- */
+/* --- Replacing the old index --- */
 
-/* DIR.old-TIME, or, where that is taken already, DIR.old-TIME-2 and so on. NULL: no memory. */
+/* Returns an allocated, unused name for the old index: DIR.old-TIME, or DIR.old-TIME-2 and so on.
+ * Returns NULL if out of memory. */
 static char *old_name(const char *dir)
 {
     time_t now = time(NULL);
@@ -516,8 +527,8 @@ static char *old_name(const char *dir)
     }
 }
 
-/* On failure the new index stays under its name: hours of work are not thrown away. An old one that
- * is not worth keeping goes last; left over where that fails, it is in nobody's way. */
+/* Moves the old index to *old and the new one to DIR. If that fails, the new index stays where it
+ * is. An old index that is not worth keeping is removed; a failure to do so is harmless. */
 static enum status swap(struct newindex *index, char **old)
 {
     char *new = NULL;
@@ -540,18 +551,17 @@ static enum status swap(struct newindex *index, char **old)
     return st;
 }
 
-/* A new identity, as /admin/status shows it: this is another index. Its sequence is beyond any
- * number that the lost one gave, for who watches it (larder-files(5), 'Index'). That of a backup
- * gets both from checkpoint_load. */
+/* Gives a rebuilt index a new ID, and a sequence number above any that the lost index can have
+ * given to watchers (larder-files(5), 'Index'). For a restore, checkpoint_load.c takes care of
+ * this. */
 static enum status add_identity(struct newindex *index)
 {
     enum status st = put_text(index, INDEX_ID, "", index->id);
     return st ? st : put_number(index, INDEX_SEQUENCE, "", index->now_ms * 1000 + 1);
 }
 
-/* The last look for a signal is before the swap: from there on the index is in place, and to say
- * that it is not would be wrong. A rebuild goes to its end: it cost hours, and this takes little.
- */
+/* A restore checks for a signal one last time before the swap, because afterwards it cannot be
+ * cancelled. A rebuild ignores signals here, since it may have taken hours and is almost done. */
 enum status newindex_finish(struct newindex *index, char **old)
 {
     struct buf why = BUF_INIT;

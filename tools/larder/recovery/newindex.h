@@ -1,7 +1,7 @@
 /*
- * A new index for a directory DIR: it is written beside it, into DIR.checkpoint-new, and takes the
- * place of DIR in one step when it is whole and on the disk. Until then DIR is what it was, but for
- * the lock, held from the first moment to the last: no master and no second command begins there.
+ * This module creates a new index for the directory DIR. The index is written to
+ * DIR.checkpoint-new, and replaces DIR when it is complete and synced. Until then, the content of
+ * DIR is unchanged. DIR is locked throughout, so that no master or other command can use it.
  */
 #ifndef LARDER_TOOLS_NEWINDEX_H
 #define LARDER_TOOLS_NEWINDEX_H
@@ -21,45 +21,48 @@ struct record;
 struct shard_map;
 struct epoch;
 
-/* Takes hold of DIR: an index that nobody uses, damaged or not, an empty directory, or nothing at
- * all. What an interrupted run left is removed. Says why where it fails: ST_LOCKED where the index
- * is in use, ST_EXISTS where DIR is something else than an index. */
+/* Locks DIR for a rebuild. DIR may be missing, empty, or an index that is not in use, even a
+ * corrupt one. Removes the remains of an interrupted run. On failure, prints a message. Returns
+ * ST_LOCKED if the index is in use, and ST_EXISTS if DIR is not an index. */
 enum status newindex_begin(struct newindex **made, const char *dir) MUST_CHECK;
-/* The same for the index of a backup, which replaces none that has keys: ST_EXISTS. */
+/* Locks DIR for a restore, as newindex_begin() does. Also returns ST_EXISTS if DIR is an index
+ * that has keys. */
 enum status newindex_restore(struct newindex **made, const char *dir) MUST_CHECK;
 
-/* Tells the inventory of the volumes that the old index has, also of some before a failure. ST_OK
- * where there is no old index; all but ST_NO_MEMORY means that it cannot be read. */
+/* Adds the old index's volumes to the inventory. Some may have been added even on failure. Returns
+ * ST_OK if there is no old index. Any error other than ST_NO_MEMORY means that the old index is
+ * unreadable. */
 enum status newindex_old_volumes(const struct newindex *index,
                                  struct inventory *inventory) MUST_CHECK;
 
-/* Where the entries of a backup go; belongs to the index. */
+/* Returns the load that receives a backup's entries. `index` owns it. */
 struct checkpoint_load *newindex_load(struct newindex *index);
 
-/* Adds what the index should know of a key; nothing where the record says nothing. Keys may come in
- * any order, each once. */
+/* Adds a key's record. An empty record adds nothing. Keys may be added in any order, but each only
+ * once. */
 enum status newindex_add(struct newindex *index, const struct key *key,
                          const struct record *record) MUST_CHECK;
-/* Adds a volume by its name, and the address at which it is reached; identity "": it has none. */
+/* Adds a volume with its name and address. `identity` is "" if the volume has none. */
 enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
                                 const char *identity) MUST_CHECK;
-/* Adds that it belongs to `store` ("": not known), and knows all that was written there in these
- * turns of the index before (common/format/owner.h). */
+/* Records the store's ID ("" if unknown), and the earlier epochs whose changes this index accounts
+ * for (common/format/owner.h). */
 enum status newindex_add_owners(struct newindex *index, const char *store,
                                 const struct epoch *epochs, size_t count) MUST_CHECK;
-/* Adds the volumes as shards tell them to each other: [[NAME,FACTS],…]. */
+/* Adds volumes from the list that shards exchange, which has the form [[NAME,FACTS],...]. */
 enum status newindex_add_volume_list(struct newindex *index, const struct json *volumes) MUST_CHECK;
-/* Makes it that of a shard; unless the map is whole, one that counts as restored. */
+/* Adds the shard map. Unless the map's standing is SHARD_WHOLE, also marks the index as
+ * restored. */
 enum status newindex_add_map(struct newindex *index, const struct shard_map *map) MUST_CHECK;
-/* The identity that it will have, unless it is of a backup. */
+/* Returns the ID of a rebuilt index. It is not valid for a restore. */
 const char *newindex_id(const struct newindex *index);
 
-/* Makes it durable, and puts it in the place of DIR. *old (allocated) is where the old index is
- * now, NULL where there was none, or one without keys that a backup has replaced. ST_CLOSED: a
- * restore was interrupted. */
+/* Makes the new index durable and moves it to DIR. Sets *old to the old index's new path, which the
+ * caller must free, or to NULL if no old index was kept. Returns ST_CLOSED if a signal interrupted
+ * a restore. */
 enum status newindex_finish(struct newindex *index, char **old) MUST_CHECK;
 
-/* Lets go of DIR. Where nothing was finished, what was made is removed. NULL is fine. */
+/* Unlocks DIR and frees `index`, which may be NULL. An unfinished new index is removed. */
 void newindex_free(struct newindex *index);
 
 #endif
