@@ -313,7 +313,7 @@ START_TEST(what_is_none_is_refused_at_once)
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
     char huge[] = "LARDERCP\0\0\0\1H\xff\xff\xff\xff";
     ck_assert_int_eq(checkpoint_reader_take(reader, "#!/bin/sh\necho hello\n", 21), ST_CORRUPT);
-    ck_assert_ptr_nonnull(strstr(checkpoint_reader_fault(reader), "no checkpoint"));
+    ck_assert_ptr_nonnull(strstr(checkpoint_reader_fault(reader), "not a larder checkpoint"));
     ck_assert_int_eq(checkpoint_reader_take(reader, "x", 1), ST_CORRUPT); /* it stays so */
     checkpoint_reader_reset(reader);
     ck_assert_int_eq(checkpoint_reader_take(reader, "LARDERCP\0\0\0\2", 12), ST_NOT_IMPLEMENTED);

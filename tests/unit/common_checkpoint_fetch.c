@@ -162,7 +162,7 @@ START_TEST(nobody_answers)
     static const char *const masters[] = {"http://127.0.0.1:1", "http://127.0.0.1:2", NULL};
     struct checkpoint_head head;
     ck_assert_int_eq(checkpoint_load_fetch(masters, dir, NULL, NULL, &head, &why), ST_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(buf_text(&why), "no master answers"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&why), "no master responds"));
 }
 END_TEST
 
@@ -170,7 +170,7 @@ START_TEST(a_server_of_another_kind)
 {
     start_master("n", 0);
     ck_assert_int_eq(fetch_index(NULL), ST_PEER);
-    ck_assert_ptr_nonnull(strstr(buf_text(&why), "answered 404"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&why), "returned 404"));
     stop_master();
 }
 END_TEST

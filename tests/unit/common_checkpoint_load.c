@@ -120,7 +120,7 @@ START_TEST(a_place_that_cannot_be_made)
     struct checkpoint_load *load;
     (void)snprintf(dir, sizeof dir, "%s/no/such", base);
     ck_assert_int_ne(checkpoint_load_begin(&load, dir, CHECKPOINT_LOAD_COPY, &why), ST_OK);
-    ck_assert_ptr_nonnull(strstr(buf_text(&why), "could not make"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&why), "could not create"));
     ck_assert_int_ne(checkpoint_load_swap(dir, &why), ST_OK);
     ck_assert_int_eq(checkpoint_load_clean(dir, NULL), ST_OK); /* there is nothing to clean */
 }

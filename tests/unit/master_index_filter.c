@@ -185,7 +185,7 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
     open_index();
     index_warm(tested, no_stamp, NULL);
     (void)pthread_join(tested->warmer, NULL);
-    tested->is_warming = false;
+    tested->warmer_started = false;
     for (int i = 0; i < MANY; i++) {
         enum status st = look(name_of(i));
         ck_assert_msg(st != ST_NOT_FOUND, "%s is hidden", name_of(i));
