@@ -4,11 +4,11 @@
  * delay other threads, and the caller may read the index between entries. Cursors block on the
  * disk.
  *
- *       struct index_cursor cursor;
- *       index_cursor_begin(&cursor, index, "/", 1, NULL);
- *       while (index_cursor_next(&cursor))
- *           use(cursor.key, cursor.key_len, cursor.value, cursor.value_len);
- *       enum status st = index_cursor_end(&cursor);
+ *     struct index_cursor cursor;
+ *     index_cursor_begin(&cursor, index, "/", 1, NULL);
+ *     while (index_cursor_next(&cursor))
+ *         use(cursor.key, cursor.key_len, cursor.value, cursor.value_len);
+ *     enum status st = index_cursor_end(&cursor);
  *
  * A snapshot is a view of the index at one sequence number, which later changes do not affect.
  * LevelDB keeps all the data that a snapshot needs, so holding one for a long time costs disk

@@ -179,7 +179,7 @@ START_TEST(damage_on_the_way_ends_it)
 {
     start_master("d", 0);
     ck_assert_int_eq(fetch_index(NULL), ST_CORRUPT);
-    ck_assert_ptr_nonnull(strstr(buf_text(&why), "damaged"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&why), "corrupt"));
     ck_assert(!is_there(dir));
     stop_master();
 }
