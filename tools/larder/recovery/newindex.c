@@ -119,8 +119,8 @@ static enum status inspect_directory(struct newindex *index)
                      : S_ISDIR(info.st_mode)       ? classify_files(index->dir, &index->fresh)
                                                    : ST_EXISTS;
     if (st == ST_EXISTS)
-        output_error("%s exists and is not an index, so it will not be replaced; move it away, or "
-                     "choose a different --db",
+        output_error("%s exists and cannot be read as an index, so it will not be replaced; move "
+                     "it away, or choose a different --db",
                      index->dir);
     else if (st)
         output_error("could not read the directory %s: %s", index->dir, status_text(st));
