@@ -144,7 +144,7 @@ class TakingTest(BackupTest):
         full = self.run_tool(c, 1, "backup", "/dev/full")
         self.assertIn(b"No space left", full.stderr)
         c.master.stop()
-        self.assertIn(b"no master answers", self.backup(c, status=1)[1].stderr)
+        self.assertIn(b"no master responds", self.backup(c, status=1)[1].stderr)
         self.assertFalse(os.path.exists(c.path("backup")))
         c.start_master()
 

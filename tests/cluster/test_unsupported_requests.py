@@ -25,7 +25,7 @@ class UnsupportedTest(ClusterTest):
         path = c.path("upload")
         with open(path, "wb") as f:
             f.write(os.urandom(5000))
-        self.refused(curl("-C", "2000", "-T", path, c.key_url(self.name)), 400, b"whole", b"-C")
+        self.refused(curl("-C", "2000", "-T", path, c.key_url(self.name)), 400, b"entire object", b"-C")
         self.refused(c.put(self.name, "part", Content_Range="bytes 0-3/15"), 400, b"Content-Range")
 
     def test_parts(self):
