@@ -224,7 +224,7 @@ static void member_counted(struct member *member)
         member_finish(
             member, ST_CONFLICT,
             "%" PRIu64
-            "  keys still have a replica on the volume. Drain it first, or remove it with ?lost",
+            " keys still have a replica on the volume. Drain it first, or remove it with ?lost",
             member->keys);
     else if (!member->draining)
         member_finish(member, ST_CONFLICT,
