@@ -87,7 +87,7 @@ class VerdictTest(ClusterTest):
         c.start_master()
         poll("it was met", 30 * SLOW, lambda: c.admin("/admin/status")["damaged_records"] == 1)
         first, rest = self.verdict(c, 1)
-        self.assertEqual(first, "ready, but some keys cannot be read: the index has damaged "
+        self.assertEqual(first, "ready, but some keys cannot be read: the index has corrupt "
                                 "records (1)")
         self.assertIn("log lists them", rest)
         self.assertIn("/bad", c.master.log_text())
