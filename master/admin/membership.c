@@ -459,7 +459,7 @@ static void member_recorded(void *arg, enum status st)
     if (member->disk && volumes_keeping(master->volumes) <= master->config->replicas)
         member_finish(member, ST_OK,
                       "the disk is given up, but every other volume already has a replica of its "
-                      "objects. Replace the disk as larder-volume(8) describes, or add a volume");
+                      "objects. Replace the disk as larder-runbooks(7) describes, or add a volume");
     else if (health.count)
         member_finish(member, ST_OK, "%s\nBut %s. %s", done[member->action].text,
                       health.list[0].what, health.list[0].advice);

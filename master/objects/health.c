@@ -296,7 +296,8 @@ static const struct {
     {VOLUME_DOWN, "down",
      "Start the volume server. If it is permanently lost, run 'larder remove-volume --lost "
      "HOST:PORT' to re-replicate its objects",
-     "Mount the disk again, or follow 'Replace a failed disk' in larder-volume(8). To give up only "
+     "Mount the disk again, or follow 'Replace a failed disk' in larder-runbooks(7). To give up "
+     "only "
      "that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
      "HOST:PORT/svXX'"},
     {STALLED, "stalled because syncs do not complete",
