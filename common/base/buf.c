@@ -15,9 +15,7 @@
  * the sum and the doubling from overflowing. On failure what is there stays valid. */
 static bool reserve(struct buf *b, size_t more)
 {
-    if (b->failed)
-        return false;
-    if (more >= SIZE_MAX / 2 - b->len) {
+    if (b->failed || more >= SIZE_MAX / 2 - b->len) {
         b->failed = true;
         return false;
     }

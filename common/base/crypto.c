@@ -109,13 +109,5 @@ void crypto_hex(const unsigned char digest[SHA256_SIZE], char hex[SHA256_HEX + 1
 
 bool crypto_unhex(const char *text, unsigned char digest[SHA256_SIZE])
 {
-    if (strlen(text) != SHA256_HEX)
-        return false;
-    for (size_t i = 0; i < SHA256_SIZE; i++) {
-        int high = hex_value(text[2 * i]), low = hex_value(text[2 * i + 1]);
-        if (high < 0 || low < 0)
-            return false;
-        digest[i] = (unsigned char)(high << 4 | low);
-    }
-    return true;
+    return strlen(text) == SHA256_HEX && hex_decode(digest, text, SHA256_SIZE);
 }

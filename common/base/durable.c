@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/md5.h"
+#include "common/base/text.h"
 
 /* So that a wrong path (a value, a device) given as a config file does not fill the memory. */
 enum { READ_MAX = 1024 * 1024 };
@@ -126,10 +126,10 @@ int durable_lock(int dir_fd, const char *name, enum status *st)
  * one disk. */
 enum status durable_new_identity(char id[IDENTITY_SIZE + 1])
 {
-    unsigned char bytes[MD5_SIZE]; /* which has as many digits */
+    unsigned char bytes[IDENTITY_SIZE / 2];
     if (getentropy(bytes, sizeof bytes))
         return ST_IO;
-    md5_hex(bytes, id);
+    hex_encode(id, bytes, sizeof bytes);
     return ST_OK;
 }
 

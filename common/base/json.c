@@ -30,13 +30,8 @@ void json_add_string(struct buf *out, const void *bytes, size_t len)
     const unsigned char *s = bytes;
     buf_addc(out, '"');
     for (size_t i = 0; i < len;) {
-        size_t n = plain_length(s + i, len - i);
-        if (n) {
-            buf_add(out, s + i, n);
-            i += n;
-            continue;
-        }
-        n = text_utf8(s + i, len - i);
+        size_t plain = plain_length(s + i, len - i);
+        size_t n = plain ? plain : text_utf8(s + i, len - i);
         if (n == 0) {
             buf_addf(out, "\\udc%02x", s[i]);
             n = 1;
@@ -142,13 +137,12 @@ const char *json_text(const struct json *value)
 
 int64_t json_int(const struct json *value, int64_t otherwise)
 {
-    return value && json_is_integer(inner(value)) ? (int64_t)json_integer_value(inner(value))
-                                                  : otherwise;
+    return json_is_integer(inner(value)) ? (int64_t)json_integer_value(inner(value)) : otherwise;
 }
 
 bool json_bool(const struct json *value, bool otherwise)
 {
-    return value && json_is_boolean(inner(value)) ? json_is_true(inner(value)) : otherwise;
+    return json_is_boolean(inner(value)) ? json_is_true(inner(value)) : otherwise;
 }
 
 void json_each(const struct json *object,
@@ -156,8 +150,6 @@ void json_each(const struct json *object,
 {
     /* jansson's iterator wants a pointer that is not const, though it changes nothing. */
     json_t *of = (json_t *)(uintptr_t)object;
-    if (!json_is_object(of))
-        return;
     for (void *at = json_object_iter(of); at; at = json_object_iter_next(of, at))
         fn(arg, json_object_iter_key(at), outer(json_object_iter_value(at)));
 }

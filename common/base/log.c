@@ -165,8 +165,7 @@ uint64_t log_lost(void)
 /* --- The thread --- */
 
 /* A line of the thread's own: it must not wait for room in a buffer that it has to empty. */
-static bool say(enum log_level level, const char *format, ...) PRINTF_LIKE(2, 3);
-static bool say(enum log_level level, const char *format, ...)
+static PRINTF_LIKE(2, 3) bool say(enum log_level level, const char *format, ...)
 {
     char line[LINE];
     va_list values;

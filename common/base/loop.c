@@ -156,27 +156,14 @@ struct loop *loop_new(void)
     loop->last = &loop->first;
     loop->later_last = &loop->later;
     loop->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    if (loop->wake_fd < 0)
-        goto no_fd;
-    if (pthread_mutex_init(&loop->lock, NULL))
-        goto no_lock;
-    if (!has_descriptors(loop->wake_fd) || !(loop->base = new_base()))
-        goto no_base;
-    loop->wake = event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, woken, loop);
-    if (!loop->wake || event_add(loop->wake, NULL))
-        goto no_wake;
-    return loop;
-
-no_wake:
-    if (loop->wake)
-        event_free(loop->wake);
-    event_base_free(loop->base);
-no_base:
-    (void)pthread_mutex_destroy(&loop->lock);
-no_lock:
-    (void)close(loop->wake_fd);
-no_fd:
-    free(loop);
+    loop->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    if (loop->wake_fd >= 0 && has_descriptors(loop->wake_fd))
+        loop->base = new_base();
+    if (loop->base)
+        loop->wake = event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, woken, loop);
+    if (loop->wake && event_add(loop->wake, NULL) == 0)
+        return loop;
+    loop_free(loop);
     return NULL;
 }
 
@@ -187,10 +174,13 @@ void loop_free(struct loop *loop)
     if (!loop)
         return;
     deliver(loop);
-    event_free(loop->wake);
-    event_base_free(loop->base);
+    if (loop->wake)
+        event_free(loop->wake);
+    if (loop->base)
+        event_base_free(loop->base);
     (void)pthread_mutex_destroy(&loop->lock);
-    (void)close(loop->wake_fd);
+    if (loop->wake_fd >= 0)
+        (void)close(loop->wake_fd);
     free(loop);
 }
 

@@ -164,19 +164,11 @@ void md5_hex(const unsigned char digest[MD5_SIZE], char hex[MD5_HEX + 1])
 int md5_parse(const char *text, char hex[MD5_HEX + 1])
 {
     size_t len = strlen(text);
-    char digest[MD5_SIZE];
-    if (len != MD5_HEX) {
-        if (base64_decode(digest, sizeof digest, text, len) != MD5_SIZE)
-            return -1;
-        md5_hex((const unsigned char *)digest, hex);
-        return 0;
-    }
-    /* Upper case is taken too: some clients send it, and the index has lower case only. */
-    for (size_t i = 0; i < MD5_HEX; i++) {
-        if (hex_value(text[i]) < 0)
-            return -1;
-        hex[i] = (char)(text[i] | 0x20); /* digits have that bit */
-    }
-    hex[MD5_HEX] = 0;
+    unsigned char digest[MD5_SIZE];
+    bool valid = len == MD5_HEX ? hex_decode(digest, text, MD5_SIZE)
+                                : base64_decode((char *)digest, MD5_SIZE, text, len) == MD5_SIZE;
+    if (!valid)
+        return -1;
+    md5_hex(digest, hex);
     return 0;
 }

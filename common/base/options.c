@@ -58,39 +58,21 @@ const char *options_redact(const char *text)
     return shown;
 }
 
-/* Says what is wrong with a value, in plain words on standard error: whoever has just typed it
- * reads this. `where` is "--port" or "FILE:3: port". Always false. */
+/* Prints an error after the program's name and `where`, which has the form "--port" or
+ * "FILE:3: port". Always returns false. */
+static bool fail(const struct option_program *program, const char *where, const char *problem)
+{
+    (void)fprintf(stderr, "%s: %s: %s\n", program->name, where, problem);
+    return false;
+}
+
+/* Prints an error that quotes the value, followed by `problem`. Always returns false. */
 static bool bad_value(const struct option_program *program, const char *where, const char *value,
                       const char *wanted)
 {
     (void)fprintf(stderr, "%s: %s: '%s' is not %s\n", program->name, where, options_redact(value),
                   wanted);
     return false;
-}
-
-/* strtoull alone would take a sign and leading spaces: '-1' would be a very large number. */
-static bool parse_digits(const char *text, const char **end, unsigned long long *number)
-{
-    if (!isdigit((unsigned char)*text))
-        return false;
-    char *stop;
-    errno = 0;
-    *number = strtoull(text, &stop, 10);
-    *end = stop;
-    return errno == 0;
-}
-
-/* One of "|"-separated words, in any case; its position, or -1. */
-static int find_choice(const char *choices, const char *value)
-{
-    size_t len = strlen(value);
-    for (int i = 0; *choices; i++) {
-        size_t part = strcspn(choices, "|");
-        if (part == len && strncasecmp(choices, value, len) == 0)
-            return i;
-        choices += part + (choices[part] == '|');
-    }
-    return -1;
 }
 
 /* Two zeros are a row of the table that names no limits. */
@@ -106,12 +88,14 @@ static bool set_number(const struct option_program *program, const struct option
                        const char *where, const char *value)
 {
     unsigned long long number = 0;
-    const char *end = "";
+    uint64_t whole = 0;
     const char *wrong = NULL;
     if (option->kind != OPTION_UNSIGNED)
         wrong = quantity_parse(option->kind == OPTION_SIZE ? QUANTITY_SIZE : QUANTITY_DURATION,
                                value, strlen(value), &number);
-    else if (!parse_digits(value, &end, &number) || *end)
+    else if (decimal_parse(value, &whole))
+        number = whole;
+    else
         wrong = "a whole number";
     if (wrong)
         return bad_value(program, where, value, wrong);
@@ -135,7 +119,7 @@ static bool set_flag(const struct option_program *program, const struct option_s
                      const char *where, const char *value)
 {
     static const char words[] = "false|no|off|0|true|yes|on|1";
-    int choice = value ? find_choice(words, value) : 4;
+    int choice = value ? text_choice(words, value, strlen(value)) : 4;
     if (choice < 0)
         return bad_value(program, where, value, "true or false");
     if (option->kind == OPTION_SWITCH)
@@ -146,9 +130,8 @@ static bool set_flag(const struct option_program *program, const struct option_s
 }
 
 /* The default goes, too: it is malloc'ed like every value. */
-static bool set_text(const struct option_spec *option, const char *value)
+static bool set_text(char **target, const char *value)
 {
-    char **target = option->target;
     char *copy = strdup(value);
     if (!copy)
         return false;
@@ -171,9 +154,8 @@ static char *clean_item(char *text)
 
 /* Added to what is there. Where memory ends in between, the list has what fitted, and the start
  * fails. */
-static bool add_items(const struct option_spec *option, const char *value)
+static bool add_items(struct option_list *list, const char *value)
 {
-    struct option_list *list = option->target;
     while (*value) {
         size_t len = strcspn(value, ",");
         char *copy = strndup(value, len);
@@ -201,30 +183,24 @@ static bool set_option(const struct option_program *program, const struct option
                        const char *where, const char *value)
 {
     int choice;
-    bool memory = true;
     said[option - program->options] = true;
     switch (option->kind) {
     case OPTION_FLAG:
     case OPTION_SWITCH:
         return set_flag(program, option, where, value);
     case OPTION_CHOICE:
-        choice = find_choice(option->choices, value);
+        choice = text_choice(option->choices, value, strlen(value));
         if (choice < 0)
             return bad_value(program, where, value, option->choices);
         *(unsigned *)option->target = (unsigned)choice;
         return true;
     case OPTION_TEXT:
-        memory = set_text(option, value);
-        break;
+        return set_text(option->target, value) || fail(program, where, "out of memory");
     case OPTION_LIST:
-        memory = add_items(option, value);
-        break;
+        return add_items(option->target, value) || fail(program, where, "out of memory");
     default:
         return set_number(program, option, where, value);
     }
-    if (!memory)
-        (void)fprintf(stderr, "%s: %s: out of memory\n", program->name, where);
-    return memory;
 }
 
 /* --- config file --- */
@@ -249,11 +225,11 @@ static const struct option_spec *find_option(const struct option_program *progra
 }
 
 /* Where a comment begins behind a value: a '#' after a space. NULL: there is none. */
-static char *find_comment(const char *value)
+static char *find_comment(char *value)
 {
-    for (const char *at = value; (at = strchr(at, '#')) != NULL; at++)
+    for (char *at = value; (at = strchr(at, '#')) != NULL; at++)
         if (at > value && isspace((unsigned char)at[-1]))
-            return (char *)(uintptr_t)at;
+            return at;
     return NULL;
 }
 
@@ -267,7 +243,7 @@ static bool is_utf8(const char *text)
 
 /* A directory's name is bytes, and may have " #" in it: one that is there is meant. Else it is
  * asked for, before an empty one is made in its place. False: said. */
-static bool is_clear(const struct option_program *program, const char *where, const char *value)
+static bool is_clear(const struct option_program *program, const char *where, char *value)
 {
     const char *unclear = NULL;
     if (find_comment(value))
@@ -321,20 +297,13 @@ static bool config_line(const struct option_program *program, char *line, const 
         strchr("-_", name[2])) {
         option = find_option(program, name + 3);
         if (option && is_flag(option))
-            value = "false";
-        else
-            option = NULL;
+            return set_option(program, option, where, "false");
+        option = NULL;
     }
-    if (!option) {
-        (void)fprintf(stderr,
-                      "%s: %s: there is no such option (see --help); a line is NAME = VALUE\n",
-                      program->name, where);
-        return false;
-    }
-    if (!value && !is_flag(option)) {
-        (void)fprintf(stderr, "%s: %s: a value is missing: NAME = VALUE\n", program->name, where);
-        return false;
-    }
+    if (!option)
+        return fail(program, where, "there is no such option (see --help); a line is NAME = VALUE");
+    if (!value && !is_flag(option))
+        return fail(program, where, "a value is missing: NAME = VALUE");
     if (value && !(value = clean_value(program, option, where, value)))
         return false;
     return set_option(program, option, where, value);
@@ -346,9 +315,7 @@ bool options_config(const struct option_program *program, const char *text, size
                     const char *origin)
 {
     struct buf utf8 = BUF_INIT;
-    bool good = text_decode(&utf8, text, len);
-    if (!good)
-        (void)fprintf(stderr, "%s: %s: out of memory\n", program->name, origin);
+    bool good = text_decode(&utf8, text, len) || fail(program, origin, "out of memory");
     char *line = utf8.data;
     const char *end = utf8.len ? line + utf8.len : line;
     for (unsigned number = 1; good && line < end; number++) {

@@ -50,18 +50,19 @@ static bool start_thread(struct pool *pool)
     return true;
 }
 
-/* With the lock held. Whether the caller is to wake a thread, once it has let go of the lock: who
- * is woken would only wait for it. */
-static bool needs_thread(struct pool *pool)
+/* Releases the lock, and wakes or starts a thread if a job is waiting and no thread is on its way.
+ * The signal is sent after the unlock, because the woken thread would only block on the lock. */
+static void unlock_and_wake(struct pool *pool)
 {
-    if (!pool->first || pool->waking)
-        return false;
-    if (pool->idle == 0) {
+    bool needed = pool->first && !pool->waking;
+    bool wake = needed && pool->idle > 0;
+    if (wake)
+        pool->waking = true;
+    else if (needed)
         (void)start_thread(pool);
-        return false;
-    }
-    pool->waking = true;
-    return true;
+    (void)pthread_mutex_unlock(&pool->lock);
+    if (wake)
+        (void)pthread_cond_signal(&pool->work);
 }
 
 /* Not longer than a moment: glibc before 2.41 can lose a signal where others come and go meanwhile
@@ -89,10 +90,7 @@ static struct pool_job *next_job(struct pool *pool)
             pool->last = &pool->first;
         pool->queued--;
     }
-    bool wake = needs_thread(pool);
-    (void)pthread_mutex_unlock(&pool->lock);
-    if (wake)
-        (void)pthread_cond_signal(&pool->work);
+    unlock_and_wake(pool);
     return job;
 }
 
@@ -125,21 +123,18 @@ struct pool *pool_new(unsigned threads, size_t max_queued)
     pool->last = &pool->first;
     pool->max_queued = max_queued;
     pool->most = threads;
-    if (pthread_mutex_init(&pool->lock, NULL))
-        goto no_lock;
-    if (!thread_condition_init(&pool->work))
-        goto no_cond;
+    pool->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    if (!thread_condition_init(&pool->work)) {
+        free(pool);
+        return NULL;
+    }
     /* Without one no job would ever run. It may come before this is over. */
     (void)pthread_mutex_lock(&pool->lock);
     bool started = start_thread(pool);
     (void)pthread_mutex_unlock(&pool->lock);
     if (started)
         return pool;
-    (void)pthread_cond_destroy(&pool->work);
-no_cond:
-    (void)pthread_mutex_destroy(&pool->lock);
-no_lock:
-    free(pool);
+    pool_free(pool);
     return NULL;
 }
 
@@ -169,10 +164,7 @@ static bool add(struct pool *pool, struct pool_job *job, size_t most)
         pool->last = &job->next;
         pool->queued++;
     }
-    bool wake = needs_thread(pool);
-    (void)pthread_mutex_unlock(&pool->lock);
-    if (wake)
-        (void)pthread_cond_signal(&pool->work);
+    unlock_and_wake(pool);
     return room;
 }
 

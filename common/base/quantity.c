@@ -3,8 +3,6 @@
 
 #include <ctype.h>
 #include <stdbool.h>
-#include <string.h>
-#include <strings.h>
 
 #include "common/base/text.h"
 
@@ -36,29 +34,18 @@ static const struct {
 static const char unclear[] = "clear: its '.' or ',' may stand for thousands; write 1500 or 1.5";
 static const char large[] = "possible: it is too large";
 
-static bool is_name(const char *names, const char *word, size_t len)
-{
-    while (*names) {
-        size_t part = strcspn(names, "|");
-        if (part == len && strncasecmp(names, word, len) == 0)
-            return true;
-        names += part + (names[part] == '|');
-    }
-    return false;
-}
-
 /* The unit at `word`, from *next on. A capital M alone may be months to some, and not minutes. */
 static const struct unit *find_unit(const struct unit *next, const char *word, size_t len)
 {
     for (; next->names; next++)
-        if (is_name(next->names, word, len))
+        if (text_choice(next->names, word, len) >= 0)
             return next->scale == 60000 && len == 1 && *word == 'M' ? NULL : next;
     return NULL;
 }
 
 /* A number, perhaps with a fraction: `whole` + `part` / `parts`. */
 struct number {
-    unsigned long long whole, part, parts;
+    uint64_t whole, part, parts;
 };
 
 /* Moves *at behind it. NULL, or what is wrong. */
@@ -68,12 +55,10 @@ static const char *take_number(const char **at, const char *end, const char *wan
     const char *begin = *at;
     const char *text = begin;
     *number = (struct number){0, 0, 1};
-    for (; text < end && isdigit((unsigned char)*text); text++)
-        if (__builtin_mul_overflow(number->whole, 10, &number->whole) ||
-            __builtin_add_overflow(number->whole, (unsigned)(*text - '0'), &number->whole))
-            return large;
-    if (text == begin)
-        return wanted;
+    while (text < end && isdigit((unsigned char)*text))
+        text++;
+    if (!decimal_parse_bytes(begin, (size_t)(text - begin), &number->whole))
+        return text == begin ? wanted : large;
     if (text < end && (*text == '.' || *text == ',')) {
         const char *fraction = ++text;
         for (; text < end && isdigit((unsigned char)*text); text++) {

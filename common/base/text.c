@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdint.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/buf.h"
 
@@ -183,4 +184,15 @@ char *text_trim(char *text)
     }
     *end = 0;
     return text;
+}
+
+int text_choice(const char *choices, const char *word, size_t len)
+{
+    for (int i = 0; *choices; i++) {
+        size_t choice_len = strcspn(choices, "|");
+        if (choice_len == len && strncasecmp(choices, word, len) == 0)
+            return i;
+        choices += choice_len + (choices[choice_len] == '|');
+    }
+    return -1;
 }

@@ -67,6 +67,19 @@ static inline void hex_encode(char *to, const unsigned char *bytes, size_t len)
     to[2 * len] = 0;
 }
 
+/* Decodes 2 * `len` hex digits, in either case, into `len` bytes. Returns false if a character is
+ * not a hex digit. */
+static inline MUST_CHECK bool hex_decode(unsigned char *to, const char *text, size_t len)
+{
+    for (size_t i = 0; i < len; i++) {
+        int high = hex_value(text[2 * i]), low = hex_value(text[2 * i + 1]);
+        if (high < 0 || low < 0)
+            return false;
+        to[i] = (unsigned char)(high << 4 | low);
+    }
+    return true;
+}
+
 /* Base64 (RFC 4648, section 4), with padding. The characters that `len` bytes take, without a NUL.
  */
 #define BASE64_LENGTH(len) (((len) + 2) / 3 * 4)
@@ -88,5 +101,9 @@ size_t text_utf8(const void *bytes, size_t len) MUST_CHECK;
 size_t text_space(const char *at) MUST_CHECK;
 /* In place: the end is cut off, and the result begins within the text. */
 char *text_trim(char *text) MUST_CHECK;
+
+/* Returns the position of `word` in a list such as "full|none", ignoring case, or -1 if the word is
+ * not in the list. */
+int text_choice(const char *choices, const char *word, size_t len) MUST_CHECK;
 
 #endif

@@ -34,26 +34,20 @@ struct timespec thread_time(unsigned ms)
 {
     struct timespec time;
     (void)clock_gettime(CLOCK_MONOTONIC, &time);
-    time.tv_sec += ms / 1000;
-    time.tv_nsec += (long)(ms % 1000) * 1000000;
-    if (time.tv_nsec >= 1000000000) {
-        time.tv_sec++;
-        time.tv_nsec -= 1000000000;
-    }
+    long ns = time.tv_nsec + (long)(ms % 1000) * 1000000;
+    time.tv_sec += ms / 1000 + ns / 1000000000;
+    time.tv_nsec = ns % 1000000000;
     return time;
 }
 
 bool thread_begin(struct thread *thread, void *(*run)(void *arg), void *arg)
 {
-    if (pthread_mutex_init(&thread->lock, NULL))
-        return false;
+    thread->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     if (!thread_condition_init(&thread->changed))
-        goto no_condition;
+        return false;
     if (thread_start(&thread->id, run, arg))
         return true;
-    (void)pthread_cond_destroy(&thread->changed);
-no_condition:
-    (void)pthread_mutex_destroy(&thread->lock);
+    thread_release(thread);
     return false;
 }
 

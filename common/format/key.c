@@ -38,25 +38,14 @@ enum status key_from_bytes(struct key *key, const void *bytes, size_t len)
     return ST_OK;
 }
 
-/* The byte of the escape at `from` ("%2F"), or -1 for a broken one. */
-static int escape_value(const char *from, size_t len)
-{
-    if (len < 3)
-        return -1;
-    int high = hex_value(from[1]);
-    int low = hex_value(from[2]);
-    return high < 0 || low < 0 ? -1 : high * 16 + low;
-}
-
 /* Decodes as much as there is room for; the length that all of it has. -1: an escape is broken. */
 static long decode(char *to, size_t max, const char *from, size_t len)
 {
     size_t n = 0;
     for (size_t i = 0; i < len; i++, n++) {
-        int c = (unsigned char)from[i];
+        unsigned char c = (unsigned char)from[i];
         if (c == '%') {
-            c = escape_value(from + i, len - i);
-            if (c < 0)
+            if (len - i < 3 || !hex_decode(&c, from + i + 1, 1))
                 return -1;
             i += 2;
         }

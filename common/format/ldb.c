@@ -138,6 +138,11 @@ static enum status take_error(char *text, char **error)
 static void set_options(struct ldb *db, const struct ldb_options *wanted)
 {
     size_t cache = wanted->cache_bytes ? wanted->cache_bytes : (size_t)8 << 20;
+    db->options = leveldb_options_create();
+    db->read = leveldb_readoptions_create();
+    db->read_once = leveldb_readoptions_create();
+    db->write = leveldb_writeoptions_create();
+    db->write_sync = leveldb_writeoptions_create();
     db->cache = leveldb_cache_create_lru(cache);
     /* 10 bits a key: a key that is not there, which every first PUT asks for, costs a read of the
      * disk in one of a hundred cases only (LevelDB's doc/index.md, 'Filters'). */
@@ -188,20 +193,6 @@ static enum status lock(struct ldb *db, const char *path, char **error)
     return st;
 }
 
-static enum status open_locked(struct ldb *db, const char *path, const struct ldb_options *wanted,
-                               char **error)
-{
-    /* Before LevelDB has it open: it replays its logs while it opens, and removes them afterwards,
-     * with what it has dropped. */
-    enum status st = ldb_log_check(path, error);
-    if (st)
-        return st;
-    set_options(db, wanted);
-    char *text = NULL;
-    db->db = leveldb_open(db->options, path, &text);
-    return take_error(text, error);
-}
-
 enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options *wanted,
                      char **error)
 {
@@ -211,15 +202,19 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
     struct ldb *db = calloc(1, sizeof *db);
     if (!db)
         return ST_NO_MEMORY;
+    db->lock = -1;
     (void)pthread_once(&limits_once, set_limits);
-    db->options = leveldb_options_create();
-    db->read = leveldb_readoptions_create();
-    db->read_once = leveldb_readoptions_create();
-    db->write = leveldb_writeoptions_create();
-    db->write_sync = leveldb_writeoptions_create();
+    set_options(db, wanted);
     enum status st = lock(db, path, error);
+    /* The logs must be checked first, because leveldb_open() replays them and then deletes them,
+     * together with any records that it has dropped. */
     if (!st)
-        st = open_locked(db, path, wanted, error);
+        st = ldb_log_check(path, error);
+    if (!st) {
+        char *text = NULL;
+        db->db = leveldb_open(db->options, path, &text);
+        st = take_error(text, error);
+    }
     if (st) {
         ldb_close(db);
         return st;
@@ -241,10 +236,8 @@ void ldb_close(struct ldb *db)
     leveldb_readoptions_destroy(db->read_once);
     leveldb_readoptions_destroy(db->read);
     leveldb_options_destroy(db->options);
-    if (db->filter)
-        leveldb_filterpolicy_destroy(db->filter);
-    if (db->cache)
-        leveldb_cache_destroy(db->cache);
+    leveldb_filterpolicy_destroy(db->filter);
+    leveldb_cache_destroy(db->cache);
     if (db->lock >= 0)
         (void)close(db->lock);
     free(db);

@@ -15,7 +15,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -62,46 +61,26 @@ static size_t silent_end(const unsigned char *block, size_t len, bool last)
 /* A sound record after the place at which LevelDB stops reading this block. It may begin at any
  * byte, since the damaged length does not tell where; that a checksum fits by chance at one of so
  * many is 1 in 2^32 each. */
-static bool hides_records(const unsigned char *block, size_t len, bool last)
+static bool hides_records(const unsigned char *block, size_t len, size_t end)
 {
-    for (size_t at = silent_end(block, len, last) + 1; at + HEADER <= len; at++)
+    for (size_t at = end + 1; at + HEADER <= len; at++)
         if (is_record(block + at, len - at))
             return true;
     return false;
 }
 
-/* A whole block, or what is left of the file. */
-static size_t read_block(int fd, unsigned char *block)
-{
-    size_t len = 0;
-    while (len < BLOCK) {
-        ssize_t n = read(fd, block + len, BLOCK - len);
-        if (n <= 0)
-            break; /* an error is LevelDB's to tell */
-        len += (size_t)n;
-    }
-    return len;
-}
-
 /* Two blocks, in turn: whether one is the last is known when the next has been asked for. A block
  * of zeros that others follow is damage too: LevelDB would go on with the next one, and not miss
  * what was there. */
-static bool is_damaged(int fd, unsigned char *blocks)
+static bool is_damaged(FILE *file)
 {
-    unsigned char *now = blocks;
-    unsigned char *next = blocks + BLOCK;
-    size_t len = read_block(fd, now);
-    while (len > 0) {
-        size_t next_len = len == BLOCK ? read_block(fd, next) : 0;
-        bool last = next_len == 0;
-        size_t end = silent_end(now, len, last);
-        bool stops = end < len && len - end >= HEADER;
-        if ((stops && !last) || hides_records(now, len, last))
+    unsigned char block[BLOCK];
+    for (bool last = false; !last;) {
+        size_t len = fread(block, 1, BLOCK, file);
+        last = len < BLOCK || ungetc(getc(file), file) == EOF;
+        size_t end = silent_end(block, len, last);
+        if ((end < len && !last) || hides_records(block, len, end))
             return true;
-        unsigned char *swap = now;
-        now = next;
-        next = swap;
-        len = next_len;
     }
     return false;
 }
@@ -114,13 +93,18 @@ static bool is_log(const char *name)
     return (len > 4 && strcmp(name + len - 4, ".log") == 0) || strncmp(name, "MANIFEST-", 9) == 0;
 }
 
-static enum status check_file(int dir_fd, const char *name, unsigned char *blocks, char **error)
+static enum status check_file(int dir_fd, const char *name, char **error)
 {
     int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return ST_OK;
-    bool damaged = is_damaged(fd, blocks);
-    (void)close(fd); /* it was only read */
+    FILE *file = fdopen(fd, "r");
+    if (!file) {
+        (void)close(fd);
+        return ST_NO_MEMORY;
+    }
+    bool damaged = is_damaged(file);
+    (void)fclose(file);
     if (!damaged)
         return ST_OK;
     if (error && asprintf(error, "Corruption: %s ends before its last record", name) < 0)
@@ -134,13 +118,9 @@ enum status ldb_log_check(const char *path, char **error)
     DIR *dir = opendir(path);
     if (!dir)
         return ST_OK;
-    unsigned char *blocks = malloc((size_t)2 * BLOCK);
-    if (!blocks)
-        st = ST_NO_MEMORY;
     for (const struct dirent *entry; !st && (entry = readdir(dir));)
         if (is_log(entry->d_name))
-            st = check_file(dirfd(dir), entry->d_name, blocks, error);
-    free(blocks);
+            st = check_file(dirfd(dir), entry->d_name, error);
     (void)closedir(dir);
     return st;
 }

@@ -114,14 +114,14 @@ static enum status decode_key(const char *text, size_t len, const unsigned char 
                               struct key *key)
 {
     char bytes[KEY_CAPACITY];
-    unsigned char digest[MD5_SIZE];
+    unsigned char dirs[2];
     long n = base64_decode(bytes, sizeof bytes, text, len);
     if (n < 0 || key_from_bytes(key, bytes, (size_t)n))
         return ST_NOT_FOUND;
-    enum status st = md5_pair(key->bytes, key->len, NULL, 0, digest);
+    enum status st = name_dirs(key, dirs);
     if (st)
         return st;
-    return digest[0] == aabb[0] && digest[1] == aabb[1] ? ST_OK : ST_NOT_FOUND;
+    return memcmp(dirs, aabb, sizeof dirs) == 0 ? ST_OK : ST_NOT_FOUND;
 }
 
 /*
@@ -191,28 +191,16 @@ static bool take_generation(const char *text, size_t *len, uint64_t *generation)
     const char *dot = memchr(text, '.', *len);
     if (!dot)
         return true;
-    const char *end = text + *len;
-    if (dot + 1 == end || dot[1] == '0' || end - dot > SUFFIX_MAX)
-        return false;
-    uint64_t value = 0;
-    for (const char *c = dot + 1; c < end; c++) {
-        if (!isdigit((unsigned char)*c) || value > (UINT64_MAX - 9) / 10)
-            return false;
-        value = value * 10 + (uint64_t)(*c - '0');
-    }
-    *generation = value;
+    size_t digits = (size_t)(text + *len - (dot + 1));
     *len = (size_t)(dot - text);
-    return true;
+    return decimal_parse_bytes(dot + 1, digits, generation) && dot[1] != '0';
 }
 
 /* Lower case only, as name_path() writes it: 'AB' is another directory. */
-static int hex_pair(const char *text)
+static bool parse_dir(const char *text, unsigned char *byte)
 {
-    if (isupper((unsigned char)text[0]) || isupper((unsigned char)text[1]))
-        return -1;
-    int high = hex_value(text[0]);
-    int low = hex_value(text[1]);
-    return high < 0 || low < 0 ? -1 : high * 16 + low;
+    return !isupper((unsigned char)text[0]) && !isupper((unsigned char)text[1]) &&
+           hex_decode(byte, text, 1);
 }
 
 /* True where larder would store the key, to which aa and bb belong, in just this place: a name has
@@ -236,11 +224,9 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     }
     if (len < 7 || path[2] != '/' || path[5] != '/' || len > (size_t)2 * BASE64_MAX)
         return ST_NOT_FOUND;
-    int aa = hex_pair(path);
-    int bb = hex_pair(path + 3);
-    if (aa < 0 || bb < 0)
+    unsigned char aabb[2];
+    if (!parse_dir(path, &aabb[0]) || !parse_dir(path + 3, &aabb[1]))
         return ST_NOT_FOUND;
-    const unsigned char aabb[2] = {(unsigned char)aa, (unsigned char)bb};
     const char *name = path + 6;
     size_t name_len = len - 6;
 

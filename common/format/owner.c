@@ -1,13 +1,12 @@
 #include "common/format/owner.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/text.h"
 
 /* Copies the next word of *text, which has at most `size` - 1 bytes. */
 static bool take_word(const char **text, char *to, size_t size)
@@ -30,12 +29,8 @@ static bool take_identity(const char **text, char to[IDENTITY_SIZE + 1])
 
 static bool take_number(const char **text, uint64_t *to)
 {
-    char number[24], *end;
-    if (!take_word(text, number, sizeof number))
-        return false;
-    errno = 0;
-    *to = strtoull(number, &end, 10);
-    return number[0] >= '0' && number[0] <= '9' && !*end && !errno;
+    char number[24];
+    return take_word(text, number, sizeof number) && decimal_parse(number, to);
 }
 
 static bool take_turn(const char **text, struct epoch *to)
@@ -83,11 +78,9 @@ void owner_write(const struct owner *owner, struct buf *out)
 /* The name and the byte behind it; 0: they are not there. */
 static unsigned take_shard(const char **text, char behind)
 {
-    char *end;
-    if (**text < '1' || **text > '9')
-        return 0;
-    unsigned long long name = strtoull(*text, &end, 10);
-    if (*end != behind || name > UINT_MAX)
+    const char *end = *text;
+    uint64_t name;
+    if (*end == '0' || !decimal_next(&end, &name) || *end != behind || name > UINT_MAX)
         return 0;
     *text = end + 1;
     return (unsigned)name;
