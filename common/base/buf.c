@@ -82,23 +82,23 @@ void buf_add_number(struct buf *b, uint64_t number)
  * formatted again: va_copy, because the first vsnprintf uses the list up. */
 void buf_addf(struct buf *b, const char *format, ...)
 {
-    va_list values;
-    va_start(values, format);
-    va_list again;
-    va_copy(again, values);
-    size_t room = b->data && !b->failed ? b->cap - b->len : 0;
-    int len = vsnprintf(room ? b->data + b->len : NULL, room, format, values);
-    bool fits = len >= 0 && (size_t)len < room;
+    va_list args;
+    va_start(args, format);
+    va_list args_copy;
+    va_copy(args_copy, args);
+    size_t space = b->data && !b->failed ? b->cap - b->len : 0;
+    int len = vsnprintf(space ? b->data + b->len : NULL, space, format, args);
+    bool fits = len >= 0 && (size_t)len < space;
     if (len < 0)
         b->failed = true;
     else if (!fits && reserve(b, (size_t)len))
-        (void)vsnprintf(b->data + b->len, (size_t)len + 1, format, again);
+        (void)vsnprintf(b->data + b->len, (size_t)len + 1, format, args_copy);
     if (!b->failed)
         b->len += (size_t)len;
-    else if (room)
+    else if (space)
         b->data[b->len] = 0; /* what was cut */
-    va_end(again);
-    va_end(values);
+    va_end(args_copy);
+    va_end(args);
 }
 
 void buf_clear(struct buf *b)

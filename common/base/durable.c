@@ -69,16 +69,16 @@ enum status durable_read(int dir_fd, const char *name, struct buf *out)
     if (fd < 0)
         return status_of_errno(errno);
     enum status st = ST_OK;
-    char piece[4096];
+    char chunk[4096];
     for (;;) {
-        ssize_t n = read(fd, piece, sizeof piece);
+        ssize_t n = read(fd, chunk, sizeof chunk);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
             st = status_of_errno(errno);
         if (n <= 0)
             break;
-        buf_add(out, piece, (size_t)n);
+        buf_add(out, chunk, (size_t)n);
         if (out->len > READ_MAX) {
             st = ST_CORRUPT;
             break;
@@ -97,10 +97,10 @@ enum status durable_mkdir(int dir_fd, const char *name)
     if (errno != EEXIST)
         return status_of_errno(errno);
     /* EEXIST also stands for a file of that name. */
-    struct stat is;
-    if (fstatat(dir_fd, name, &is, 0))
+    struct stat info;
+    if (fstatat(dir_fd, name, &info, 0))
         return status_of_errno(errno);
-    return S_ISDIR(is.st_mode) ? ST_OK : ST_IO;
+    return S_ISDIR(info.st_mode) ? ST_OK : ST_IO;
 }
 
 /* flock() and not fcntl(): a lock of the latter is lost as soon as anything in the process closes
@@ -183,18 +183,18 @@ bool swap_exchange(const char *dir, const char *path, const char *old)
     bool exchanged = renameat2(AT_FDCWD, path, AT_FDCWD, dir, RENAME_EXCHANGE) == 0;
     if (exchanged && rename(path, old) == 0)
         return true;
-    int why = errno;
+    int err = errno;
     /* Back again, so that what has the name of the new one never is the old one. */
     if (exchanged) {
         (void)renameat2(AT_FDCWD, path, AT_FDCWD, dir, RENAME_EXCHANGE);
     } else if (rename(dir, old) == 0) {
         if (rename(path, dir) == 0)
             return true;
-        why = errno;
+        err = errno;
         (void)rename(old, dir);
     } else {
-        why = errno;
+        err = errno;
     }
-    errno = why;
+    errno = err;
     return false;
 }

@@ -31,32 +31,33 @@ static const char *user_name(uid_t uid, char name[USER_SIZE])
 }
 
 /* Shortens `path` to its longest beginning that this process can examine. */
-static void find_visible(char path[PATH_MAX], struct stat *is)
+static void find_visible(char path[PATH_MAX], struct stat *info)
 {
-    while (stat(path, is) != 0 && strcmp(path, ".") != 0 && strcmp(path, "/") != 0) {
+    while (stat(path, info) != 0 && strcmp(path, ".") != 0 && strcmp(path, "/") != 0) {
         const char *parent = dirname(path);
         memmove(path, parent, strlen(parent) + 1);
     }
 }
 
-static void add_denial(struct buf *cause, const char *verb, const char *path, const struct stat *is)
+static void add_denial(struct buf *cause, const char *verb, const char *path,
+                       const struct stat *info)
 {
     char user[USER_SIZE], owner[USER_SIZE];
     buf_addf(cause, "%s: user %s may not %s %s, which is owned by %s and has mode %03o",
-             strerror(EACCES), user_name(geteuid(), user), verb, path, user_name(is->st_uid, owner),
-             (unsigned)is->st_mode & 0777);
+             strerror(EACCES), user_name(geteuid(), user), verb, path,
+             user_name(info->st_uid, owner), (unsigned)info->st_mode & 0777);
 }
 
 const char *file_advice_unreadable(const char *path, int err)
 {
     static _Thread_local char text[768];
     char visible[PATH_MAX];
-    struct stat is = {0};
+    struct stat info = {0};
     struct buf out = BUF_INIT;
     if (err == EACCES) {
         (void)snprintf(visible, sizeof visible, "%s", path);
-        find_visible(visible, &is);
-        add_denial(&out, strcmp(visible, path) == 0 ? "read" : "enter", visible, &is);
+        find_visible(visible, &info);
+        add_denial(&out, strcmp(visible, path) == 0 ? "read" : "enter", visible, &info);
         buf_adds(&out, ". Give this user access with chown, chgrp or chmod, or run the command as "
                        "a user who has access");
     } else {
@@ -88,16 +89,16 @@ static bool explain_read_only(const struct diagnosis *d, const char *path)
 static bool explain_absent(const struct diagnosis *d, int err)
 {
     char visible[PATH_MAX], copy[PATH_MAX], user[USER_SIZE];
-    struct stat is = {0}, link;
+    struct stat info = {0}, link;
     (void)snprintf(visible, sizeof visible, "%s", d->dir);
     (void)snprintf(copy, sizeof copy, "%s", d->dir);
-    find_visible(visible, &is);
+    find_visible(visible, &info);
     const char *parent = dirname(copy);
     if (err == ENOTDIR) {
         buf_addf(d->cause, "%s is not a directory", visible);
         buf_adds(d->remedy, "correct the path");
     } else if (err == EACCES) {
-        add_denial(d->cause, "enter", visible, &is);
+        add_denial(d->cause, "enter", visible, &info);
         buf_adds(d->remedy, "give this user access to it with chmod, or choose another directory");
     } else if (err != ENOENT) {
         buf_addf(d->cause, "%s cannot be examined: %s", d->dir, strerror(err));
@@ -117,7 +118,7 @@ static bool explain_absent(const struct diagnosis *d, int err)
     } else if (errno == EROFS) {
         return explain_read_only(d, parent);
     } else {
-        add_denial(d->cause, "create a directory in", parent, &is);
+        add_denial(d->cause, "create a directory in", parent, &info);
         buf_addf(d->remedy, "create it as root with 'install -d -o %s %s'",
                  user_name(geteuid(), user), d->dir);
     }
@@ -128,16 +129,16 @@ static bool explain_absent(const struct diagnosis *d, int err)
 static bool explain_access(const struct diagnosis *d, const char *path, unsigned depth)
 {
     char user[USER_SIZE];
-    struct stat is;
-    if (stat(path, &is) != 0)
+    struct stat info;
+    if (stat(path, &info) != 0)
         return false;
     const char *name = strrchr(path, '/');
-    bool writes = S_ISDIR(is.st_mode) || (name && strcasecmp(name, "/lock") == 0);
-    if (eaccess(path, R_OK | (writes ? W_OK : 0) | (S_ISDIR(is.st_mode) ? X_OK : 0)) != 0) {
+    bool writes = S_ISDIR(info.st_mode) || (name && strcasecmp(name, "/lock") == 0);
+    if (eaccess(path, R_OK | (writes ? W_OK : 0) | (S_ISDIR(info.st_mode) ? X_OK : 0)) != 0) {
         if (errno != EACCES)
             return errno == EROFS && explain_read_only(d, path);
-        add_denial(d->cause, eaccess(path, R_OK) == 0 ? "write to" : "read", path, &is);
-        if (is.st_uid == geteuid())
+        add_denial(d->cause, eaccess(path, R_OK) == 0 ? "write to" : "read", path, &info);
+        if (info.st_uid == geteuid())
             buf_addf(d->remedy, "run 'chmod -R u+rwX %s'", d->dir);
         else
             buf_addf(d->remedy, "run 'chown -R %s %s' as root, or run the program as the owner",
@@ -157,25 +158,26 @@ static bool explain_access(const struct diagnosis *d, const char *path, unsigned
     return found;
 }
 
-static bool explain_present(const struct diagnosis *d, const char *own)
+static bool explain_present(const struct diagnosis *d, const char *subdir)
 {
     char path[PATH_MAX];
-    struct stat is;
-    bool has_own = own && snprintf(path, sizeof path, "%s/%s", d->dir, own) < (int)sizeof path &&
-                   stat(path, &is) == 0 && eaccess(d->dir, R_OK) == 0;
-    const char *top = has_own ? path : d->dir;
-    if (stat(top, &is) != 0 || S_ISDIR(is.st_mode))
-        return explain_access(d, top, own && !has_own ? 0 : SEARCH_DEPTH);
+    struct stat info;
+    bool has_subdir = subdir &&
+                      snprintf(path, sizeof path, "%s/%s", d->dir, subdir) < (int)sizeof path &&
+                      stat(path, &info) == 0 && eaccess(d->dir, R_OK) == 0;
+    const char *top = has_subdir ? path : d->dir;
+    if (stat(top, &info) != 0 || S_ISDIR(info.st_mode))
+        return explain_access(d, top, subdir && !has_subdir ? 0 : SEARCH_DEPTH);
     buf_addf(d->cause, "%s is not a directory", top);
     buf_adds(d->remedy, "correct the path, or move that file away");
     return true;
 }
 
-bool file_advice_directory(const char *dir, const char *own, enum status st, struct buf *cause,
+bool file_advice_directory(const char *dir, const char *subdir, enum status st, struct buf *cause,
                            struct buf *remedy)
 {
     const struct diagnosis diagnosis = {dir, cause, remedy};
-    struct stat is;
+    struct stat info;
     if (st == ST_LOCKED || st == ST_FOREIGN || st == ST_NO_MEMORY)
         return false;
     if (st == ST_BUSY) {
@@ -188,6 +190,6 @@ bool file_advice_directory(const char *dir, const char *own, enum status st, str
         buf_adds(remedy, "free some space there; check 'df', 'df -i' and any disk quota");
         return true;
     }
-    return stat(dir, &is) == 0 ? explain_present(&diagnosis, own)
-                               : explain_absent(&diagnosis, errno);
+    return stat(dir, &info) == 0 ? explain_present(&diagnosis, subdir)
+                                 : explain_absent(&diagnosis, errno);
 }

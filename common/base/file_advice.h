@@ -19,7 +19,7 @@ const char *file_advice_unreadable(const char *path, int err);
  * and the remedy. Returns false, and appends nothing, if the file system shows no cause. `own` is
  * the subdirectory in which the program keeps its own files, or NULL if they are in `dir` itself.
  */
-bool file_advice_directory(const char *dir, const char *own, enum status st, struct buf *cause,
+bool file_advice_directory(const char *dir, const char *subdir, enum status st, struct buf *cause,
                            struct buf *remedy) MUST_CHECK;
 
 #endif

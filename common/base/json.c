@@ -49,24 +49,24 @@ void json_add_string(struct buf *out, const void *bytes, size_t len)
 
 /* `struct json` is jansson's json_t under a name of ours. Via void *, because to the compiler the
  * two have nothing to do with each other; they are never looked into on this side. */
-static const json_t *inner(const struct json *json)
+static const json_t *unwrap(const struct json *json)
 {
     return (const json_t *)(const void *)json;
 }
 
-static struct json *outer(json_t *json)
+static struct json *wrap(json_t *json)
 {
     return (struct json *)(void *)json;
 }
 
 struct json *json_parse(const char *text, size_t len, char *error)
 {
-    json_error_t why;
+    json_error_t failure;
     /* Of two members of one name it would keep the last, and another reader the first. */
-    json_t *json = json_loadb(text, len, JSON_REJECT_DUPLICATES, &why);
+    json_t *json = json_loadb(text, len, JSON_REJECT_DUPLICATES, &failure);
     if (!json && error)
-        (void)snprintf(error, 200, "line %d: %.150s", why.line, why.text);
-    return outer(json);
+        (void)snprintf(error, 200, "line %d: %.150s", failure.line, failure.text);
+    return wrap(json);
 }
 
 /* True for the escape of a surrogate, \ud800 to \udfff: alone it is no character. */
@@ -77,7 +77,7 @@ static bool is_surrogate(const char *escape, size_t len)
 }
 
 /* Copies the text without what jansson refuses in a name. The length, never a larger one. */
-static size_t soften(char *to, const char *text, size_t len)
+static size_t replace_non_ascii(char *to, const char *text, size_t len)
 {
     size_t n = 0;
     for (size_t i = 0; i < len; i++) {
@@ -100,7 +100,7 @@ struct json *json_parse_names(const char *text, size_t len, char *error)
     struct json *json = json_parse(text, len, error);
     char *copy = json ? NULL : malloc(len ? len : 1);
     if (copy)
-        json = json_parse(copy, soften(copy, text, len), NULL);
+        json = json_parse(copy, replace_non_ascii(copy, text, len), NULL);
     free(copy);
     return json;
 }
@@ -112,44 +112,45 @@ void json_free(struct json *json)
 
 struct json *json_member(const struct json *object, const char *name)
 {
-    return outer(json_object_get(inner(object), name));
+    return wrap(json_object_get(unwrap(object), name));
 }
 
 bool json_is_list(const struct json *value)
 {
-    return json_is_array(inner(value));
+    return json_is_array(unwrap(value));
 }
 
 size_t json_count(const struct json *array)
 {
-    return json_array_size(inner(array));
+    return json_array_size(unwrap(array));
 }
 
 struct json *json_item(const struct json *array, size_t i)
 {
-    return outer(json_array_get(inner(array), i));
+    return wrap(json_array_get(unwrap(array), i));
 }
 
 const char *json_text(const struct json *value)
 {
-    return json_string_value(inner(value));
+    return json_string_value(unwrap(value));
 }
 
-int64_t json_int(const struct json *value, int64_t otherwise)
+int64_t json_int(const struct json *value, int64_t fallback)
 {
-    return json_is_integer(inner(value)) ? (int64_t)json_integer_value(inner(value)) : otherwise;
+    return json_is_integer(unwrap(value)) ? (int64_t)json_integer_value(unwrap(value)) : fallback;
 }
 
-bool json_bool(const struct json *value, bool otherwise)
+bool json_bool(const struct json *value, bool fallback)
 {
-    return json_is_boolean(inner(value)) ? json_is_true(inner(value)) : otherwise;
+    return json_is_boolean(unwrap(value)) ? json_is_true(unwrap(value)) : fallback;
 }
 
 void json_each(const struct json *object,
                void (*fn)(void *arg, const char *name, const struct json *value), void *arg)
 {
     /* jansson's iterator wants a pointer that is not const, though it changes nothing. */
-    json_t *of = (json_t *)(uintptr_t)object;
-    for (void *at = json_object_iter(of); at; at = json_object_iter_next(of, at))
-        fn(arg, json_object_iter_key(at), outer(json_object_iter_value(at)));
+    json_t *writable = (json_t *)(uintptr_t)object;
+    for (void *iter = json_object_iter(writable); iter;
+         iter = json_object_iter_next(writable, iter))
+        fn(arg, json_object_iter_key(iter), wrap(json_object_iter_value(iter)));
 }

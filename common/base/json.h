@@ -35,8 +35,8 @@ bool json_is_list(const struct json *value); /* an array, may be an empty one */
 size_t json_count(const struct json *array);
 struct json *json_item(const struct json *array, size_t i);
 const char *json_text(const struct json *value); /* UTF-8; NULL: no string */
-int64_t json_int(const struct json *value, int64_t otherwise);
-bool json_bool(const struct json *value, bool otherwise);
+int64_t json_int(const struct json *value, int64_t fallback);
+bool json_bool(const struct json *value, bool fallback);
 /* Calls fn for each member of an object. */
 void json_each(const struct json *object,
                void (*fn)(void *arg, const char *name, const struct json *value), void *arg);

@@ -29,20 +29,20 @@
 #include "common/base/thread.h"
 
 enum {
-    LINE = 4096,       /* bytes at most, with its end */
-    ROOM = 128 * 1024, /* of each buffer */
-    LAST_MS = 1000     /* the end of the process waits so long for what is not written yet */
+    LINE_SIZE = 4096,         /* bytes at most, with its end */
+    BUFFER_SIZE = 128 * 1024, /* of each buffer */
+    FINISH_TIMEOUT_MS = 1000  /* the end of the process waits so long for what is not written yet */
 };
 
 static struct {
     pthread_mutex_t lock; /* guards what follows; held for a copy of a line at most */
     pthread_cond_t more;  /* there is something for the thread */
-    unsigned filling;     /* the buffer that takes lines now */
+    unsigned active;      /* the buffer that takes lines now */
     size_t used;          /* of it */
-    unsigned missing;     /* lines lost since it was full */
+    unsigned dropped;     /* lines lost since it was full */
     bool reopen;
-    char text[2][ROOM];
-} out = {.lock = PTHREAD_MUTEX_INITIALIZER, .more = PTHREAD_COND_INITIALIZER};
+    char text[2][BUFFER_SIZE];
+} queue = {.lock = PTHREAD_MUTEX_INITIALIZER, .more = PTHREAD_COND_INITIALIZER};
 
 static atomic_bool started;        /* there is a thread that writes */
 static atomic_bool busy;           /* it has something to write */
@@ -50,19 +50,19 @@ static atomic_uint_least64_t lost; /* lines, since the start */
 static char log_path[PATH_MAX];    /* of the file that standard error is; "": it is none */
 
 /* The lowest level that is written. Read by every thread, written at the start (and by tests). */
-static _Atomic int lowest = LOG_INFO;
+static _Atomic int min_level = LOG_INFO;
 
 /* In the order of enum log_level. */
-static const char *const names[] = {"debug", "info", "warn", "error"};
+static const char *const level_names[] = {"debug", "info", "warn", "error"};
 
 void log_set_level(enum log_level level)
 {
-    atomic_store(&lowest, (int)level);
+    atomic_store(&min_level, (int)level);
 }
 
 /* "2026-11-21T14:30:00.123Z" (RFC 3339, in UTC): what every log collector reads. The length; 0
  * where the clock is so wrong that it is no date. */
-static int put_time(char *to, size_t max)
+static int format_time(char *to, size_t max)
 {
     struct timespec now;
     struct tm parts;
@@ -75,7 +75,7 @@ static int put_time(char *to, size_t max)
 }
 
 /* A value from outside must not begin a line of its own, or send a command to a terminal. */
-static void flatten(char *text, size_t len)
+static void mask_controls(char *text, size_t len)
 {
     for (size_t i = 0; i < len;) {
         const unsigned char *at = (unsigned char *)text + i;
@@ -89,18 +89,18 @@ static void flatten(char *text, size_t len)
 }
 
 /* The length of the line, with its end. */
-static size_t make_line(char line[LINE], enum log_level level, const char *component,
-                        const char *format, va_list values)
+static size_t format_line(char line[LINE_SIZE], enum log_level level, const char *component,
+                          const char *format, va_list args)
 {
-    int len = put_time(line, 64);
-    len += snprintf(line + len, 128, " %s %.40s ", names[level], component);
-    int more = vsnprintf(line + len, LINE - 1 - (size_t)len, format, values);
+    int len = format_time(line, 64);
+    len += snprintf(line + len, 128, " %s %.40s ", level_names[level], component);
+    int more = vsnprintf(line + len, LINE_SIZE - 1 - (size_t)len, format, args);
     /* vsnprintf tells the length that it would have had. */
     if (more > 0)
         len += more;
-    if ((size_t)len > LINE - 2) /* cut: a line is never longer than this */
-        len = LINE - 2;
-    flatten(line, (size_t)len);
+    if ((size_t)len > LINE_SIZE - 2) /* cut: a line is never longer than this */
+        len = LINE_SIZE - 2;
+    mask_controls(line, (size_t)len);
     line[len++] = '\n';
     return (size_t)len;
 }
@@ -125,33 +125,33 @@ static bool write_line(const char *line, size_t len)
 }
 
 /* Never waits for anything but other threads' copies. */
-static void hand_over(const char *line, size_t len)
+static void enqueue(const char *line, size_t len)
 {
-    (void)pthread_mutex_lock(&out.lock);
-    if (out.missing || out.used + len > ROOM) {
-        out.missing++;
+    (void)pthread_mutex_lock(&queue.lock);
+    if (queue.dropped || queue.used + len > BUFFER_SIZE) {
+        queue.dropped++;
         atomic_fetch_add(&lost, 1);
     } else {
-        memcpy(out.text[out.filling] + out.used, line, len);
-        out.used += len;
+        memcpy(queue.text[queue.active] + queue.used, line, len);
+        queue.used += len;
         atomic_store(&busy, true);
     }
-    (void)pthread_mutex_unlock(&out.lock);
-    (void)pthread_cond_signal(&out.more);
+    (void)pthread_mutex_unlock(&queue.lock);
+    (void)pthread_cond_signal(&queue.more);
 }
 
 void log_event(enum log_level level, const char *component, const char *format, ...)
 {
-    if ((int)level < atomic_load_explicit(&lowest, memory_order_relaxed))
+    if ((int)level < atomic_load_explicit(&min_level, memory_order_relaxed))
         return;
     int saved = errno;
-    char line[LINE];
-    va_list values;
-    va_start(values, format);
-    size_t len = make_line(line, level, component, format, values);
-    va_end(values);
+    char line[LINE_SIZE];
+    va_list args;
+    va_start(args, format);
+    size_t len = format_line(line, level, component, format, args);
+    va_end(args);
     if (atomic_load(&started))
-        hand_over(line, len);
+        enqueue(line, len);
     else
         (void)write_line(line, len);
     errno = saved;
@@ -165,13 +165,13 @@ uint64_t log_lost(void)
 /* --- The thread --- */
 
 /* A line of the thread's own: it must not wait for room in a buffer that it has to empty. */
-static PRINTF_LIKE(2, 3) bool say(enum log_level level, const char *format, ...)
+static PRINTF_LIKE(2, 3) bool log_directly(enum log_level level, const char *format, ...)
 {
-    char line[LINE];
-    va_list values;
-    va_start(values, format);
-    size_t len = make_line(line, level, "log", format, values);
-    va_end(values);
+    char line[LINE_SIZE];
+    va_list args;
+    va_start(args, format);
+    size_t len = format_line(line, level, "log", format, args);
+    va_end(args);
     return write_line(line, len);
 }
 
@@ -179,17 +179,17 @@ static PRINTF_LIKE(2, 3) bool say(enum log_level level, const char *format, ...)
  * start, or is not to be seen from here, is kept as it is. */
 static void find_path(void)
 {
-    struct stat open_one;
-    struct stat there;
+    struct stat opened;
+    struct stat named;
     ssize_t len = readlink("/proc/self/fd/2", log_path, sizeof log_path - 1);
     log_path[len > 0 ? len : 0] = '\0';
-    if (fstat(STDERR_FILENO, &open_one) || !S_ISREG(open_one.st_mode) || stat(log_path, &there) ||
-        there.st_dev != open_one.st_dev || there.st_ino != open_one.st_ino)
+    if (fstat(STDERR_FILENO, &opened) || !S_ISREG(opened.st_mode) || stat(log_path, &named) ||
+        named.st_dev != opened.st_dev || named.st_ino != opened.st_ino)
         log_path[0] = '\0';
 }
 
 /* Standard output often is the same file, and would keep it on the disk when it is removed. */
-static void open_again(void)
+static void reopen_file(void)
 {
     struct stat old;
     struct stat output;
@@ -198,10 +198,11 @@ static void open_again(void)
     int fd =
         open(log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, old.st_mode & 0777);
     if (fd < 0) {
-        (void)say(LOG_ERROR,
-                  "doing=\"open %s again\" error=\"%s\" advice=\"the log goes on in the old file; "
-                  "see to the directory's owner and mode, and send SIGHUP again\"",
-                  log_path, strerror(errno));
+        (void)log_directly(
+            LOG_ERROR,
+            "doing=\"open %s again\" error=\"%s\" advice=\"the log goes on in the old file; "
+            "see to the directory's owner and mode, and send SIGHUP again\"",
+            log_path, strerror(errno));
         return;
     }
     if (fstat(STDOUT_FILENO, &output) == 0 && output.st_dev == old.st_dev &&
@@ -227,38 +228,39 @@ static unsigned write_lines(const char *text, size_t len)
 /* Runs until the process ends. */
 static void *write_log(UNUSED void *arg)
 {
-    unsigned unsaid = 0; /* lines that were lost */
+    unsigned unreported = 0; /* lines that were lost */
     for (;;) {
-        (void)pthread_mutex_lock(&out.lock);
-        while (!out.used && !out.reopen) {
+        (void)pthread_mutex_lock(&queue.lock);
+        while (!queue.used && !queue.reopen) {
             atomic_store(&busy, false);
-            (void)pthread_cond_wait(&out.more, &out.lock);
+            (void)pthread_cond_wait(&queue.more, &queue.lock);
         }
-        const char *text = out.text[out.filling];
-        size_t used = out.used;
-        unsigned missing = out.missing;
-        bool reopen = out.reopen;
-        out.filling = !out.filling;
-        out.used = 0;
-        out.missing = 0;
-        out.reopen = false;
-        (void)pthread_mutex_unlock(&out.lock);
+        const char *text = queue.text[queue.active];
+        size_t used = queue.used;
+        unsigned dropped = queue.dropped;
+        bool reopen = queue.reopen;
+        queue.active = !queue.active;
+        queue.used = 0;
+        queue.dropped = 0;
+        queue.reopen = false;
+        (void)pthread_mutex_unlock(&queue.lock);
         if (reopen)
-            open_again();
-        unsaid += write_lines(text, used) + missing;
-        if (unsaid &&
-            say(LOG_WARN, "lines_lost=%u because=\"standard error took no more\"", unsaid))
-            unsaid = 0;
+            reopen_file();
+        unreported += write_lines(text, used) + dropped;
+        if (unreported &&
+            log_directly(LOG_WARN, "lines_lost=%u because=\"standard error took no more\"",
+                         unreported))
+            unreported = 0;
     }
     return NULL;
 }
 
 void log_reopen(void)
 {
-    (void)pthread_mutex_lock(&out.lock);
-    out.reopen = true;
-    (void)pthread_mutex_unlock(&out.lock);
-    (void)pthread_cond_signal(&out.more);
+    (void)pthread_mutex_lock(&queue.lock);
+    queue.reopen = true;
+    (void)pthread_mutex_unlock(&queue.lock);
+    (void)pthread_cond_signal(&queue.more);
 }
 
 /* --- Beginning and end --- */
@@ -267,13 +269,13 @@ void log_reopen(void)
  * takes a lock. */
 void log_finish(void)
 {
-    const struct timespec moment = {.tv_nsec = 1000000};
-    for (unsigned ms = 0; atomic_load(&busy) && ms < LAST_MS; ms++)
-        (void)nanosleep(&moment, NULL);
+    const struct timespec step = {.tv_nsec = 1000000};
+    for (unsigned ms = 0; atomic_load(&busy) && ms < FINISH_TIMEOUT_MS; ms++)
+        (void)nanosleep(&step, NULL);
 }
 
 /* What the signal does by default follows when this returns. */
-static void crashed(int number)
+static void on_crash(int number)
 {
     log_finish();
     (void)raise(number);
@@ -291,7 +293,7 @@ void log_start(void)
     (void)atexit(log_finish);
     for (size_t i = 0; i < sizeof crashes / sizeof crashes[0]; i++) {
         struct sigaction before;
-        struct sigaction ours = {.sa_handler = crashed, .sa_flags = (int)SA_RESETHAND};
+        struct sigaction ours = {.sa_handler = on_crash, .sa_flags = (int)SA_RESETHAND};
         /* A sanitizer's handler stays. */
         if (sigaction(crashes[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL)
             (void)sigaction(crashes[i], &ours, NULL);

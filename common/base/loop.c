@@ -66,7 +66,7 @@ static void deliver(struct loop *loop)
 /* The eventfd is read before the list is taken: the other way round, a post in between would be
  * left in the list with nothing to wake us. It stops only where the list is empty; otherwise it is
  * woken once more. */
-static void woken(evutil_socket_t fd, short what UNUSED, void *arg)
+static void on_wake(evutil_socket_t fd, short what UNUSED, void *arg)
 {
     struct loop *loop = arg;
     uint64_t count;
@@ -84,12 +84,12 @@ static void woken(evutil_socket_t fd, short what UNUSED, void *arg)
 /* libevent ends the process where a new base gets no descriptors for its signals' pipe, and volumes
  * make loops while they run. So it is not asked while they are short. Where other threads take them
  * in between, its "fatal" comes back here, and what it had made by then is lost. */
-static _Thread_local jmp_buf *way_back;
+static _Thread_local jmp_buf *fatal_jump;
 
-static void gave_up(int err UNUSED)
+static void on_fatal(int err UNUSED)
 {
-    if (way_back)
-        longjmp(*way_back, 1);
+    if (fatal_jump)
+        longjmp(*fatal_jump, 1);
     abort();
 }
 
@@ -97,23 +97,23 @@ static struct event_base *try_base(const struct event_config *config)
 {
     jmp_buf here;
     struct event_base *volatile base = NULL;
-    way_back = &here;
+    fatal_jump = &here;
     if (!setjmp(here))
         base = event_base_new_with_config(config);
-    way_back = NULL;
+    fatal_jump = NULL;
     return base;
 }
 
-static bool has_descriptors(int any)
+static bool has_descriptors(int fd)
 {
-    enum { WANTED = 6 }; /* twice what a base takes */
-    int taken[WANTED];
+    enum { NEEDED = 6 }; /* twice what a base takes */
+    int fds[NEEDED];
     size_t count = 0;
-    while (count < WANTED && (taken[count] = fcntl(any, F_DUPFD_CLOEXEC, 0)) >= 0)
+    while (count < NEEDED && (fds[count] = fcntl(fd, F_DUPFD_CLOEXEC, 0)) >= 0)
         count++;
     for (size_t i = 0; i < count; i++)
-        (void)close(taken[i]);
-    return count == WANTED;
+        (void)close(fds[i]);
+    return count == NEEDED;
 }
 
 /* One thread a loop needs no locks in libevent; the changelist saves epoll_ctl calls. With it
@@ -135,15 +135,15 @@ static struct event_base *new_base(void)
 }
 
 /* libevent's own way is to write to standard error, which may block. */
-static void complained(int severity, const char *text)
+static void on_libevent_log(int severity, const char *text)
 {
     log_event(severity >= EVENT_LOG_WARN ? LOG_WARN : LOG_DEBUG, "libevent", "error=\"%s\"", text);
 }
 
 static void set_callbacks(void)
 {
-    event_set_log_callback(complained);
-    event_set_fatal_callback(gave_up);
+    event_set_log_callback(on_libevent_log);
+    event_set_fatal_callback(on_fatal);
 }
 
 struct loop *loop_new(void)
@@ -160,7 +160,7 @@ struct loop *loop_new(void)
     if (loop->wake_fd >= 0 && has_descriptors(loop->wake_fd))
         loop->base = new_base();
     if (loop->base)
-        loop->wake = event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, woken, loop);
+        loop->wake = event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, on_wake, loop);
     if (loop->wake && event_add(loop->wake, NULL) == 0)
         return loop;
     loop_free(loop);
@@ -314,7 +314,7 @@ void loop_later_clear(struct loop *loop, struct loop_later *later)
 }
 
 /* fn may free the timer. */
-static void timer_due(evutil_socket_t fd UNUSED, short what UNUSED, void *arg)
+static void on_timer(evutil_socket_t fd UNUSED, short what UNUSED, void *arg)
 {
     struct loop_timer *timer = arg;
     timer->fn(timer->arg);
@@ -327,7 +327,7 @@ struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg), void
         return NULL;
     timer->fn = fn;
     timer->arg = arg;
-    timer->event = event_new(loop->base, -1, 0, timer_due, timer);
+    timer->event = event_new(loop->base, -1, 0, on_timer, timer);
     if (!timer->event) {
         free(timer);
         return NULL;
@@ -337,8 +337,8 @@ struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg), void
 
 void loop_timer_set(struct loop_timer *timer, uint64_t ms)
 {
-    struct timeval in = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
-    (void)event_add(timer->event, &in);
+    struct timeval delay = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
+    (void)event_add(timer->event, &delay);
 }
 
 void loop_timer_clear(struct loop_timer *timer)
@@ -355,7 +355,7 @@ void loop_timer_free(struct loop_timer *timer)
 }
 
 /* Nothing of the watch is touched after fn: it may be freed. */
-static void watch_ready(evutil_socket_t fd UNUSED, short what, void *arg)
+static void on_watch(evutil_socket_t fd UNUSED, short what, void *arg)
 {
     struct loop_watch *watch = arg;
     watch->fn(watch->arg, (what & EV_READ) != 0, (what & EV_WRITE) != 0);
@@ -371,7 +371,7 @@ struct loop_watch *loop_watch_new(struct loop *loop, int fd, bool readable, bool
     watch->fn = fn;
     watch->arg = arg;
     int what = EV_PERSIST | (readable ? EV_READ : 0) | (writable ? EV_WRITE : 0);
-    watch->event = event_new(loop->base, fd, (short)what, watch_ready, watch);
+    watch->event = event_new(loop->base, fd, (short)what, on_watch, watch);
     if (!watch->event || event_add(watch->event, NULL)) {
         loop_watch_free(watch);
         return NULL;

@@ -27,7 +27,7 @@
 
 enum { OPTIONS_MAX = 80 };
 
-static bool said[OPTIONS_MAX]; /* by position in the table */
+static bool was_set[OPTIONS_MAX]; /* by position in the table */
 
 static bool is_flag(const struct option_spec *option)
 {
@@ -68,10 +68,10 @@ static bool fail(const struct option_program *program, const char *where, const 
 
 /* Prints an error that quotes the value, followed by `problem`. Always returns false. */
 static bool bad_value(const struct option_program *program, const char *where, const char *value,
-                      const char *wanted)
+                      const char *problem)
 {
     (void)fprintf(stderr, "%s: %s: '%s' is not %s\n", program->name, where, options_redact(value),
-                  wanted);
+                  problem);
     return false;
 }
 
@@ -89,16 +89,16 @@ static bool set_number(const struct option_program *program, const struct option
 {
     unsigned long long number = 0;
     uint64_t whole = 0;
-    const char *wrong = NULL;
+    const char *problem = NULL;
     if (option->kind != OPTION_UNSIGNED)
-        wrong = quantity_parse(option->kind == OPTION_SIZE ? QUANTITY_SIZE : QUANTITY_DURATION,
-                               value, strlen(value), &number);
+        problem = quantity_parse(option->kind == OPTION_SIZE ? QUANTITY_SIZE : QUANTITY_DURATION,
+                                 value, strlen(value), &number);
     else if (decimal_parse(value, &whole))
         number = whole;
     else
-        wrong = "a whole number";
-    if (wrong)
-        return bad_value(program, where, value, wrong);
+        problem = "a whole number";
+    if (problem)
+        return bad_value(program, where, value, problem);
     bool fits = in_limits(option, number) && (option->kind == OPTION_SIZE || number <= UINT32_MAX);
     if (!fits) {
         char limits[80];
@@ -183,7 +183,7 @@ static bool set_option(const struct option_program *program, const struct option
                        const char *where, const char *value)
 {
     int choice;
-    said[option - program->options] = true;
+    was_set[option - program->options] = true;
     switch (option->kind) {
     case OPTION_FLAG:
     case OPTION_SWITCH:
@@ -206,7 +206,7 @@ static bool set_option(const struct option_program *program, const struct option
 /* --- config file --- */
 
 /* "LOG_LEVEL" is "log-level". */
-static bool is_name(const char *name, const char *text)
+static bool name_matches(const char *name, const char *text)
 {
     for (; *name && (tolower((unsigned char)*text) == *name || (*text == '_' && *name == '-'));
          name++)
@@ -219,7 +219,7 @@ static bool is_name(const char *name, const char *text)
 static const struct option_spec *find_option(const struct option_program *program, const char *name)
 {
     for (size_t i = 0; i < program->count; i++)
-        if (is_name(program->options[i].name, name))
+        if (name_matches(program->options[i].name, name))
             return &program->options[i];
     return NULL;
 }
@@ -243,15 +243,15 @@ static bool is_utf8(const char *text)
 
 /* A directory's name is bytes, and may have " #" in it: one that is there is meant. Else it is
  * asked for, before an empty one is made in its place. False: said. */
-static bool is_clear(const struct option_program *program, const char *where, char *value)
+static bool check_directory(const struct option_program *program, const char *where, char *value)
 {
-    const char *unclear = NULL;
+    const char *problem = NULL;
     if (find_comment(value))
-        unclear = "clear: is there a comment in it? Put the comment into a line of its own, or the "
+        problem = "clear: is there a comment in it? Put the comment into a line of its own, or the "
                   "directory into quotes";
     else if (!is_utf8(value))
-        unclear = "UTF-8: save the file as UTF-8";
-    return !unclear || access(value, F_OK) == 0 || bad_value(program, where, value, unclear);
+        problem = "UTF-8: save the file as UTF-8";
+    return !problem || access(value, F_OK) == 0 || bad_value(program, where, value, problem);
 }
 
 /* The value without quotes around it, and without a comment behind it. NULL: said. */
@@ -266,7 +266,7 @@ static char *clean_value(const struct option_program *program, const struct opti
         return value + 1;
     }
     if (directory)
-        return is_clear(program, where, value) ? value : NULL;
+        return check_directory(program, where, value) ? value : NULL;
     char *comment = find_comment(value);
     if (!comment)
         return value;
@@ -315,24 +315,24 @@ bool options_config(const struct option_program *program, const char *text, size
                     const char *origin)
 {
     struct buf utf8 = BUF_INIT;
-    bool good = text_decode(&utf8, text, len) || fail(program, origin, "out of memory");
+    bool ok = text_decode(&utf8, text, len) || fail(program, origin, "out of memory");
     char *line = utf8.data;
     const char *end = utf8.len ? line + utf8.len : line;
-    for (unsigned number = 1; good && line < end; number++) {
+    for (unsigned number = 1; ok && line < end; number++) {
         char *stop = line + strcspn(line, "\r\n");
         if (!*stop && stop < end) {
             (void)fprintf(stderr, "%s: %s:%u: there is a NUL in this line: is it a text file?\n",
                           program->name, origin, number);
-            good = false;
+            ok = false;
             break;
         }
         char *next = stop + (stop[0] == '\r' && stop[1] == '\n') + 1;
         *stop = 0;
-        good = config_line(program, line, origin, number);
+        ok = config_line(program, line, origin, number);
         line = next;
     }
     buf_free(&utf8);
-    return good;
+    return ok;
 }
 
 /* Read whole before a line is looked at; the text is gone afterwards, since values are copied. */
@@ -340,15 +340,15 @@ static bool read_config(const struct option_program *program, const char *path)
 {
     struct buf text = BUF_INIT;
     enum status st = durable_read(AT_FDCWD, path, &text);
-    bool good = st == ST_OK;
+    bool ok = st == ST_OK;
     if (st)
         (void)fprintf(stderr, "%s: cannot read the config file %s: %s\n", program->name, path,
                       st == ST_CORRUPT ? "it is larger than 1 MiB"
                                        : file_advice_unreadable(path, errno));
     else
-        good = options_config(program, buf_text(&text), text.len, path);
+        ok = options_config(program, buf_text(&text), text.len, path);
     buf_free(&text);
-    return good;
+    return ok;
 }
 
 /* --- help --- */
@@ -462,8 +462,8 @@ static void report_mistake(const struct option_program *program, const struct ta
 
 /* One pass over the command line. The first only looks for the config files, so that what stands in
  * them can be overruled by what stands beside them. */
-static enum options_result pass(const struct option_program *program, struct tables *tables,
-                                int argc, char **argv, bool first)
+static enum options_result parse_arguments(const struct option_program *program,
+                                           struct tables *tables, int argc, char **argv, bool first)
 {
     optind = 0; /* glibc: begin anew */
     int code;
@@ -510,10 +510,10 @@ enum options_result options_parse(const struct option_program *program, int argc
 {
     struct tables tables = {0};
     make_tables(program, &tables);
-    memset(said, 0, sizeof said);
-    enum options_result result = pass(program, &tables, argc, argv, true);
+    memset(was_set, 0, sizeof was_set);
+    enum options_result result = parse_arguments(program, &tables, argc, argv, true);
     if (result == OPTIONS_OK)
-        result = pass(program, &tables, argc, argv, false);
+        result = parse_arguments(program, &tables, argc, argv, false);
     *rest = optind;
     return result;
 }
@@ -521,7 +521,7 @@ enum options_result options_parse(const struct option_program *program, int argc
 bool options_said(const struct option_program *program, const char *name)
 {
     const struct option_spec *option = find_option(program, name);
-    return option && said[option - program->options];
+    return option && was_set[option - program->options];
 }
 
 /* Only texts and lists own memory. Afterwards they are empty, so twice does no harm. */

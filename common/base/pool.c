@@ -19,7 +19,7 @@
 
 #include "common/base/thread.h"
 
-enum { LOOK_MS = 1000 }; /* an idle thread looks by itself whether there is work */
+enum { IDLE_CHECK_MS = 1000 }; /* an idle thread looks by itself whether there is work */
 
 struct pool {
     pthread_mutex_t lock; /* guards all of it */
@@ -28,11 +28,11 @@ struct pool {
     struct pool_job **last; /* where the next is hung */
     size_t queued;
     size_t max_queued;
-    unsigned idle;    /* threads that wait for work */
-    bool waking;      /* one was woken or started, and has not come yet */
-    bool ending;      /* threads go when the list is empty, not before */
-    unsigned threads; /* that were started */
-    unsigned most;    /* of them */
+    unsigned idle;        /* threads that wait for work */
+    bool waking;          /* one was woken or started, and has not come yet */
+    bool stopping;        /* threads go when the list is empty, not before */
+    unsigned threads;     /* that were started */
+    unsigned max_threads; /* of them */
     pthread_t thread[];
 };
 
@@ -42,7 +42,7 @@ static void *work(void *arg);
  * the system has. */
 static bool start_thread(struct pool *pool)
 {
-    if (pool->ending || pool->threads == pool->most ||
+    if (pool->stopping || pool->threads == pool->max_threads ||
         !thread_start(&pool->thread[pool->threads], work, pool))
         return false;
     pool->threads++;
@@ -69,7 +69,7 @@ static void unlock_and_wake(struct pool *pool)
  * (its bug 25847), and with `waking` left set nobody would be woken again. */
 static void wait_for_work(struct pool *pool)
 {
-    const struct timespec until = thread_time(LOOK_MS);
+    const struct timespec until = thread_time(IDLE_CHECK_MS);
     pool->idle++;
     (void)thread_wait(&pool->work, &pool->lock, &until);
     pool->idle--;
@@ -81,7 +81,7 @@ static void wait_for_work(struct pool *pool)
 static struct pool_job *next_job(struct pool *pool)
 {
     (void)pthread_mutex_lock(&pool->lock);
-    while (!pool->first && !pool->ending)
+    while (!pool->first && !pool->stopping)
         wait_for_work(pool);
     struct pool_job *job = pool->first;
     if (job) {
@@ -122,7 +122,7 @@ struct pool *pool_new(unsigned threads, size_t max_queued)
         return NULL;
     pool->last = &pool->first;
     pool->max_queued = max_queued;
-    pool->most = threads;
+    pool->max_threads = threads;
     pool->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     if (!thread_condition_init(&pool->work)) {
         free(pool);
@@ -143,7 +143,7 @@ void pool_free(struct pool *pool)
     if (!pool)
         return;
     (void)pthread_mutex_lock(&pool->lock);
-    pool->ending = true;
+    pool->stopping = true;
     (void)pthread_cond_broadcast(&pool->work);
     unsigned threads = pool->threads; /* none is started from now on */
     (void)pthread_mutex_unlock(&pool->lock);
@@ -154,28 +154,28 @@ void pool_free(struct pool *pool)
     free(pool);
 }
 
-static bool add(struct pool *pool, struct pool_job *job, size_t most)
+static bool enqueue(struct pool *pool, struct pool_job *job, size_t limit)
 {
     (void)pthread_mutex_lock(&pool->lock);
-    bool room = pool->queued < most;
-    if (room) {
+    bool accepted = pool->queued < limit;
+    if (accepted) {
         job->next = NULL;
         *pool->last = job;
         pool->last = &job->next;
         pool->queued++;
     }
     unlock_and_wake(pool);
-    return room;
+    return accepted;
 }
 
 bool pool_submit(struct pool *pool, struct pool_job *job)
 {
-    return add(pool, job, pool->max_queued);
+    return enqueue(pool, job, pool->max_queued);
 }
 
 void pool_continue(struct pool *pool, struct pool_job *job)
 {
-    (void)add(pool, job, SIZE_MAX);
+    (void)enqueue(pool, job, SIZE_MAX);
 }
 
 size_t pool_queued(struct pool *pool)

@@ -24,15 +24,15 @@ static const struct unit sizes[] = {{"t|tb|tib", 1ULL << 40}, {"g|gb|gib", 1ULL 
 
 static const struct {
     const struct unit *units;
-    unsigned long long bare; /* the scale of a number alone */
-    const char *wanted;
+    unsigned long long default_scale; /* the scale of a number alone */
+    const char *malformed;
 } kinds[] = {
     {durations, 1000, "a duration such as 500ms, 90s, 1m30s, 1.5h, 2 days"},
     {sizes, 1, "a size such as 4096, 64k, 512 MiB, 1.5G"},
 };
 
-static const char unclear[] = "clear: its '.' or ',' may stand for thousands; write 1500 or 1.5";
-static const char large[] = "possible: it is too large";
+static const char ambiguous[] = "clear: its '.' or ',' may stand for thousands; write 1500 or 1.5";
+static const char too_large[] = "possible: it is too large";
 
 /* The unit at `word`, from *next on. A capital M alone may be months to some, and not minutes. */
 static const struct unit *find_unit(const struct unit *next, const char *word, size_t len)
@@ -45,12 +45,12 @@ static const struct unit *find_unit(const struct unit *next, const char *word, s
 
 /* A number, perhaps with a fraction: `whole` + `part` / `parts`. */
 struct number {
-    uint64_t whole, part, parts;
+    uint64_t whole, numerator, denominator;
 };
 
 /* Moves *at behind it. NULL, or what is wrong. */
-static const char *take_number(const char **at, const char *end, const char *wanted,
-                               struct number *number)
+static const char *parse_number(const char **at, const char *end, const char *malformed,
+                                struct number *number)
 {
     const char *begin = *at;
     const char *text = begin;
@@ -58,20 +58,20 @@ static const char *take_number(const char **at, const char *end, const char *wan
     while (text < end && isdigit((unsigned char)*text))
         text++;
     if (!decimal_parse_bytes(begin, (size_t)(text - begin), &number->whole))
-        return text == begin ? wanted : large;
+        return text == begin ? malformed : too_large;
     if (text < end && (*text == '.' || *text == ',')) {
         const char *fraction = ++text;
         for (; text < end && isdigit((unsigned char)*text); text++) {
-            if (number->parts == 1000000)
+            if (number->denominator == 1000000)
                 continue; /* finer than anything here */
-            number->part = number->part * 10 + (unsigned)(*text - '0');
-            number->parts *= 10;
+            number->numerator = number->numerator * 10 + (unsigned)(*text - '0');
+            number->denominator *= 10;
         }
         if (text == fraction)
-            return wanted;
+            return malformed;
         if ((text - fraction == 3 && number->whole) ||
             (text < end && (*text == '.' || *text == ',')))
-            return unclear;
+            return ambiguous;
     }
     *at = text;
     return NULL;
@@ -86,45 +86,47 @@ static const char *skip_spaces(const char *at, const char *end)
 }
 
 /* Adds number * scale. */
-static bool add(unsigned long long *sum, const struct number *number, unsigned long long scale)
+static bool add_scaled(unsigned long long *sum, const struct number *number,
+                       unsigned long long scale)
 {
     unsigned long long product;
     unsigned long long rest;
     return !__builtin_mul_overflow(number->whole, scale, &product) &&
-           !__builtin_mul_overflow(number->part, scale, &rest) &&
-           !__builtin_add_overflow(product, (rest + number->parts - 1) / number->parts, &product) &&
+           !__builtin_mul_overflow(number->numerator, scale, &rest) &&
+           !__builtin_add_overflow(product, (rest + number->denominator - 1) / number->denominator,
+                                   &product) &&
            !__builtin_add_overflow(*sum, product, sum);
 }
 
 const char *quantity_parse(enum quantity kind, const char *text, size_t len, unsigned long long *to)
 {
     const struct unit *next = kinds[kind].units;
-    const char *wanted = kinds[kind].wanted;
+    const char *malformed = kinds[kind].malformed;
     const char *end = text + len;
     unsigned long long sum = 0;
     const char *at = skip_spaces(text, end);
     do {
         struct number number;
-        const char *wrong = take_number(&at, end, wanted, &number);
-        if (wrong)
-            return wrong;
+        const char *problem = parse_number(&at, end, malformed, &number);
+        if (problem)
+            return problem;
         const char *word = at = skip_spaces(at, end);
         while (at < end && isalpha((unsigned char)*at))
             at++;
-        unsigned long long scale = kinds[kind].bare;
+        unsigned long long scale = kinds[kind].default_scale;
         if (at > word) {
             next = find_unit(next, word, (size_t)(at - word));
             if (!next)
-                return wanted;
+                return malformed;
             scale = next++->scale;
         } else if (next != kinds[kind].units) {
-            return wanted; /* "1h30" */
+            return malformed; /* "1h30" */
         }
-        if (!add(&sum, &number, scale))
-            return large;
+        if (!add_scaled(&sum, &number, scale))
+            return too_large;
         at = skip_spaces(at, end);
         if (at == word && at < end)
-            return wanted;
+            return malformed;
     } while (at < end);
     *to = sum;
     return NULL;

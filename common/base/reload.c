@@ -63,7 +63,7 @@ static bool receive_result(int fd, pid_t server, char result[RESULT_MAX])
     return sender.pid == server;
 }
 
-static bool ask(int fd, pid_t server, int number, struct buf *why)
+static bool signal_and_wait(int fd, pid_t server, int number, struct buf *why)
 {
     char result[RESULT_MAX];
     uint64_t deadline = loop_now_ms() + TIMEOUT_MS;
@@ -93,15 +93,15 @@ bool reload_request(pid_t server, struct buf *why)
     struct sockaddr_un address;
     const int on = 1;
     int number = 0;
-    bool good = getrandom(&number, sizeof number, 0) == sizeof number;
+    bool ok = getrandom(&number, sizeof number, 0) == sizeof number;
     socklen_t len = address_of(&address, number);
-    int fd = good ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
-    good = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_PASSCRED, &on, sizeof on) == 0 &&
-           bind(fd, (struct sockaddr *)&address, len) == 0;
-    if (!good)
+    int fd = ok ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+    ok = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_PASSCRED, &on, sizeof on) == 0 &&
+         bind(fd, (struct sockaddr *)&address, len) == 0;
+    if (!ok)
         buf_addf(why, "cannot create a socket for the result: %s", strerror(errno));
-    good = good && ask(fd, server, number, why);
+    ok = ok && signal_and_wait(fd, server, number, why);
     if (fd >= 0)
         (void)close(fd);
-    return good;
+    return ok;
 }

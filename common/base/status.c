@@ -11,7 +11,7 @@
 static const struct {
     int http;
     const char *text;
-} list[] = {
+} statuses[] = {
 #define STATUS_ROW(name, http, text) {http, text},
     STATUS_LIST(STATUS_ROW)
 #undef STATUS_ROW
@@ -19,16 +19,16 @@ static const struct {
 
 /* A status of another value can only come from memory that was overwritten; both look-ups survive
  * it. */
-enum { COUNT = sizeof list / sizeof list[0] };
+enum { COUNT = sizeof statuses / sizeof statuses[0] };
 
 const char *status_text(enum status st)
 {
-    return (size_t)st < COUNT ? list[st].text : "unknown error";
+    return (size_t)st < COUNT ? statuses[st].text : "unknown error";
 }
 
 int status_http(enum status st)
 {
-    return (size_t)st < COUNT ? list[st].http : 500;
+    return (size_t)st < COUNT ? statuses[st].http : 500;
 }
 
 enum status status_of_errno(int err)

@@ -36,17 +36,17 @@ uint64_t hash_bytes(uint64_t seed, const char *bytes, size_t len)
 }
 
 /* Of what most lists that are begun have in the end; more would be wasted on the short ones. */
-enum { FIRST = 8 };
+enum { FIRST_CAPACITY = 8 };
 
 /* By reallocarray, which refuses a size that would overflow. */
-void *grow_list(void *list, size_t count, size_t *room, size_t size)
+void *grow_list(void *list, size_t count, size_t *capacity, size_t size)
 {
-    if (count < *room)
+    if (count < *capacity)
         return list;
-    size_t more = *room ? *room * 2 : FIRST;
-    void *grown = reallocarray(list, more, size);
+    size_t doubled = *capacity ? *capacity * 2 : FIRST_CAPACITY;
+    void *grown = reallocarray(list, doubled, size);
     if (grown)
-        *room = more;
+        *capacity = doubled;
     return grown;
 }
 

@@ -15,7 +15,7 @@ uint64_t hash_bytes(uint64_t seed, const char *bytes, size_t len);
 /* Makes sure that one more item of `size` bytes fits behind the `count` ones of `list`, which has
  * *room items' room (both may be nothing yet); it doubles. Returns the list, which may have moved:
  * the caller owns it instead of the old one. NULL: no memory; list and *room are as before. */
-void *grow_list(void *list, size_t count, size_t *room, size_t size) MUST_CHECK;
+void *grow_list(void *list, size_t count, size_t *capacity, size_t size) MUST_CHECK;
 
 /* `len` bytes of zeros, at the beginning of a page, for a table that is filled little by little: no
  * page is taken before it is written to. NULL: there is no room. */

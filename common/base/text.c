@@ -125,11 +125,11 @@ static void add_character(struct buf *out, uint32_t c)
 }
 
 /* A half of a pair alone becomes the replacement character. */
-static void add_utf16(struct buf *out, const unsigned char *text, size_t len, bool big)
+static void add_utf16(struct buf *out, const unsigned char *text, size_t len, bool big_endian)
 {
     uint32_t high = 0;
     for (size_t i = 0; i + 1 < len; i += 2) {
-        uint32_t c = (uint32_t)text[i + !big] << 8 | text[i + big];
+        uint32_t c = (uint32_t)text[i + !big_endian] << 8 | text[i + big_endian];
         bool low = c >= 0xdc00 && c < 0xe000;
         if (high && low)
             add_character(out, 0x10000 + ((high - 0xd800) << 10) + (c - 0xdc00));
@@ -145,8 +145,8 @@ bool text_decode(struct buf *out, const char *text, size_t len)
 {
     const unsigned char *bytes = (const unsigned char *)text;
     bool two = len >= 2;
-    bool marked = two && (bytes[0] ^ bytes[1]) == 1 && (bytes[0] | 1) == 0xff; /* FF FE, FE FF */
-    if (marked)
+    bool has_bom = two && (bytes[0] ^ bytes[1]) == 1 && (bytes[0] | 1) == 0xff; /* FF FE, FE FF */
+    if (has_bom)
         add_utf16(out, bytes + 2, len - 2, bytes[0] == 0xfe);
     else if (two && !bytes[0] != !bytes[1])
         add_utf16(out, bytes, len, !bytes[0]);

@@ -20,9 +20,9 @@ bool thread_condition_init(pthread_cond_t *condition)
     if (pthread_condattr_init(&attributes))
         return false;
     (void)pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    bool made = pthread_cond_init(condition, &attributes) == 0;
+    bool ok = pthread_cond_init(condition, &attributes) == 0;
     (void)pthread_condattr_destroy(&attributes);
-    return made;
+    return ok;
 }
 
 bool thread_wait(pthread_cond_t *condition, pthread_mutex_t *lock, const struct timespec *until)

@@ -54,7 +54,7 @@ static void hide_punctuation(char *host, size_t len)
             host[i] = '_';
 }
 
-static const char *ask_libcurl(struct address *address, const char *text, bool has_scheme)
+static const char *parse_with_libcurl(struct address *address, const char *text, bool has_scheme)
 {
     char *scheme = NULL, *port = NULL;
     CURLU *url = curl_url();
@@ -108,7 +108,7 @@ static const char *parse_authority(struct address *address, const char *text, si
         return bad_port;
     if ((flags & STORED_NAME) || !(ipv6 || (flags & ADDRESS_STRICT_HOST)))
         hide_punctuation(host, len);
-    return ask_libcurl(address, url, scheme != 0);
+    return parse_with_libcurl(address, url, scheme != 0);
 }
 
 static const char *check_scheme(const char *scheme, unsigned flags)

@@ -69,7 +69,7 @@ enum status key_from_path(struct key *key, const char *path, size_t len)
 }
 
 /* '-', '.' and '/' stand right before the digits. */
-static bool is_plain(unsigned char c)
+static bool is_unreserved_or_slash(unsigned char c)
 {
     return (c >= '-' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_' ||
            c == '~';
@@ -82,10 +82,10 @@ void key_encode(struct buf *out, const void *bytes, size_t len)
     const unsigned char *from = bytes;
     for (size_t i = 0; i < len;) {
         size_t first = i;
-        while (i < len && is_plain(from[i]))
+        while (i < len && is_unreserved_or_slash(from[i]))
             i++;
         buf_add(out, from + first, i - first);
-        for (; i < len && !is_plain(from[i]); i++)
+        for (; i < len && !is_unreserved_or_slash(from[i]); i++)
             buf_add(out, (char[]){'%', hex[from[i] >> 4], hex[from[i] & 15]}, 3);
     }
 }
@@ -103,16 +103,16 @@ static bool find_parameter(const char *query, size_t len, const char *name, stru
 /* -2 where it does not fit, too: a caller that got the beginning would act upon another key. */
 long key_query(const char *query, size_t len, const char *name, char *to, size_t max)
 {
-    char plain[4 * KEY_MAX]; /* large enough for a key of which every byte is escaped */
+    char spaced[4 * KEY_MAX]; /* large enough for a key of which every byte is escaped */
     struct parameter found;
     if (!find_parameter(query, len, name, &found))
         return -1;
-    if (max == 0 || found.value_len > sizeof plain)
+    if (max == 0 || found.value_len > sizeof spaced)
         return -2;
     /* '+' is a space in queries, though not in paths. */
     for (size_t i = 0; i < found.value_len; i++)
-        plain[i] = found.value[i] == '+' ? ' ' : found.value[i];
-    long n = key_decode(to, max - 1, plain, found.value_len);
+        spaced[i] = found.value[i] == '+' ? ' ' : found.value[i];
+    long n = key_decode(to, max - 1, spaced, found.value_len);
     if (n < 0)
         return -2;
     to[n] = 0;

@@ -54,12 +54,12 @@ struct ldb_snapshot {
 
 /* `struct ldb_batch` and `struct ldb_iter` are LevelDB's own under names of ours: never defined,
  * and never looked into on this side. */
-static leveldb_writebatch_t *inner_batch(struct ldb_batch *batch)
+static leveldb_writebatch_t *unwrap_batch(struct ldb_batch *batch)
 {
     return (leveldb_writebatch_t *)(void *)batch;
 }
 
-static leveldb_iterator_t *inner_iter(const struct ldb_iter *iter)
+static leveldb_iterator_t *unwrap_iter(const struct ldb_iter *iter)
 {
     return (leveldb_iterator_t *)(uintptr_t)iter;
 }
@@ -95,11 +95,11 @@ static pthread_once_t limits_once = PTHREAD_ONCE_INIT;
 static void set_limits(void)
 {
     struct rlimit files;
-    int most = TABLES_MAX;
+    int limit = TABLES_MAX;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / TABLES_PART < TABLES_MAX)
-        most = (int)(files.rlim_cur / TABLES_PART);
+        limit = (int)(files.rlim_cur / TABLES_PART);
     ldb_limit_mappings(0);
-    ldb_limit_descriptors(most);
+    ldb_limit_descriptors(limit);
 }
 
 /* LevelDB's C interface gives errors as text only, made by its util/status.cc ("IO error: ",
@@ -120,7 +120,7 @@ static enum status status_of_text(const char *text)
 
 /* Takes LevelDB's text (may be NULL: no error) and hands it on, where anyone wants it. Copied, so
  * that callers can free() it, whatever allocator the library has. */
-static enum status take_error(char *text, char **error)
+static enum status convert_error(char *text, char **error)
 {
     if (error)
         *error = NULL;
@@ -135,9 +135,9 @@ static enum status take_error(char *text, char **error)
 
 /* Tables are compressed by Snappy where LevelDB was built with it, else not; it reads both. Without
  * it an index is three to four times as large, and hardly faster to read. */
-static void set_options(struct ldb *db, const struct ldb_options *wanted)
+static void set_options(struct ldb *db, const struct ldb_options *options)
 {
-    size_t cache = wanted->cache_bytes ? wanted->cache_bytes : (size_t)8 << 20;
+    size_t cache = options->cache_bytes ? options->cache_bytes : (size_t)8 << 20;
     db->options = leveldb_options_create();
     db->read = leveldb_readoptions_create();
     db->read_once = leveldb_readoptions_create();
@@ -147,13 +147,13 @@ static void set_options(struct ldb *db, const struct ldb_options *wanted)
     /* 10 bits a key: a key that is not there, which every first PUT asks for, costs a read of the
      * disk in one of a hundred cases only (LevelDB's doc/index.md, 'Filters'). */
     db->filter = leveldb_filterpolicy_create_bloom(10);
-    leveldb_options_set_create_if_missing(db->options, wanted->create);
-    leveldb_options_set_error_if_exists(db->options, wanted->exclusive);
+    leveldb_options_set_create_if_missing(db->options, options->create);
+    leveldb_options_set_error_if_exists(db->options, options->exclusive);
     leveldb_options_set_paranoid_checks(db->options, 1);
     leveldb_options_set_cache(db->options, db->cache);
     leveldb_options_set_filter_policy(db->options, db->filter);
-    leveldb_options_set_write_buffer_size(db->options, wanted->buffer_bytes ? wanted->buffer_bytes
-                                                                            : (size_t)4 << 20);
+    leveldb_options_set_write_buffer_size(db->options, options->buffer_bytes ? options->buffer_bytes
+                                                                             : (size_t)4 << 20);
     leveldb_options_set_max_open_files(db->options, TABLES_MAX);
     leveldb_options_set_block_size(db->options, BLOCK_BYTES);
     leveldb_options_set_compression(db->options, leveldb_snappy_compression);
@@ -193,7 +193,7 @@ static enum status lock(struct ldb *db, const char *path, char **error)
     return st;
 }
 
-enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options *wanted,
+enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options *options,
                      char **error)
 {
     *to = NULL;
@@ -204,7 +204,7 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
         return ST_NO_MEMORY;
     db->lock = -1;
     (void)pthread_once(&limits_once, set_limits);
-    set_options(db, wanted);
+    set_options(db, options);
     enum status st = lock(db, path, error);
     /* The logs must be checked first, because leveldb_open() replays them and then deletes them,
      * together with any records that it has dropped. */
@@ -213,7 +213,7 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
     if (!st) {
         char *text = NULL;
         db->db = leveldb_open(db->options, path, &text);
-        st = take_error(text, error);
+        st = convert_error(text, error);
     }
     if (st) {
         ldb_close(db);
@@ -244,13 +244,13 @@ void ldb_close(struct ldb *db)
 }
 
 /* No text and no value: the key is not there. Any failure has a text. */
-static enum status get(struct ldb *db, const leveldb_readoptions_t *how, const void *key,
+static enum status get(struct ldb *db, const leveldb_readoptions_t *read_options, const void *key,
                        size_t key_len, struct buf *out)
 {
     char *text = NULL;
     size_t len = 0;
-    char *value = leveldb_get(db->db, how, key, key_len, &len, &text);
-    enum status st = take_error(text, NULL);
+    char *value = leveldb_get(db->db, read_options, key, key_len, &len, &text);
+    enum status st = convert_error(text, NULL);
     if (st)
         return st;
     if (!value)
@@ -287,23 +287,23 @@ struct ldb_batch *ldb_batch_new(void)
 void ldb_batch_free(struct ldb_batch *batch)
 {
     if (batch)
-        leveldb_writebatch_destroy(inner_batch(batch));
+        leveldb_writebatch_destroy(unwrap_batch(batch));
 }
 
 void ldb_batch_clear(struct ldb_batch *batch)
 {
-    leveldb_writebatch_clear(inner_batch(batch));
+    leveldb_writebatch_clear(unwrap_batch(batch));
 }
 
 void ldb_batch_put(struct ldb_batch *batch, const void *key, size_t key_len, const void *value,
                    size_t value_len)
 {
-    leveldb_writebatch_put(inner_batch(batch), key, key_len, value, value_len);
+    leveldb_writebatch_put(unwrap_batch(batch), key, key_len, value, value_len);
 }
 
 void ldb_batch_delete(struct ldb_batch *batch, const void *key, size_t key_len)
 {
-    leveldb_writebatch_delete(inner_batch(batch), key, key_len);
+    leveldb_writebatch_delete(unwrap_batch(batch), key, key_len);
 }
 
 enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char **error)
@@ -312,8 +312,8 @@ enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char *
     /* Every change of the index goes through here, so here is where a fault suite that is not blind
      * must notice that the sync is missing. */
     bool synced = sync && !planted("skip-index-sync");
-    leveldb_write(db->db, synced ? db->write_sync : db->write, inner_batch(batch), &text);
-    return take_error(text, error);
+    leveldb_write(db->db, synced ? db->write_sync : db->write, unwrap_batch(batch), &text);
+    return convert_error(text, error);
 }
 
 void ldb_flush(struct ldb *db)
@@ -368,39 +368,39 @@ struct ldb_iter *ldb_iter_new_at(struct ldb_snapshot *snapshot)
 void ldb_iter_free(struct ldb_iter *iter)
 {
     if (iter)
-        leveldb_iter_destroy(inner_iter(iter));
+        leveldb_iter_destroy(unwrap_iter(iter));
 }
 
 void ldb_iter_seek(struct ldb_iter *iter, const void *key, size_t key_len)
 {
-    leveldb_iter_seek(inner_iter(iter), key, key_len);
+    leveldb_iter_seek(unwrap_iter(iter), key, key_len);
 }
 
 bool ldb_iter_valid(const struct ldb_iter *iter)
 {
-    return leveldb_iter_valid(inner_iter(iter));
+    return leveldb_iter_valid(unwrap_iter(iter));
 }
 
 void ldb_iter_next(struct ldb_iter *iter)
 {
-    leveldb_iter_next(inner_iter(iter));
+    leveldb_iter_next(unwrap_iter(iter));
 }
 
 const char *ldb_iter_key(const struct ldb_iter *iter, size_t *len)
 {
-    return leveldb_iter_key(inner_iter(iter), len);
+    return leveldb_iter_key(unwrap_iter(iter), len);
 }
 
 const char *ldb_iter_value(const struct ldb_iter *iter, size_t *len)
 {
-    return leveldb_iter_value(inner_iter(iter), len);
+    return leveldb_iter_value(unwrap_iter(iter), len);
 }
 
 enum status ldb_iter_status(const struct ldb_iter *iter)
 {
     char *text = NULL;
-    leveldb_iter_get_error(inner_iter(iter), &text);
-    return take_error(text, NULL);
+    leveldb_iter_get_error(unwrap_iter(iter), &text);
+    return convert_error(text, NULL);
 }
 
 /* The options are only asked for the environment: LevelDB finds its files by their names. */
@@ -411,5 +411,5 @@ enum status ldb_destroy(const char *path)
     leveldb_options_t *options = leveldb_options_create();
     leveldb_destroy_db(options, path, &text);
     leveldb_options_destroy(options);
-    return take_error(text, NULL);
+    return convert_error(text, NULL);
 }

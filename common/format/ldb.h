@@ -34,7 +34,7 @@ struct ldb_options {
  * A process must not open one twice. On failure *to is NULL and *error (may be NULL) gets a
  * malloc'ed text for people; ST_LOCKED where another process has it open, ST_NOT_FOUND where it is
  * missing, ST_CORRUPT, ST_NO_SPACE, ST_NO_MEMORY (no text), ST_IO. */
-enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options *wanted,
+enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options *options,
                      char **error) MUST_CHECK;
 /* LevelDB takes some damage for the end of a log, also with paranoid checks, and drops what follows
  * without a word, though it was synced. This looks through the logs and manifests of the database

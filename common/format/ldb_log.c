@@ -31,9 +31,9 @@ static size_t record_length(const unsigned char *at)
 }
 
 /* Whether `room` bytes begin with a whole record that is sound. */
-static bool is_record(const unsigned char *at, size_t room)
+static bool is_record(const unsigned char *at, size_t len)
 {
-    if (room < HEADER || at[6] == 0 || at[6] > TYPE_MAX || record_length(at) > room - HEADER)
+    if (len < HEADER || at[6] == 0 || at[6] > TYPE_MAX || record_length(at) > len - HEADER)
         return false;
     uint32_t stored =
         (uint32_t)at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16 | (uint32_t)at[3] << 24;
@@ -72,7 +72,7 @@ static bool hides_records(const unsigned char *block, size_t len, size_t end)
 /* Two blocks, in turn: whether one is the last is known when the next has been asked for. A block
  * of zeros that others follow is damage too: LevelDB would go on with the next one, and not miss
  * what was there. */
-static bool is_damaged(FILE *file)
+static bool is_corrupt(FILE *file)
 {
     unsigned char block[BLOCK];
     for (bool last = false; !last;) {
@@ -103,9 +103,9 @@ static enum status check_file(int dir_fd, const char *name, char **error)
         (void)close(fd);
         return ST_NO_MEMORY;
     }
-    bool damaged = is_damaged(file);
+    bool corrupt = is_corrupt(file);
     (void)fclose(file);
-    if (!damaged)
+    if (!corrupt)
         return ST_OK;
     if (error && asprintf(error, "Corruption: %s ends before its last record", name) < 0)
         *error = NULL;

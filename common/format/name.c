@@ -19,7 +19,7 @@
 
 enum {
     COMPONENT_MAX = 255, /* bytes of a file's name on every common file system */
-    CUT = 250,           /* of which a cut directory takes so many, and a '-' */
+    SEGMENT_LEN = 250,   /* of which a cut directory takes so many, and a '-' */
     BASE64_MAX = BASE64_LENGTH(KEY_CAPACITY),
     GUESS_MAX = 40, /* slashes in an old name; see parse_mkv() */
     SUFFIX_MAX = 21 /* '.' and 20 digits */
@@ -27,13 +27,13 @@ enum {
 
 /* Appends NAME cut into directories where it is too long for one component. '-' ends them, since it
  * is not in the alphabet: so no cut directory has the name of another key's file. */
-static void add_cut(struct buf *out, const char *name, size_t len)
+static void add_segments(struct buf *out, const char *name, size_t len)
 {
     while (len > COMPONENT_MAX) {
-        buf_add(out, name, CUT);
+        buf_add(out, name, SEGMENT_LEN);
         buf_adds(out, "-/");
-        name += CUT;
-        len -= CUT;
+        name += SEGMENT_LEN;
+        len -= SEGMENT_LEN;
     }
     buf_add(out, name, len);
 }
@@ -74,7 +74,7 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
             (size_t)snprintf(name + len, SUFFIX_MAX + 1, ".%llu", (unsigned long long)generation);
     buf_add(out, head, sizeof head);
     if (naming == NAMING_LARDER)
-        add_cut(out, name, len);
+        add_segments(out, name, len);
     else
         buf_add(out, name, len);
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
@@ -110,18 +110,18 @@ enum naming name_naming(const struct key *key, uint64_t generation)
 
 /* Decodes base64 text into a key that `aa` and `bb` belong to. Two bytes of the MD5 let one in
  * 65,536 wrong guesses through, and a guess must be the base64 of a key besides. */
-static enum status decode_key(const char *text, size_t len, const unsigned char aabb[2],
+static enum status decode_key(const char *text, size_t len, const unsigned char dirs[2],
                               struct key *key)
 {
     char bytes[KEY_CAPACITY];
-    unsigned char dirs[2];
+    unsigned char actual[2];
     long n = base64_decode(bytes, sizeof bytes, text, len);
     if (n < 0 || key_from_bytes(key, bytes, (size_t)n))
         return ST_NOT_FOUND;
-    enum status st = name_dirs(key, dirs);
+    enum status st = name_dirs(key, actual);
     if (st)
         return st;
-    return memcmp(dirs, aabb, sizeof dirs) == 0 ? ST_OK : ST_NOT_FOUND;
+    return memcmp(actual, dirs, sizeof actual) == 0 ? ST_OK : ST_NOT_FOUND;
 }
 
 /*
@@ -130,15 +130,15 @@ static enum status decode_key(const char *text, size_t len, const unsigned char 
  * `missing` is put behind one of the slashes that are there, from `from` on.
  */
 static enum status guess_slashes(char *text, size_t len, size_t from, unsigned missing,
-                                 const unsigned char aabb[2], struct key *key)
+                                 const unsigned char dirs[2], struct key *key)
 {
     if (missing == 0)
-        return decode_key(text, len, aabb, key);
+        return decode_key(text, len, dirs, key);
     for (size_t i = from; i < len; i++) {
         if (text[i] != '/')
             continue;
         memmove(text + i + 1, text + i, len - i);
-        enum status st = guess_slashes(text, len + 1, i, missing - 1, aabb, key);
+        enum status st = guess_slashes(text, len + 1, i, missing - 1, dirs, key);
         if (st != ST_NOT_FOUND)
             return st;
         memmove(text + i, text + i + 1, len - i);
@@ -148,7 +148,7 @@ static enum status guess_slashes(char *text, size_t len, size_t from, unsigned m
 
 /* Names with a slash only: without one both namings agree, and the name has been tried as larder's.
  * The length tells one to three missing slashes; four of them look like none. */
-static enum status parse_mkv(const char *name, size_t len, const unsigned char aabb[2],
+static enum status parse_mkv(const char *name, size_t len, const unsigned char dirs[2],
                              struct key *key)
 {
     char text[BASE64_MAX + 4];
@@ -160,18 +160,18 @@ static enum status parse_mkv(const char *name, size_t len, const unsigned char a
     if (len > BASE64_MAX || slashes == 0 || (missing && slashes > GUESS_MAX))
         return ST_NOT_FOUND;
     memcpy(text, name, len);
-    return guess_slashes(text, len, 0, missing, aabb, key);
+    return guess_slashes(text, len, 0, missing, dirs, key);
 }
 
 /* Undoes the cut and the '_'; 0 where it cannot be larder's. `text` has room for `len`. What is cut
  * too short, or twice, is found out by spelled_right(). */
-static size_t join_cut(char *text, const char *name, size_t len)
+static size_t join_segments(char *text, const char *name, size_t len)
 {
     size_t n = 0;
     for (size_t i = 0; i < len; i++) {
         if (name[i] == '-') {
             /* The end of a cut directory, and only there. */
-            if (i + 1 >= len || name[i + 1] != '/' || n == 0 || n % CUT)
+            if (i + 1 >= len || name[i + 1] != '/' || n == 0 || n % SEGMENT_LEN)
                 return 0;
             i++;
         } else if (name[i] == '/') {
@@ -185,7 +185,7 @@ static size_t join_cut(char *text, const char *name, size_t len)
 
 /* The digits behind the last '.'; *len is shortened to what is before it. False: not a number that
  * name_path() could have written. */
-static bool take_generation(const char *text, size_t *len, uint64_t *generation)
+static bool split_generation(const char *text, size_t *len, uint64_t *generation)
 {
     *generation = 0;
     const char *dot = memchr(text, '.', *len);
@@ -205,13 +205,13 @@ static bool parse_dir(const char *text, unsigned char *byte)
 
 /* True where larder would store the key, to which aa and bb belong, in just this place: a name has
  * one spelling only. */
-static bool spelled_right(const char *path, size_t len, const unsigned char aabb[2],
-                          const struct key *key, uint64_t generation)
+static bool is_canonical(const char *path, size_t len, const unsigned char dirs[2],
+                         const struct key *key, uint64_t generation)
 {
-    struct buf again = BUF_INIT;
-    bool same = name_path_in(&again, aabb, key, generation, NAMING_LARDER) == ST_OK &&
-                again.len == len + 1 && memcmp(again.data + 1, path, len) == 0;
-    buf_free(&again);
+    struct buf canonical = BUF_INIT;
+    bool same = name_path_in(&canonical, dirs, key, generation, NAMING_LARDER) == ST_OK &&
+                canonical.len == len + 1 && memcmp(canonical.data + 1, path, len) == 0;
+    buf_free(&canonical);
     return same;
 }
 
@@ -224,20 +224,20 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     }
     if (len < 7 || path[2] != '/' || path[5] != '/' || len > (size_t)2 * BASE64_MAX)
         return ST_NOT_FOUND;
-    unsigned char aabb[2];
-    if (!parse_dir(path, &aabb[0]) || !parse_dir(path + 3, &aabb[1]))
+    unsigned char dirs[2];
+    if (!parse_dir(path, &dirs[0]) || !parse_dir(path + 3, &dirs[1]))
         return ST_NOT_FOUND;
     const char *name = path + 6;
     size_t name_len = len - 6;
 
     char text[2 * BASE64_MAX] = "";
-    size_t n = join_cut(text, name, name_len);
+    size_t n = join_segments(text, name, name_len);
     enum status st = ST_NOT_FOUND;
-    if (n && take_generation(text, &n, generation))
-        st = decode_key(text, n, aabb, key);
+    if (n && split_generation(text, &n, generation))
+        st = decode_key(text, n, dirs, key);
     if (st && st != ST_NOT_FOUND)
         return st;
-    if (!st && spelled_right(path, len, aabb, key, *generation)) {
+    if (!st && is_canonical(path, len, dirs, key, *generation)) {
         *naming = NAMING_LARDER;
         return ST_OK;
     }
@@ -245,5 +245,5 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     *naming = NAMING_MKV;
     /* Old names without a '/' are the same as ours, but longer than a component they are only
      * theirs. */
-    return parse_mkv(name, name_len, aabb, key);
+    return parse_mkv(name, name_len, dirs, key);
 }

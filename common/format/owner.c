@@ -9,7 +9,7 @@
 #include "common/base/text.h"
 
 /* Copies the next word of *text, which has at most `size` - 1 bytes. */
-static bool take_word(const char **text, char *to, size_t size)
+static bool next_word(const char **text, char *to, size_t size)
 {
     size_t len = strcspn(*text, " \r\n");
     if (len == 0 || len >= size)
@@ -21,31 +21,31 @@ static bool take_word(const char **text, char *to, size_t size)
     return true;
 }
 
-static bool take_identity(const char **text, char to[IDENTITY_SIZE + 1])
+static bool next_identity(const char **text, char to[IDENTITY_SIZE + 1])
 {
-    return take_word(text, to, IDENTITY_SIZE + 1) &&
+    return next_word(text, to, IDENTITY_SIZE + 1) &&
            strspn(to, "0123456789abcdef") == IDENTITY_SIZE;
 }
 
-static bool take_number(const char **text, uint64_t *to)
+static bool next_number(const char **text, uint64_t *to)
 {
     char number[24];
-    return take_word(text, number, sizeof number) && decimal_parse(number, to);
+    return next_word(text, number, sizeof number) && decimal_parse(number, to);
 }
 
-static bool take_turn(const char **text, struct epoch *to)
+static bool next_epoch(const char **text, struct epoch *to)
 {
-    return take_identity(text, to->id) && take_number(text, &to->number);
+    return next_identity(text, to->id) && next_number(text, &to->number);
 }
 
-static bool is_over(const char *text)
+static bool at_end(const char *text)
 {
     return text[strspn(text, " \r\n")] == '\0';
 }
 
 bool owner_parse_epoch(struct epoch *to, const char *text)
 {
-    if (take_turn(&text, to) && is_over(text))
+    if (next_epoch(&text, to) && at_end(text))
         return true;
     memset(to, 0, sizeof *to);
     return false;
@@ -53,17 +53,17 @@ bool owner_parse_epoch(struct epoch *to, const char *text)
 
 bool owner_parse(struct owner *to, const char *text)
 {
-    if (take_identity(&text, to->store) && take_turn(&text, &to->turn) &&
-        take_word(&text, to->place, sizeof to->place) &&
-        take_word(&text, to->master, sizeof to->master) && is_over(text))
+    if (next_identity(&text, to->store) && next_epoch(&text, &to->turn) &&
+        next_word(&text, to->place, sizeof to->place) &&
+        next_word(&text, to->master, sizeof to->master) && at_end(text))
         return true;
     memset(to, 0, sizeof *to);
     return false;
 }
 
-void owner_write_epoch(const struct epoch *turn, struct buf *out)
+void owner_write_epoch(const struct epoch *epoch, struct buf *out)
 {
-    buf_addf(out, "%s %" PRIu64, turn->id, turn->number);
+    buf_addf(out, "%s %" PRIu64, epoch->id, epoch->number);
 }
 
 void owner_write(const struct owner *owner, struct buf *out)
@@ -76,11 +76,11 @@ void owner_write(const struct owner *owner, struct buf *out)
 /* --- Shards --- */
 
 /* The name and the byte behind it; 0: they are not there. */
-static unsigned take_shard(const char **text, char behind)
+static unsigned next_shard(const char **text, char terminator)
 {
     const char *end = *text;
     uint64_t name;
-    if (*end == '0' || !decimal_next(&end, &name) || *end != behind || name > UINT_MAX)
+    if (*end == '0' || !decimal_next(&end, &name) || *end != terminator || name > UINT_MAX)
         return 0;
     *text = end + 1;
     return (unsigned)name;
@@ -88,7 +88,7 @@ static unsigned take_shard(const char **text, char behind)
 
 unsigned owner_parse_shard(const char *text)
 {
-    return text ? take_shard(&text, '\0') : 0;
+    return text ? next_shard(&text, '\0') : 0;
 }
 
 void owner_file(unsigned shard, char name[OWNER_FILE_SIZE])
@@ -101,34 +101,34 @@ void owner_file(unsigned shard, char name[OWNER_FILE_SIZE])
 
 unsigned owner_of_file(const char *name)
 {
-    char right[OWNER_FILE_SIZE];
+    char expected[OWNER_FILE_SIZE];
     const char *dot = strchr(name, '.');
     unsigned shard = dot ? owner_parse_shard(dot + 1) : 1;
-    owner_file(shard, right);
-    return strcmp(name, right) == 0 ? shard : 0;
+    owner_file(shard, expected);
+    return strcmp(name, expected) == 0 ? shard : 0;
 }
 
-static bool take_list(const char *text, struct owner_list *to)
+static bool parse_list(const char *text, struct owner_list *to)
 {
-    if (!take_identity(&text, to->store) || !take_number(&text, &to->number))
+    if (!next_identity(&text, to->store) || !next_number(&text, &to->number))
         return false;
-    to->last = take_shard(&text, ' ');
+    to->last = next_shard(&text, ' ');
     to->count = 0;
     do {
-        unsigned name = take_shard(&text, '='), len = 0;
+        unsigned name = next_shard(&text, '='), len = 0;
         if (!name || name > to->last || to->count == OWNER_SHARDS_MAX || owner_find_shard(to, name))
             return false;
         while (text[len] > ' ' && text[len] <= '~')
             len++;
         to->shards[to->count++] = (struct owner_shard){.name = name, .len = len, .masters = text};
         text += len + (text[len] == ' ');
-    } while (!is_over(text));
+    } while (!at_end(text));
     return true;
 }
 
 bool owner_parse_list(struct owner_list *to, const char *text)
 {
-    if (take_list(text, to))
+    if (parse_list(text, to))
         return true;
     memset(to, 0, sizeof *to);
     return false;

@@ -41,7 +41,7 @@ struct owner {
  * is no such text. */
 bool owner_parse_epoch(struct epoch *to, const char *text) MUST_CHECK;
 bool owner_parse(struct owner *to, const char *text) MUST_CHECK;
-void owner_write_epoch(const struct epoch *turn, struct buf *out);
+void owner_write_epoch(const struct epoch *epoch, struct buf *out);
 void owner_write(const struct owner *owner, struct buf *out);
 
 static inline bool owner_has_released(const struct owner *owner)

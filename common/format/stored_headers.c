@@ -40,21 +40,21 @@ bool stored_headers_has(const char *name)
 
 enum status stored_headers_add(struct buf *lines, const char *name, const char *value)
 {
-    bool users = stored_headers_is_user_metadata(name);
-    if (!value || (!value[0] && !users) || !stored_headers_has(name))
+    bool is_user = stored_headers_is_user_metadata(name);
+    if (!value || (!value[0] && !is_user) || !stored_headers_has(name))
         return ST_OK;
     const char *http = http_name(name);
     size_t len = strlen(name) + strlen(": \n") + strlen(value);
-    size_t count = 0, of_http = 0;
+    size_t count = 0, http_bytes = 0;
     for (const char *at = buf_text(lines), *end; (end = strchr(at, '\n')); at = end + 1, count++)
         if (!stored_headers_is_user_metadata(at) && strncmp(at, "Larder-", strlen("Larder-")) != 0)
-            of_http += (size_t)(end + 1 - at);
+            http_bytes += (size_t)(end + 1 - at);
     if (count == STORED_HEADERS || lines->len + len > STORED_HEADERS_MAX ||
-        (http && of_http + len > STORED_HTTP_MAX))
+        (http && http_bytes + len > STORED_HTTP_MAX))
         return ST_METADATA_TOO_LARGE;
-    for (const char *c = name; users && *c; c++)
+    for (const char *c = name; is_user && *c; c++)
         buf_addc(lines, (char)(*c >= 'A' && *c <= 'Z' ? *c - 'A' + 'a' : *c));
-    buf_addf(lines, "%s: %s\n", users ? "" : http ? http : internal_name(name), value);
+    buf_addf(lines, "%s: %s\n", is_user ? "" : http ? http : internal_name(name), value);
     return ST_OK;
 }
 
