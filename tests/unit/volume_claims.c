@@ -199,6 +199,37 @@ START_TEST(only_if_it_is_empty)
 }
 END_TEST
 
+/* Claims the whole volume, if it is empty, while the directory `locked` is unreadable. */
+static enum status claim_with_unreadable(const char *locked)
+{
+    char path[128];
+    uid_t user = geteuid();
+    struct owner_claim empty = claim_for(&first, &nobody);
+    empty.empty = true;
+    (void)snprintf(path, sizeof path, "%s/%s", dir, locked);
+    ck_assert_int_eq(mkdir(path, 0), 0);
+    if (user == 0) { /* Root can read any directory. */
+        char own[128];
+        (void)snprintf(own, sizeof own, "%s/.larder", dir);
+        ck_assert_int_eq(chown(dir, 65534, 65534), 0);
+        ck_assert_int_eq(chown(own, 65534, 65534), 0);
+        ck_assert_int_eq(seteuid(65534), 0);
+    }
+    enum status st = owners_claim(all, 0, &empty, why);
+    ck_assert_int_eq(seteuid(user), 0);
+    ck_assert_int_eq(rmdir(path), 0);
+    return st;
+}
+
+START_TEST(lost_and_found_holds_no_objects)
+{
+    ck_assert_int_eq(claim_with_unreadable("sv01"), ST_CONFLICT);
+    ck_assert_int_eq(claim_with_unreadable("sv00/aa"), ST_CONFLICT);
+    ck_assert_int_eq(claim_with_unreadable("sv00/prefix"), ST_CONFLICT);
+    ck_assert_int_eq(claim_with_unreadable("sv00/lost+found"), ST_OK);
+}
+END_TEST
+
 /* --- changes that are under way --- */
 
 static atomic_bool claimed;
@@ -326,6 +357,7 @@ int main(void)
                                   one_that_is_heard_keeps_it,
                                   a_claim_names_what_was_written_last,
                                   only_if_it_is_empty,
+                                  lost_and_found_holds_no_objects,
                                   a_claim_waits_for_changes,
                                   a_restart_keeps_owner_and_number,
                                   a_new_subvolume,

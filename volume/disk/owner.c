@@ -351,9 +351,11 @@ void owners_each(struct subvolumes *all, unsigned subvolume,
 
 /* Values are below such a directory: in the root of a disk, or below the path of the volume's URL,
  * which may have been any. */
-static bool may_hold_values(const char *name)
+static bool may_hold_values(const char *parent, bool inside, const char *name)
 {
-    return (strlen(name) == 2 && strspn(name, "0123456789abcdef") == 2) ||
+    if (strcmp(name, "lost+found") == 0 && path_subvolume(parent, strlen(parent)) != 0)
+        return false;
+    return inside || (strlen(name) == 2 && strspn(name, "0123456789abcdef") == 2) ||
            path_subvolume(name, strlen(name)) != 0;
 }
 
@@ -372,7 +374,7 @@ static bool has_values(int root, const char *path, unsigned depth, bool inside)
     const struct dirent *entry;
     while (!found && (errno = 0, entry = readdir(dir)))
         found = entry->d_name[0] != '.' && has_values(dirfd(dir), entry->d_name, depth + 1,
-                                                      inside || may_hold_values(entry->d_name));
+                                                      may_hold_values(path, inside, entry->d_name));
     found = found || errno;
     (void)closedir(dir);
     return found;
