@@ -230,6 +230,22 @@ START_TEST(lost_and_found_holds_no_objects)
 }
 END_TEST
 
+START_TEST(a_subvolume_may_be_a_link)
+{
+    char link[128], target[128];
+    struct owner_claim empty = claim_for(&first, &nobody);
+    empty.empty = true;
+    (void)snprintf(link, sizeof link, "%s/sv01", dir);
+    (void)snprintf(target, sizeof target, "%s/.disk/x", dir);
+    ck_assert_int_eq(symlink(".disk", link), 0);
+    ck_assert_int_eq(owners_claim(all, 0, &empty, why), ST_CONFLICT); /* It is not mounted. */
+    write_file(".disk/x", "");
+    ck_assert_int_eq(owners_claim(all, 0, &empty, why), ST_CONFLICT);
+    ck_assert_int_eq(unlink(target), 0);
+    ck_assert_int_eq(owners_claim(all, 0, &empty, why), ST_OK);
+}
+END_TEST
+
 /* --- changes that are under way --- */
 
 static atomic_bool claimed;
@@ -358,6 +374,7 @@ int main(void)
                                   a_claim_names_what_was_written_last,
                                   only_if_it_is_empty,
                                   lost_and_found_holds_no_objects,
+                                  a_subvolume_may_be_a_link,
                                   a_claim_waits_for_changes,
                                   a_restart_keeps_owner_and_number,
                                   a_new_subvolume,

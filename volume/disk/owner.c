@@ -351,9 +351,9 @@ void owners_each(struct subvolumes *all, unsigned subvolume,
 
 /* Values are below such a directory: in the root of a disk, or below the path of the volume's URL,
  * which may have been any. */
-static bool may_hold_values(const char *parent, bool inside, const char *name)
+static bool may_hold_values(const char *name, bool inside, bool in_subvolume)
 {
-    if (strcmp(name, "lost+found") == 0 && path_subvolume(parent, strlen(parent)) != 0)
+    if (in_subvolume && strcmp(name, "lost+found") == 0)
         return false;
     return inside || (strlen(name) == 2 && strspn(name, "0123456789abcdef") == 2) ||
            path_subvolume(name, strlen(name)) != 0;
@@ -367,14 +367,18 @@ static bool has_values(int root, const char *path, unsigned depth, bool inside)
     enum { DEPTH_MAX = 32 };
     if (depth > DEPTH_MAX)
         return true;
-    DIR *dir = disk_list(root, path, inside ? O_NOFOLLOW : 0);
+    bool subvolume = path_subvolume(path, strlen(path)) != 0;
+    DIR *dir = disk_list(root, path, inside && !subvolume ? O_NOFOLLOW : 0);
+    if (!dir && subvolume)
+        return true;
     if (!dir)
         return errno != ENOENT && (inside || depth == 0 || (errno != ENOTDIR && errno != EACCES));
     bool found = false;
     const struct dirent *entry;
     while (!found && (errno = 0, entry = readdir(dir)))
-        found = entry->d_name[0] != '.' && has_values(dirfd(dir), entry->d_name, depth + 1,
-                                                      may_hold_values(path, inside, entry->d_name));
+        found = entry->d_name[0] != '.' &&
+                has_values(dirfd(dir), entry->d_name, depth + 1,
+                           may_hold_values(entry->d_name, inside, subvolume));
     found = found || errno;
     (void)closedir(dir);
     return found;
