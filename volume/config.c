@@ -16,68 +16,60 @@
 #include "common/format/address.h"
 
 /* MAX_THREADS is for machines with very many cores, as for a slip of the finger. */
-enum { OPTIONS = 19, MAX_THREADS = 64 };
+enum { MAX_THREADS = 64 };
 
 static const char name[] = "larder-volume";
 
-/* The table of options, whose targets are in *config. Made anew for every use, because the targets
- * are in a struct of the caller's; it only has pointers. */
-static void make_table(struct config *c, struct option_spec table[OPTIONS])
-{
-    const struct option_spec rows[OPTIONS] = {
-        {"port", 'p', OPTION_UNSIGNED, &c->port, 0, 65535, NULL, "PORT",
-         "port to listen on (default 3001; 0: any free one)"},
-        {"listen", 0, OPTION_TEXT, &c->listen, 0, 0, NULL, "ADDRESS",
-         "address to listen on (default 127.0.0.1)"},
-        {"tls-cert", 0, OPTION_TEXT, &c->tls.cert, 0, 0, NULL, "FILE",
-         "its certificate: it speaks TLS only, to clients and to the store"},
-        {"tls-key", 0, OPTION_TEXT, &c->tls.key, 0, 0, NULL, "FILE",
-         "the key of that, unless it is in the same file"},
-        {"tls-ca", 0, OPTION_TEXT, &c->tls.ca, 0, 0, NULL, "FILE",
-         "the authorities that it trusts, instead of the system's"},
-        {"secret", 0, OPTION_TEXT, &c->secret, 0, 0, NULL, "FILE",
-         "shared with the masters: it takes only what they have signed (default: all)"},
-        {"dir", 'd', OPTION_TEXT, &c->dir, 0, 0, NULL, "DIR",
-         "where values live; made where it is missing"},
-        {"master", 'm', OPTION_LIST, &c->masters, 0, 0, NULL, "HOST:PORT,...",
-         "masters to register with; readers of a missing object are redirected to one of them"},
-        {"base", 'b', OPTION_TEXT, &c->base, 0, 0, NULL, "HOST:PORT[/PATH]",
-         "under which address masters and readers reach this volume (default: where it listens)"},
-        {"sync", 0, OPTION_CHOICE, &c->sync, 0, 0, "full|none", "full|none",
-         "none: no fsync anywhere, for comparisons only (default full)"},
-        {"threads", 0, OPTION_UNSIGNED, &c->threads, 1, MAX_THREADS, NULL, "N",
-         "event loops (default: one a core)"},
-        {"pool-threads", 0, OPTION_UNSIGNED, &c->pool_threads, 1, 1024, NULL, "N",
-         "threads that work on each disk (default 32)"},
-        {"max-connections", 0, OPTION_UNSIGNED, &c->max_connections, 1, 1000000, NULL, "N",
-         "more are answered 503 (default 4096)"},
-        {"upload-pause", 0, OPTION_DURATION, &c->upload_pause_ms, 1, CONFIG_PAUSE_MAX_MS, NULL,
-         "TIME", "a client may send nothing of its value for so long (default 10m)"},
-        {"download-pause", 0, OPTION_DURATION, &c->download_pause_ms, 1, CONFIG_PAUSE_MAX_MS, NULL,
-         "TIME", "a client may take nothing of its answer for so long (default 10m)"},
-        {"max-value", 0, OPTION_SIZE, &c->max_value, 0, 0, NULL, "SIZE",
-         "larger values are refused (default 0: no limit)"},
-        {"reserve", 0, OPTION_SIZE, &c->reserve, 0, 0, NULL, "SIZE",
-         "new values leave so much room on each disk (default: the smaller of 1GiB and 5 %)"},
-        {"scrub-days", 0, OPTION_UNSIGNED, &c->scrub_days, 0, 3650, NULL, "DAYS",
-         "days in which every object is verified once (default 30; 0: only on 'larder scrub')"},
-        {"log-level", 0, OPTION_CHOICE, &c->log_level, 0, 0, "debug|info|warn|error", "LEVEL",
-         "debug, info, warn or error (default info)"},
-    };
-    memcpy(table, rows, sizeof rows);
-}
-
-/* The table must outlive what is returned, which points to it. */
-static struct option_program make_program(const struct option_spec *table)
-{
-    return (struct option_program){
-        .name = name,
-        .synopsis = "--dir DIR [OPTION]...",
-        .summary = "Keeps values as plain files below DIR, and serves them by HTTP.",
-        .options = table,
-        .count = OPTIONS,
-    };
-}
+/* The option table needs constant addresses, so options are parsed into this static struct and then
+ * copied to the caller's. */
+static struct config parsed;
+static const struct option_spec specs[] = {
+    {"port", 'p', OPTION_UNSIGNED, &parsed.port, 0, 65535, NULL, "PORT",
+     "port to listen on (default 3001; 0: any free one)"},
+    {"listen", 0, OPTION_TEXT, &parsed.listen, 0, 0, NULL, "ADDRESS",
+     "address to listen on (default 127.0.0.1)"},
+    {"tls-cert", 0, OPTION_TEXT, &parsed.tls.cert, 0, 0, NULL, "FILE",
+     "its certificate: it speaks TLS only, to clients and to the store"},
+    {"tls-key", 0, OPTION_TEXT, &parsed.tls.key, 0, 0, NULL, "FILE",
+     "the key of that, unless it is in the same file"},
+    {"tls-ca", 0, OPTION_TEXT, &parsed.tls.ca, 0, 0, NULL, "FILE",
+     "the authorities that it trusts, instead of the system's"},
+    {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",
+     "shared with the masters: it takes only what they have signed (default: all)"},
+    {"dir", 'd', OPTION_TEXT, &parsed.dir, 0, 0, NULL, "DIR",
+     "where values live; made where it is missing"},
+    {"master", 'm', OPTION_LIST, &parsed.masters, 0, 0, NULL, "HOST:PORT,...",
+     "masters to register with; readers of a missing object are redirected to one of them"},
+    {"base", 'b', OPTION_TEXT, &parsed.base, 0, 0, NULL, "HOST:PORT[/PATH]",
+     "under which address masters and readers reach this volume (default: where it listens)"},
+    {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
+     "none: no fsync anywhere, for comparisons only (default full)"},
+    {"threads", 0, OPTION_UNSIGNED, &parsed.threads, 1, MAX_THREADS, NULL, "N",
+     "event loops (default: one a core)"},
+    {"pool-threads", 0, OPTION_UNSIGNED, &parsed.pool_threads, 1, 1024, NULL, "N",
+     "threads that work on each disk (default 32)"},
+    {"max-connections", 0, OPTION_UNSIGNED, &parsed.max_connections, 1, 1000000, NULL, "N",
+     "more are answered 503 (default 4096)"},
+    {"upload-pause", 0, OPTION_DURATION, &parsed.upload_pause_ms, 1, CONFIG_PAUSE_MAX_MS, NULL,
+     "TIME", "a client may send nothing of its value for so long (default 10m)"},
+    {"download-pause", 0, OPTION_DURATION, &parsed.download_pause_ms, 1, CONFIG_PAUSE_MAX_MS, NULL,
+     "TIME", "a client may take nothing of its answer for so long (default 10m)"},
+    {"max-value", 0, OPTION_SIZE, &parsed.max_value, 0, 0, NULL, "SIZE",
+     "larger values are refused (default 0: no limit)"},
+    {"reserve", 0, OPTION_SIZE, &parsed.reserve, 0, 0, NULL, "SIZE",
+     "new values leave so much room on each disk (default: the smaller of 1GiB and 5 %)"},
+    {"scrub-days", 0, OPTION_UNSIGNED, &parsed.scrub_days, 0, 3650, NULL, "DAYS",
+     "days in which every object is verified once (default 30; 0: only on 'larder scrub')"},
+    {"log-level", 0, OPTION_CHOICE, &parsed.log_level, 0, 0, "debug|info|warn|error", "LEVEL",
+     "debug, info, warn or error (default info)"},
+};
+static const struct option_program program = {
+    .name = name,
+    .synopsis = "--dir DIR [OPTION]...",
+    .summary = "Keeps values as plain files below DIR, and serves them by HTTP.",
+    .options = specs,
+    .count = sizeof specs / sizeof specs[0],
+};
 
 /* 32 threads: so many that fsync reached about four times the files a second of one (the journal
  * groups them). */
@@ -138,13 +130,8 @@ static bool check(struct config *c)
                       name);
         return false;
     }
-    char fault[SECRET_WHY];
-    if (!secret_setup(c->secret, fault)) {
-        (void)fprintf(stderr, "%s: %s\n", name, fault);
-        return false;
-    }
-    char why[HTTP_TLS_WHY];
-    if (!http_tls_setup(&c->tls, why)) {
+    char why[SECRET_WHY + HTTP_TLS_WHY];
+    if (!secret_setup(c->secret, why) || !http_tls_setup(&c->tls, why)) {
         (void)fprintf(stderr, "%s: %s\n", name, why);
         return false;
     }
@@ -171,15 +158,13 @@ static bool check(struct config *c)
  * malloc'ed, as options.h wants, so that config_free() frees whatever is there. */
 enum options_result config_parse(struct config *config, int argc, char **argv)
 {
-    struct option_spec table[OPTIONS];
     int rest = argc;
-    make_table(config, table);
-    if (!set_defaults(config)) {
+    if (!set_defaults(&parsed)) {
         (void)fprintf(stderr, "%s: out of memory\n", name);
         return OPTIONS_BAD;
     }
-    struct option_program program = make_program(table);
     enum options_result result = options_parse(&program, argc, argv, &rest);
+    *config = parsed;
     if (result == OPTIONS_OK && rest < argc) {
         (void)fprintf(stderr, "%s: '%s' is no option; see --help\n", name,
                       options_redact(argv[rest]));
@@ -194,10 +179,9 @@ enum options_result config_parse(struct config *config, int argc, char **argv)
 
 void config_free(struct config *config)
 {
-    struct option_spec table[OPTIONS];
-    make_table(config, table);
-    struct option_program program = make_program(table);
+    parsed = *config;
     options_free(&program);
+    *config = parsed;
 }
 
 char *config_base(const struct config *config, uint16_t port)

@@ -3,15 +3,14 @@
  * minute is long beside that. */
 #include "volume/fence.h"
 
-#include <stdlib.h>
+#include "common/base/text.h"
 
 uint64_t fence_parse(const char *field)
 {
-    char *end;
-    if (!field || *field < '0' || *field > '9')
-        return 0;
-    uint64_t term = strtoull(field, &end, 10);
-    return *end || term > INT64_MAX ? 0 : term; /* a revision of etcd's is never larger */
+    uint64_t term;
+    return decimal_parse(field, &term) && term <= INT64_MAX
+               ? term
+               : 0; /* a revision of etcd's is never larger */
 }
 
 bool fence_holds(const struct fence *fence, uint64_t term, uint64_t now_ms)

@@ -105,14 +105,9 @@ int main(int argc, char **argv)
 {
     struct config config;
     sigset_t wanted;
-    switch (config_parse(&config, argc, argv)) {
-    case OPTIONS_OK:
-        break;
-    case OPTIONS_EXIT:
-        return 0;
-    default:
-        return EXIT_USAGE;
-    }
+    enum options_result result = config_parse(&config, argc, argv);
+    if (result != OPTIONS_OK)
+        return result == OPTIONS_EXIT ? 0 : EXIT_USAGE;
     log_set_level((enum log_level)config.log_level);
     /* Values are to be readable for nginx, or whatever else is to serve them one day. */
     (void)umask(022);

@@ -244,12 +244,9 @@ static enum status start_services(struct server *server)
     while (!wait_for_looks(server, LOOK_EVERY_MS) && loop_now_ms() < until);
     if (server->service.config->masters.count == 0)
         return ST_OK;
-    const struct registrar_options options = {.config = server->service.config,
-                                              .masters = server->service.masters,
-                                              .id = subvolumes_id(server->service.all),
-                                              .loop = loop,
-                                              .port = server_port(server)};
-    return registrar_new(&server->registrar, &options);
+    server->registrar = registrar_new(loop, server->service.config, server->service.masters,
+                                      subvolumes_id(server->service.all), server_port(server));
+    return server->registrar ? ST_OK : ST_NO_MEMORY;
 }
 
 static enum status open_directory(struct server *server, const struct disk *disk)
@@ -275,7 +272,7 @@ static enum status open_directory(struct server *server, const struct disk *disk
 }
 
 /* What reads files of DIR/.larder, and who may ask for what. */
-static enum status make_masters(struct service *service)
+static enum status make_service(struct service *service)
 {
     int own_fd = subvolumes_own_fd(service->all);
     service->called = store_name_new(own_fd);
@@ -283,21 +280,14 @@ static enum status make_masters(struct service *service)
     service->masters = access_list_new(&service->config->masters, own_fd);
     service->shards = shard_list_new(service->all, service->masters);
     service->lookups = lookups_new(service->masters);
-    return service->called && service->pulls && service->masters && service->shards &&
-                   service->lookups
-               ? ST_OK
-               : ST_NO_MEMORY;
-}
-
-static enum status make_memory(struct service *service)
-{
     service->trusted = verified_cache_new();
     service->room = memory_budget_new(MEMORY_BUDGET_BYTES);
     service->chunks = put_chunks_new();
     service->backfills = backfills_new();
-    return service->trusted && service->room && service->chunks && service->backfills
-               ? ST_OK
-               : ST_NO_MEMORY;
+    bool ok = service->called && service->pulls && service->masters && service->shards &&
+              service->lookups && service->trusted && service->room && service->chunks &&
+              service->backfills;
+    return ok ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Prints what has not been printed yet. */
@@ -306,9 +296,7 @@ static enum status start_all(struct server *server, const struct disk *disk)
     enum status st = open_directory(server, disk);
     if (st)
         return st;
-    st = make_masters(&server->service);
-    if (!st)
-        st = make_memory(&server->service);
+    st = make_service(&server->service);
     if (!st)
         st = make_lanes(server);
     if (st == ST_IO)

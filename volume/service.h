@@ -11,23 +11,6 @@
 
 #include "volume/fence.h"
 
-struct backfills;
-struct store_name;
-struct config;
-struct disk_queues;
-struct http_latency;
-struct http_server;
-struct loop;
-struct access_list;
-struct lookups;
-struct pulls;
-struct memory_budget;
-struct scrub;
-struct shard_list;
-struct buffer_pool;
-struct subvolumes;
-struct verified_cache;
-
 /* What requests count, for /admin/metrics, and for the scrub, which gives way where they go up. Any
  * thread, by atomics. */
 struct service_counters {

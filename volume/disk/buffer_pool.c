@@ -24,100 +24,87 @@ struct buffer_pool {
 
 struct buffer_pool *buffer_pool_new(size_t bytes, size_t alignment, unsigned most, size_t room)
 {
-    struct buffer_pool *buffer_pool = calloc(1, sizeof *buffer_pool);
-    if (!buffer_pool)
-        return NULL;
-    buffer_pool->bytes = bytes;
-    buffer_pool->alignment = alignment;
-    buffer_pool->room = room;
-    buffer_pool->most = most < BUFFER_POOL_MOST ? most : BUFFER_POOL_MOST;
-    if (pthread_mutex_init(&buffer_pool->lock, NULL)) {
-        free(buffer_pool);
-        return NULL;
-    }
-    return buffer_pool;
+    struct buffer_pool *pool = malloc(sizeof *pool);
+    if (pool)
+        *pool = (struct buffer_pool){.bytes = bytes,
+                                     .alignment = alignment,
+                                     .most = most < BUFFER_POOL_MOST ? most : BUFFER_POOL_MOST,
+                                     .lock = PTHREAD_MUTEX_INITIALIZER,
+                                     .room = room};
+    return pool;
 }
 
-void buffer_pool_free(struct buffer_pool *buffer_pool)
+void buffer_pool_free(struct buffer_pool *pool)
 {
-    if (!buffer_pool)
+    if (!pool)
         return;
-    for (unsigned i = 0; i < buffer_pool->count; i++)
-        free(buffer_pool->kept[i]);
-    (void)pthread_mutex_destroy(&buffer_pool->lock);
-    free(buffer_pool);
+    for (unsigned i = 0; i < pool->count; i++)
+        free(pool->kept[i]);
+    (void)pthread_mutex_destroy(&pool->lock);
+    free(pool);
 }
 
 /* With the lock held. */
-static void *take_kept(struct buffer_pool *buffer_pool)
+static void *take_kept(struct buffer_pool *pool)
 {
-    void *piece = buffer_pool->count > 0 ? buffer_pool->kept[--buffer_pool->count] : NULL;
-    if (buffer_pool->idle > buffer_pool->count)
-        buffer_pool->idle = buffer_pool->count;
-    buffer_pool->used++;
+    void *piece = pool->count > 0 ? pool->kept[--pool->count] : NULL;
+    if (pool->idle > pool->count)
+        pool->idle = pool->count;
+    pool->used++;
     return piece;
 }
 
-void *buffer_pool_take(struct buffer_pool *buffer_pool, size_t size)
+void *buffer_pool_take(struct buffer_pool *pool, size_t size)
 {
     void *piece = NULL;
-    bool whole = size == buffer_pool->bytes;
-    (void)pthread_mutex_lock(&buffer_pool->lock);
-    bool fits = size <= buffer_pool->room;
+    bool whole = size == pool->bytes;
+    (void)pthread_mutex_lock(&pool->lock);
+    bool fits = size <= pool->room;
     if (fits)
-        buffer_pool->room -= size;
+        pool->room -= size;
     if (fits && whole)
-        piece = take_kept(buffer_pool);
-    (void)pthread_mutex_unlock(&buffer_pool->lock);
+        piece = take_kept(pool);
+    (void)pthread_mutex_unlock(&pool->lock);
     if (piece || !fits)
         return piece;
-    piece = whole ? aligned_alloc(buffer_pool->alignment, size) : malloc(size);
+    piece = whole ? aligned_alloc(pool->alignment, size) : malloc(size);
     if (!piece) {
-        (void)pthread_mutex_lock(&buffer_pool->lock);
-        buffer_pool->room += size;
-        buffer_pool->used -= whole;
-        (void)pthread_mutex_unlock(&buffer_pool->lock);
+        (void)pthread_mutex_lock(&pool->lock);
+        pool->room += size;
+        pool->used -= whole;
+        (void)pthread_mutex_unlock(&pool->lock);
     }
     return piece;
 }
 
-void buffer_pool_give(struct buffer_pool *buffer_pool, void *piece, size_t size)
+void buffer_pool_give(struct buffer_pool *pool, void *piece, size_t size)
 {
     if (!piece)
         return;
-    bool whole = size == buffer_pool->bytes;
-    (void)pthread_mutex_lock(&buffer_pool->lock);
-    buffer_pool->room += size;
-    buffer_pool->used -= whole;
-    bool kept = whole && buffer_pool->used + buffer_pool->count < buffer_pool->most;
+    bool whole = size == pool->bytes;
+    (void)pthread_mutex_lock(&pool->lock);
+    pool->room += size;
+    pool->used -= whole;
+    bool kept = whole && pool->used + pool->count < pool->most;
     if (kept)
-        buffer_pool->kept[buffer_pool->count++] = piece;
-    (void)pthread_mutex_unlock(&buffer_pool->lock);
+        pool->kept[pool->count++] = piece;
+    (void)pthread_mutex_unlock(&pool->lock);
     if (!kept)
         free(piece);
 }
 
-/* One at a time, so that nobody waits for the lock while memory goes back to the kernel. */
-static void *take_idle(struct buffer_pool *buffer_pool)
+/* The buffers are freed after the lock is released, because returning memory to the kernel is slow.
+ */
+void buffer_pool_shrink(struct buffer_pool *pool)
 {
-    void *piece = NULL;
-    (void)pthread_mutex_lock(&buffer_pool->lock);
-    if (buffer_pool->idle > 0 && buffer_pool->count > 0) {
-        piece = buffer_pool->kept[0];
-        buffer_pool->idle--;
-        buffer_pool->count--;
-        memmove(buffer_pool->kept, buffer_pool->kept + 1,
-                buffer_pool->count * sizeof *buffer_pool->kept);
-    }
-    (void)pthread_mutex_unlock(&buffer_pool->lock);
-    return piece;
-}
-
-void buffer_pool_shrink(struct buffer_pool *buffer_pool)
-{
-    for (void *piece = take_idle(buffer_pool); piece; piece = take_idle(buffer_pool))
-        free(piece);
-    (void)pthread_mutex_lock(&buffer_pool->lock);
-    buffer_pool->idle = buffer_pool->count;
-    (void)pthread_mutex_unlock(&buffer_pool->lock);
+    void *unused[BUFFER_POOL_MOST];
+    (void)pthread_mutex_lock(&pool->lock);
+    unsigned count = pool->idle;
+    pool->count -= count;
+    pool->idle = pool->count;
+    memcpy(unused, pool->kept, count * sizeof *unused);
+    memmove(pool->kept, pool->kept + count, pool->count * sizeof *unused);
+    (void)pthread_mutex_unlock(&pool->lock);
+    for (unsigned i = 0; i < count; i++)
+        free(unused[i]);
 }

@@ -9,7 +9,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -47,16 +46,17 @@ static enum status write_id(int dir_fd, const char *file, const char *id)
  * does not count: adopting goes on only for want of a reason against it. Nor does what is no
  * record: a process that was killed while it wrote one has left its temp file, with this very
  * identity. */
-static bool is_recorded(const struct subvolume_home *home, const char *name, const char *id)
+bool identity_is_recorded(const struct subvolume_home *home, const char *name, const char *id)
 {
     bool found = false;
     DIR *dir = disk_list(home->records_fd, ".", 0);
     const struct dirent *entry;
     while (dir && !found && (entry = readdir(dir))) {
         char other[IDENTITY_SIZE + 1];
-        found = path_subvolume(entry->d_name, strlen(entry->d_name)) != 0 &&
-                strcmp(entry->d_name, name) != 0 &&
-                !identity_read(home->records_fd, entry->d_name, other) && !strcmp(other, id);
+        found =
+            path_subvolume(entry->d_name, strlen(entry->d_name)) != 0 &&
+            strcmp(entry->d_name, name) != 0 &&
+            (!id || (!identity_read(home->records_fd, entry->d_name, other) && !strcmp(other, id)));
     }
     if (dir)
         (void)closedir(dir);
@@ -69,7 +69,7 @@ static bool is_recorded(const struct subvolume_home *home, const char *name, con
 static bool adopt(const struct subvolume_home *home, const char *name, const char *id,
                   enum log_level level)
 {
-    if (is_recorded(home, name, id)) {
+    if (identity_is_recorded(home, name, id)) {
         log_event(level, "subvolume",
                   "subvolume=\"%s\" id=%s error=\"another subvolume has this identity\" "
                   "advice=\"a disk that is mounted twice, or was copied: unmount one of them\"",

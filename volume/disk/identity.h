@@ -5,6 +5,8 @@
 #ifndef LARDER_VOLUME_IDENTITY_H
 #define LARDER_VOLUME_IDENTITY_H
 
+#include <stdbool.h>
+
 #include "common/base/attr.h"
 #include "common/base/durable.h"
 #include "common/base/log.h"
@@ -28,6 +30,11 @@ struct subvolume_home;
 enum identity_result identity_check(int fd, const struct subvolume_home *home, const char *name,
                                     const char *expected, enum log_level level,
                                     char id[IDENTITY_SIZE + 1]) MUST_CHECK;
+
+/* Returns true if DIR records the identity `id` for a subvolume other than `name`. If `id` is NULL,
+ * any identity matches. */
+bool identity_is_recorded(const struct subvolume_home *home, const char *name,
+                          const char *id) MUST_CHECK;
 
 /* Gives the disk a new identity, there and in DIR's records; `id` is set. For DIR itself (name "")
  * there is no record. Durable. A crash in between leaves a disk with an identity and no record,

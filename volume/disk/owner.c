@@ -117,11 +117,6 @@ static enum status set_owner(struct shard_owner **at, unsigned shard, const stru
 
 /* --- The files --- */
 
-static int open_own(int root)
-{
-    return openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-}
-
 /* A file that says nothing is no owner. */
 static enum status read_file(int own, const char *name, const char *subvolume,
                              struct shard_owner **first)
@@ -166,7 +161,7 @@ static enum status write_file(int root, unsigned shard, const struct owner *owne
     char name[OWNER_FILE_SIZE];
     owner_file(shard, name);
     enum status st = durable_mkdir(root, ".larder");
-    int own = st ? -1 : open_own(root);
+    int own = st ? -1 : openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (own < 0)
         return st ? st : status_of_errno(errno);
     if (owner->store[0]) {

@@ -100,15 +100,13 @@ static void wait_for_others(const struct parents *p)
 static int open_part(const struct parents *p, size_t len)
 {
     char part[PATH_LIMIT + 64];
-    if (len == 0)
-        return subvolume_disk(p->sub)->open(p->root, ".", O_RDONLY | O_DIRECTORY, 0);
     if (len >= sizeof part) {
         errno = ENAMETOOLONG;
         return -1;
     }
     memcpy(part, p->path, len);
     part[len] = '\0';
-    return subvolume_disk(p->sub)->open(p->root, part, O_RDONLY | O_DIRECTORY, 0);
+    return subvolume_disk(p->sub)->open(p->root, len ? part : ".", O_RDONLY | O_DIRECTORY, 0);
 }
 
 /* What a failed open or mkdir means: nothing there, something else there, or an error. */
@@ -121,13 +119,6 @@ static enum status open_failed(struct parents *p, const char *doing, int err)
     return subvolume_error(p->sub, p->request, doing, p->path, err);
 }
 
-/* The end of the component that begins at `from`. */
-static size_t component_end(const struct parents *p, size_t from)
-{
-    const char *slash = memchr(p->path + from, '/', p->len - from);
-    return slash ? (size_t)(slash - p->path) : p->len;
-}
-
 /* Makes every component; `there` is where the first new one begins, without the '/' before it. One
  * that exists by now was made by somebody else, who is in the list. */
 static enum status make_all(struct parents *p)
@@ -137,7 +128,7 @@ static enum status make_all(struct parents *p)
     size_t end;
     p->there = p->len;
     for (size_t from = 0; from < p->len; from = end + 1) {
-        end = component_end(p, from);
+        end = from + strcspn(p->path + from, "/");
         memcpy(part, p->path, end);
         part[end] = '\0';
         if (disk->mkdir(p->root, part, 0755) == 0) {
@@ -148,12 +139,6 @@ static enum status make_all(struct parents *p)
         }
     }
     return ST_OK;
-}
-
-/* For a fault suite that is to see that this file is needed. */
-static bool forgets(void)
-{
-    return planted("skip-dir-fsync");
 }
 
 /* Syncs the made directories from the innermost to the one above the first: a journal takes all of
@@ -190,7 +175,7 @@ static void settle_made(struct parents *p)
     p->fd = -1;
     if (!p->making)
         return;
-    if (!p->result && !forgets() && !p->everything && disk->sync_all)
+    if (!p->result && !planted("skip-dir-fsync") && !p->everything && disk->sync_all)
         p->result = sync_made(p);
     leave(p);
 }
@@ -232,7 +217,7 @@ static void sync_changed(struct parents *const *list, unsigned count)
     struct parents *whose[PARENTS_MANY];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
-        if (list[i]->changed && !forgets()) {
+        if (list[i]->changed && !planted("skip-dir-fsync")) {
             files[n].fd = list[i]->fd;
             whose[n++] = list[i];
         }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/text.h"
 #include "common/format/key.h"
 #include "common/format/name.h"
 
@@ -50,12 +51,9 @@ static enum status add_components(struct path *path, const char *decoded, size_t
 static void split_subvolume(struct path *path)
 {
     const char *first = path->len ? path->text + 1 : path->text;
-    const char *slash = strchr(first, '/');
-    size_t size = slash ? (size_t)(slash - first) : strlen(first);
+    size_t size = strcspn(first, "/");
     path->subvolume = path_subvolume(first, size);
-    path->file = first;
-    if (path->subvolume != 0)
-        path->file = slash ? slash + 1 : first + size;
+    path->file = path->subvolume ? first + size + (first[size] == '/') : first;
 }
 
 enum status path_parse(struct path *path, const char *raw, size_t len)
@@ -92,13 +90,10 @@ unsigned path_subvolume(const char *name, size_t len)
         return 0;
     unsigned number = 0;
     for (size_t i = 2; i < len; i++) {
-        char c = name[i];
-        if (c >= '0' && c <= '9')
-            number = number * 16 + (unsigned)(c - '0');
-        else if (c >= 'A' && c <= 'F')
-            number = number * 16 + (unsigned)(c - 'A') + 10;
-        else
+        int digit = name[i] < 'a' ? hex_value(name[i]) : -1; /* upper case only */
+        if (digit < 0)
             return 0;
+        number = number * 16 + (unsigned)digit;
     }
     return number + 1;
 }

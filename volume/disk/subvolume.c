@@ -54,7 +54,9 @@ struct subvolume {
     _Atomic(struct disk_queue *) queue; /* of the file system that the last look found */
     atomic_uint_least64_t temps;        /* names given to temp files */
     pthread_mutex_t small_files;
-    pthread_mutex_t check_lock;
+    pthread_mutex_t check_lock; /* guards the next two members */
+    bool complained_of_it;      /* The lack of extended attributes has been logged. */
+    bool complained;            /* The last check found a problem and logged it. */
     pthread_mutex_t lock;       /* guards what follows */
     char id[IDENTITY_SIZE + 1]; /* that it must have; "" where it has none yet */
     bool present;               /* the last check found it */
@@ -64,8 +66,6 @@ struct subvolume {
     bool mounted_read_only; /* or an operation has said EROFS since */
     bool full;              /* or one has said ENOSPC, EDQUOT */
     bool no_attributes;     /* its file system keeps none */
-    bool complained_of_it;  /* that was logged */
-    bool complained;        /* the last check found something wrong, and has logged it */
     dev_t device;           /* these two say which directory the last check saw */
     ino_t inode;
     uint64_t free, total, used, files, errors, quarantined;
@@ -378,9 +378,6 @@ static const char *directory_name(const struct subvolume *sub)
 
 /* One look, by the thread that has check_lock. */
 struct look {
-    char expected[IDENTITY_SIZE + 1]; /* these three are of what was known before */
-    dev_t device;
-    ino_t inode;
     enum log_level level; /* who finds something wrong first says so to all, then only to those who
                              debug */
     enum identity_result result;
@@ -431,11 +428,11 @@ static void not_opened(const struct subvolume *sub, struct look *look, int err)
         log_event(look->level, "subvolume",
                   "subvolume=\"%s\" doing=\"open its directory\" error=\"%s\" advice=\"%s\"",
                   sub->name, strerror(err), open_advice(err));
-    else if (look->expected[0] != '\0')
+    else if (sub->id[0] != '\0')
         log_event(look->level, "subvolume",
                   "subvolume=\"%s\" expected=%s error=\"its directory is gone\" advice=\"mount it; "
                   "to begin anew without it, stop and remove %s/.larder/subvolumes/%s\"",
-                  sub->name, look->expected, sub->home->dir, sub->name);
+                  sub->name, sub->id, sub->home->dir, sub->name);
     look->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
 }
 
@@ -450,7 +447,7 @@ static void examine(const struct subvolume *sub, struct look *look, int fd)
     }
     look->no_attributes =
         fgetxattr(fd, "user.larder.md5", NULL, 0) < 0 && (errno == EOPNOTSUPP || errno == ENOSYS);
-    look->result = identity_check(fd, sub->home, sub->name, look->expected, look->level, look->id);
+    look->result = identity_check(fd, sub->home, sub->name, sub->id, look->level, look->id);
 }
 
 /* Of dead processes, and not of this one: a disk may come back while a PUT is on its way to it.
@@ -554,9 +551,7 @@ static void postpone(struct subvolume *sub, enum log_level level)
         "subvolume=\"%s\" error=\"descriptors or memory are short, so the disk was not looked "
         "at\" advice=\"raise the limit (ulimit -n), or lower --max-connections\"",
         sub->name);
-    (void)pthread_mutex_lock(&sub->lock);
     sub->complained = true;
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 /* With check_lock. At first sight of a disk, what a process that was killed left in memory may be
@@ -564,14 +559,7 @@ static void postpone(struct subvolume *sub, enum log_level level)
  * it is published and served. */
 static void look_at_disk(struct subvolume *sub)
 {
-    struct look look = {.result = IDENTITY_WRONG};
-    (void)pthread_mutex_lock(&sub->lock);
-    memcpy(look.expected, sub->id, sizeof look.expected);
-    look.device = sub->device;
-    look.inode = sub->inode;
-    look.level = sub->complained ? LOG_DEBUG : LOG_ERROR;
-    (void)pthread_mutex_unlock(&sub->lock);
-
+    struct look look = {.result = IDENTITY_WRONG, .level = sub->complained ? LOG_DEBUG : LOG_ERROR};
     bool there = home_is_there(sub->home);
     int fd =
         there ? openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
@@ -581,7 +569,7 @@ static void look_at_disk(struct subvolume *sub)
     else if (there)
         not_opened(sub, &look, errno);
     if (look.result == IDENTITY_RIGHT) {
-        look.first = look.directory.st_dev != look.device || look.directory.st_ino != look.inode;
+        look.first = look.directory.st_dev != sub->device || look.directory.st_ino != sub->inode;
         if (look.first) {
             clear_temp(fd, sub->home->temp_prefix);
             look.quarantined = count_quarantined(fd, 0);
@@ -605,17 +593,14 @@ static void look_at_disk(struct subvolume *sub)
 /* Once, of the first subvolume of a disk. */
 static void complain_of_attributes(struct subvolume *sub)
 {
-    (void)pthread_mutex_lock(&sub->lock);
-    bool complain = sub->no_attributes && !sub->complained_of_it;
-    sub->complained_of_it = sub->complained_of_it || complain;
-    (void)pthread_mutex_unlock(&sub->lock);
-    if (complain)
-        log_event(
-            LOG_WARN, "subvolume",
-            "subvolume=\"%s\" error=\"its file system keeps no user attributes, so values are "
-            "stored without their MD5: damage is neither found nor repaired, and readers get "
-            "it\" advice=\"use ext4 or XFS; NFS only from version 4.2 on\"",
-            sub->name);
+    if (!sub->no_attributes || sub->complained_of_it)
+        return;
+    sub->complained_of_it = true;
+    log_event(LOG_WARN, "subvolume",
+              "subvolume=\"%s\" error=\"its file system keeps no user attributes, so values are "
+              "stored without their MD5: damage is neither found nor repaired, and readers get "
+              "it\" advice=\"use ext4 or XFS; NFS only from version 4.2 on\"",
+              sub->name);
 }
 
 /* What a look finds may all be in memory, however the disk is. This reads from the disk itself,
@@ -740,9 +725,7 @@ static enum status claim(struct subvolume *sub, int fd, const char *request)
     char id[IDENTITY_SIZE + 1];
     enum status st = ST_OK;
     (void)pthread_mutex_lock(&sub->check_lock);
-    (void)pthread_mutex_lock(&sub->lock);
     bool claimed = sub->id[0] != '\0';
-    (void)pthread_mutex_unlock(&sub->lock);
     if (!claimed) {
         struct disk_queue *queue = subvolume_queue(sub);
         uint64_t began = disk_queue_wait_begin(queue);

@@ -23,7 +23,6 @@ struct disk;
 struct disk_owner;
 struct disk_queue;
 struct disk_queues;
-struct disk_sync;
 struct subvolume;
 
 /* From best to worst. */

@@ -41,7 +41,7 @@ struct subvolumes {
 };
 
 /* Keeps the text for people, and returns the status. */
-static enum status refuse(char **error, enum status st, const char *format, ...) PRINTF_LIKE(3, 4);
+PRINTF_LIKE(3, 4)
 static enum status refuse(char **error, enum status st, const char *format, ...)
 {
     va_list values;
@@ -119,26 +119,13 @@ static enum status take_lock(struct subvolumes *all, char **error)
     return ST_OK;
 }
 
-/* Subvolumes that are remembered, though the volume's own identity may be gone. */
-static bool has_records(const struct subvolumes *all)
-{
-    bool found = false;
-    DIR *dir = disk_list(all->own_fd, "subvolumes", 0);
-    const struct dirent *entry;
-    while (dir && !found && (entry = readdir(dir)))
-        found = path_subvolume(entry->d_name, strlen(entry->d_name)) != 0;
-    if (dir)
-        (void)closedir(dir);
-    return found;
-}
-
 /* Reads the volume's identity, or makes it on the first start. It is not a first start where
  * subvolumes are remembered: then .larder/id was lost, or this is part of another directory, and a
  * new identity would hide that. */
 static enum status take_identity(struct subvolumes *all, char **error)
 {
     enum status st = identity_read(all->own_fd, "id", all->id);
-    if (st == ST_CORRUPT || (st == ST_NOT_FOUND && has_records(all)))
+    if (st == ST_CORRUPT || (st == ST_NOT_FOUND && identity_is_recorded(&all->home, "", NULL)))
         return refuse(error, ST_FOREIGN,
                       "%s is not the directory that it was: .larder/id is %s; "
                       "restore it, or remove .larder to begin anew with the values that are there",
@@ -164,6 +151,14 @@ static enum status try_writing(const struct subvolumes *all, char **error)
     return ST_OK;
 }
 
+/* Adds a subvolume to the table. Returns NULL if memory runs out. */
+static struct subvolume *add(struct subvolumes *all, unsigned index, const char *id)
+{
+    struct subvolume *sub = subvolume_new(&all->home, index, id);
+    atomic_store(&all->table[index], sub);
+    return sub;
+}
+
 /* Puts the subvolumes in memory that DIR remembers, so that one that is away is noticed. A record
  * that cannot be read is refused: without it, a missing mount would look like an empty disk. */
 static enum status read_records(struct subvolumes *all, char **error)
@@ -177,10 +172,8 @@ static enum status read_records(struct subvolumes *all, char **error)
         if (st)
             return refuse(error, st, "cannot read %s/.larder/subvolumes/%s: %s", all->dir, name,
                           status_text(st));
-        struct subvolume *sub = subvolume_new(&all->home, i, id);
-        if (!sub)
+        if (!add(all, i, id))
             return ST_NO_MEMORY;
-        atomic_store(&all->table[i], sub);
     }
     return ST_OK;
 }
@@ -198,13 +191,9 @@ static enum status open_all(struct subvolumes *all, char **error)
         st = try_writing(all, error);
     if (!st)
         st = read_records(all, error);
-    if (st)
-        return st;
-    struct subvolume *root = subvolume_new(&all->home, 0, all->id);
-    if (!root)
-        return ST_NO_MEMORY;
-    atomic_store(&all->table[0], root);
-    return ST_OK;
+    if (!st && !add(all, 0, all->id))
+        st = ST_NO_MEMORY;
+    return st;
 }
 
 /* Replaces the error with the cause and its remedy, if the file system shows one. */
@@ -292,11 +281,8 @@ struct subvolume *subvolumes_get(struct subvolumes *all, unsigned index)
         return sub;
     (void)pthread_mutex_lock(&all->lock);
     sub = atomic_load(&all->table[index]);
-    if (!sub) {
-        sub = subvolume_new(&all->home, index, "");
-        if (sub)
-            atomic_store(&all->table[index], sub);
-    }
+    if (!sub)
+        sub = add(all, index, "");
     (void)pthread_mutex_unlock(&all->lock);
     return sub;
 }

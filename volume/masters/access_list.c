@@ -289,10 +289,10 @@ uint64_t access_list_checked_ms(struct access_list *masters)
 
 void access_list_heard(struct access_list *masters, const char *peer, const char *said)
 {
-    masters->checked_ms = loop_now_ms();
     char address[ADDRESS_SIZE];
     bool listed = false;
     uint64_t now = loop_now_ms();
+    masters->checked_ms = now;
     if (!cut_address(peer, address) || !is_sound(said))
         return;
     (void)pthread_mutex_lock(&masters->lock);
@@ -305,10 +305,9 @@ void access_list_heard(struct access_list *masters, const char *peer, const char
     if (shard && !listed) {
         (void)snprintf(masters->told, sizeof masters->told, "%s", shard);
         masters->told_ms = now;
-        listed = true;
-    }
-    /* The address that it comes from may be none for readers, so a list without it is better. */
-    if (!listed && is_known(masters, address) && (said[0] != ':' || !masters->list->count)) {
+    } else if (!listed && is_known(masters, address) && (said[0] != ':' || !masters->list->count)) {
+        /* The address that it comes from may be none for readers, so a list without it is better.
+         */
         bool v6 = strchr(address, ':');
         if (said[0] == ':')
             (void)snprintf(masters->told, sizeof masters->told, "%s%s%s%s", v6 ? "[" : "", address,

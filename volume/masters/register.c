@@ -41,7 +41,6 @@ struct registration {
     char master[ACCESS_LIST_ADDRESS];
     struct loop_timer *timer;
     struct http_call *call; /* under way, or NULL */
-    size_t sent;            /* of the base URL */
     char *elsewhere;        /* where one of several masters has pointed to, for the next try */
     unsigned wait_ms;       /* before the next try, if this one fails */
     uint64_t known_ms;      /* loop_now_ms() of its last 200 */
@@ -60,21 +59,7 @@ struct registrar {
     struct registration list[]; /* those of --master, and one for the shards */
 };
 
-static void registration_due(void *arg);
 static void registration_answered(void *arg, struct http_call *call, enum status st);
-
-/* The body, from where it stands: it may be asked for in pieces. */
-static size_t registration_read(void *arg, char *to, size_t max)
-{
-    struct registration *reg = arg;
-    const char *base = reg->registrar->base;
-    size_t len = strlen(base) - reg->sent;
-    if (len > max)
-        len = max;
-    memcpy(to, base + reg->sent, len); /* NOLINT(bugprone-not-null-terminated-result): no string */
-    reg->sent += len;
-    return len;
-}
 
 /* The pause is that of this failure; the next one's is twice as long. */
 static void try_later(struct registration *reg)
@@ -129,12 +114,11 @@ static void registration_due(void *arg)
         .fields = fields,
         .has_body = true,
         .body_length = (int64_t)strlen(reg->registrar->base),
-        .read = registration_read,
+        .body = reg->registrar->base,
         .done = registration_answered,
         .arg = reg,
         .timeout_ms = TIMEOUT_MS,
     };
-    reg->sent = 0;
     reg->call = http_call_start(reg->registrar->client, &spec);
     free(reg->elsewhere);
     reg->elsewhere = NULL;
@@ -206,41 +190,36 @@ static void registration_answered(void *arg, struct http_call *call, enum status
 }
 
 /* Counted before anything can fail, so registrar_free() takes what there is. */
-static enum status add_master(struct registrar *registrar, struct loop *loop, const char *master)
+static bool add_master(struct registrar *registrar, struct loop *loop, const char *master)
 {
     struct registration *reg = &registrar->list[registrar->count++];
     reg->registrar = registrar;
     (void)snprintf(reg->master, sizeof reg->master, "%s", master);
     reg->wait_ms = FIRST_MS;
     reg->timer = loop_timer_new(loop, registration_due, reg);
-    if (!reg->timer)
-        return ST_NO_MEMORY;
-    loop_timer_set(reg->timer, master[0] ? 0 : FIRST_MS);
-    return ST_OK;
+    if (reg->timer)
+        loop_timer_set(reg->timer, master[0] ? 0 : FIRST_MS);
+    return reg->timer != NULL;
 }
 
-enum status registrar_new(struct registrar **registrar, const struct registrar_options *options)
+struct registrar *registrar_new(struct loop *loop, const struct config *config,
+                                struct access_list *masters, const char *id, uint16_t port)
 {
-    const struct config *config = options->config;
-    size_t masters = config->masters.count;
-    struct registrar *new = calloc(1, sizeof *new + (masters + 1) * sizeof new->list[0]);
+    size_t count = config->masters.count;
+    struct registrar *new = calloc(1, sizeof *new + (count + 1) * sizeof new->list[0]);
     if (!new)
-        return ST_NO_MEMORY;
-    (void)snprintf(new->field, sizeof new->field, "Larder-Identity: %s", options->id);
-    enum status st = ST_NO_MEMORY;
-    new->masters = options->masters;
-    new->base = config_base(config, options->port);
-    new->client = http_client_new(options->loop, 1);
-    if (new->base &&new->client)
-        st = ST_OK;
-    for (size_t i = 0; i <= masters && !st; i++)
-        st = add_master(new, options->loop, i < masters ? config->masters.items[i] : "");
-    if (st) {
-        registrar_free(new);
-        return st;
-    }
-    *registrar = new;
-    return ST_OK;
+        return NULL;
+    (void)snprintf(new->field, sizeof new->field, "Larder-Identity: %s", id);
+    new->masters = masters;
+    new->base = config_base(config, port);
+    new->client = http_client_new(loop, 1);
+    bool ok = new->base != NULL &&new->client != NULL;
+    for (size_t i = 0; i <= count && ok; i++)
+        ok = add_master(new, loop, i < count ? config->masters.items[i] : "");
+    if (ok)
+        return new;
+    registrar_free(new);
+    return NULL;
 }
 
 /* Calls are cancelled before their client goes; a cancelled one is never answered. */

@@ -7,20 +7,11 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
-#include "common/base/status.h"
 
 struct access_list;
 struct config;
 struct loop;
 struct registrar;
-
-struct registrar_options {
-    const struct config *config; /* must outlive it */
-    struct access_list *masters; /* must outlive it */
-    const char *id;              /* this volume's identity; must outlive it */
-    struct loop *loop;           /* on which all of it runs */
-    uint16_t port;               /* that the server has */
-};
 
 /*
  * Begins: posts base URL and identity to every master's /admin/add-volume, 1 s to 30 s apart until
@@ -28,9 +19,9 @@ struct registrar_options {
  * started under another address is soon found there. While none of --master takes it, the masters
  * of the shards are asked in turn.
  */
-enum status registrar_new(struct registrar **registrar,
-                          const struct registrar_options *options) MUST_CHECK;
-
+struct registrar *registrar_new(struct loop *loop, const struct config *config,
+                                struct access_list *masters, const char *id,
+                                uint16_t port) MUST_CHECK;
 /* Stops, on the loop's thread or when that has ended. NULL is fine. */
 void registrar_free(struct registrar *registrar);
 

@@ -39,22 +39,13 @@ static void read_name(struct store_name *called)
 
 struct store_name *store_name_new(int dir_fd)
 {
-    struct store_name *called = calloc(1, sizeof *called);
+    struct store_name *called = malloc(sizeof *called);
     if (!called)
         return NULL;
-    called->dir_fd = dir_fd;
-    if (pthread_mutex_init(&called->writing, NULL))
-        goto no_writing;
-    if (pthread_mutex_init(&called->lock, NULL))
-        goto no_lock;
+    *called = (struct store_name){
+        .dir_fd = dir_fd, .writing = PTHREAD_MUTEX_INITIALIZER, .lock = PTHREAD_MUTEX_INITIALIZER};
     read_name(called);
     return called;
-
-no_lock:
-    (void)pthread_mutex_destroy(&called->writing);
-no_writing:
-    free(called);
-    return NULL;
 }
 
 void store_name_free(struct store_name *called)
@@ -73,27 +64,22 @@ void store_name_get(struct store_name *called, char name[VOLUME_NAME_MAX + 1])
     (void)pthread_mutex_unlock(&called->lock);
 }
 
-static enum status write_name(struct store_name *called, const char *name)
-{
-    char line[VOLUME_NAME_MAX + 2];
-    int len = snprintf(line, sizeof line, "%s\n", name);
-    return durable_write(called->dir_fd, FILE_NAME, line, (size_t)len);
-}
-
 /* The file first: what health says is what a restart would find. */
 enum status store_name_set(struct store_name *called, const char *name)
 {
-    char before[VOLUME_NAME_MAX + 1];
+    char before[VOLUME_NAME_MAX + 1], line[VOLUME_NAME_MAX + 2];
+    int len = snprintf(line, sizeof line, "%s\n", name);
     (void)pthread_mutex_lock(&called->writing);
     store_name_get(called, before);
-    enum status st = strcmp(before, name) == 0 ? ST_OK : write_name(called, name);
+    bool changed = strcmp(before, name) != 0;
+    enum status st = changed ? durable_write(called->dir_fd, FILE_NAME, line, (size_t)len) : ST_OK;
     if (!st) {
         (void)pthread_mutex_lock(&called->lock);
         memcpy(called->name, name, strlen(name) + 1);
         (void)pthread_mutex_unlock(&called->lock);
     }
     (void)pthread_mutex_unlock(&called->writing);
-    if (!st && strcmp(before, name) != 0)
+    if (!st && changed)
         log_event(LOG_INFO, "called", "name=%s before=%s", name, before[0] ? before : "-");
     return st;
 }
