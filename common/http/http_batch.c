@@ -96,17 +96,12 @@ static void fail_all(struct http_batch *batch, enum status st, const char *why)
 
 /* --- Timeouts and cancellation --- */
 
-static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms && (!b_ms || a_ms < b_ms) ? a_ms : b_ms;
-}
-
 /* A call in a batch makes no progress until its whole response arrives, so its stall timeout acts
  * as a second deadline. */
 static uint64_t deadline_of(const struct http_batch *batch, const struct http_call *call)
 {
-    return earlier(call->deadline_ms,
-                   call->spec.stall_ms ? batch->departed_ms + call->spec.stall_ms : 0);
+    return earlier_deadline(call->deadline_ms,
+                            call->spec.stall_ms ? batch->departed_ms + call->spec.stall_ms : 0);
 }
 
 static void set_timer(struct http_batch *batch)
@@ -114,14 +109,14 @@ static void set_timer(struct http_batch *batch)
     uint64_t due = batch->review_ms, now = loop_now_ms();
     for (unsigned i = 0; i < batch->count; i++)
         if (batch->calls[i])
-            due = earlier(due, deadline_of(batch, batch->calls[i]));
+            due = earlier_deadline(due, deadline_of(batch, batch->calls[i]));
     if (due)
         loop_timer_set(batch->timer, due > now ? due - now : 0);
 }
 
 static void review_in(struct http_batch *batch, unsigned ms)
 {
-    batch->review_ms = earlier(batch->review_ms, loop_now_ms() + ms);
+    batch->review_ms = earlier_deadline(batch->review_ms, loop_now_ms() + ms);
     set_timer(batch);
 }
 

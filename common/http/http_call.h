@@ -44,6 +44,12 @@ struct http_client {
     LIST_HEAD(, http_batch) filling, closed; /* batches that accept more calls, and all others */
 };
 
+/* Returns the earlier of two deadlines, in which 0 means that there is no deadline. */
+static inline uint64_t earlier_deadline(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms && (!b_ms || a_ms < b_ms) ? a_ms : b_ms;
+}
+
 /* --- http_client.c --- */
 
 /* Returns true, and records the reason, if the server demands TLS or rejects our signature. Such a

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/http/http_head.h"
 
 enum {
     DIGITS_MAX = 16,        /* of 64 bits, so leading zeros do not go on for ever either */
@@ -38,20 +39,6 @@ void http_chunk_init(struct http_chunk *chunk)
     *chunk = (struct http_chunk){.state = IN_SIZE};
 }
 
-/* RFC 9110's tchar, as http_head.c has it for the names of fields. */
-static bool is_name(char c)
-{
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-           (c && strchr("!#$%&'*+-.^_`|~", c));
-}
-
-/* What may stand in an extension or a trailer's value. */
-static bool is_text(char c)
-{
-    unsigned char byte = (unsigned char)c;
-    return byte == '\t' || (byte >= ' ' && byte != 0x7f);
-}
-
 /* One digit more, or what ends them. No white space: "5 " has been read as 5 and as 0x50. */
 static int after_size(struct http_chunk *chunk, char c)
 {
@@ -66,18 +53,7 @@ static int after_size(struct http_chunk *chunk, char c)
     }
     if (chunk->digits == 0)
         return BROKEN;
-    chunk->extra = 0;
     return c == '\r' ? SIZE_LF : c == ';' ? IN_EXTENSION : BROKEN;
-}
-
-/* The line with the size is over. Size 0 is the last chunk, and trailers follow. */
-static int after_size_line(struct http_chunk *chunk, char c)
-{
-    if (c != '\n')
-        return BROKEN;
-    chunk->extra = 0;
-    chunk->digits = 0;
-    return chunk->left ? IN_DATA : TRAILER_START;
 }
 
 /* A byte of the trailer section. Nobody reads what the trailers say; they must only have the form
@@ -87,8 +63,8 @@ static int after_trailer(struct http_chunk *chunk, char c)
     if (++chunk->extra > TRAILERS_MAX)
         return BROKEN;
     if (chunk->state == TRAILER_VALUE)
-        return c == '\r' ? TRAILER_LF : is_text(c) ? TRAILER_VALUE : BROKEN;
-    if (is_name(c)) {
+        return c == '\r' ? TRAILER_LF : http_is_value_char(c) ? TRAILER_VALUE : BROKEN;
+    if (http_is_token_char(c)) {
         memmove(chunk->name, chunk->name + 1, sizeof chunk->name - 1);
         chunk->name[sizeof chunk->name - 1] = (char)(c | 0x20);
         return TRAILER_NAME;
@@ -110,9 +86,12 @@ static int after(struct http_chunk *chunk, char c)
     case IN_EXTENSION:
         if (c == '\r')
             return SIZE_LF;
-        return is_text(c) && ++chunk->extra <= EXTENSION_MAX ? IN_EXTENSION : BROKEN;
+        return http_is_value_char(c) && ++chunk->extra <= EXTENSION_MAX ? IN_EXTENSION : BROKEN;
     case SIZE_LF:
-        return after_size_line(chunk, c);
+        if (c != '\n')
+            return BROKEN;
+        chunk->extra = chunk->digits = 0;
+        return chunk->left ? IN_DATA : TRAILER_START; /* The last chunk has size 0. */
     case DATA_CR:
         return c == '\r' ? DATA_LF : BROKEN;
     case DATA_LF:

@@ -24,8 +24,8 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/format/key.h"
 #include "common/format/scheme.h"
-#include "common/http/http_malformed.h"
 
 enum {
     STEPS_A_TURN = 64,          /* so that one client's pipeline does not keep the others waiting */
@@ -286,10 +286,9 @@ static void write_id(char id[HTTP_ID_MAX + 1], unsigned server, uint64_t count)
 /* Beyond the limit only those who look after the server are served. */
 static bool is_over_limit(const struct http_conn *conn)
 {
-    static const char admin[] = "/admin/";
     return conn->reserve &&
            conn->server->stats.connections > conn->server->options.max_connections &&
-           strncmp(conn->request.head.path, admin, sizeof admin - 1) != 0;
+           !key_is_admin(conn->request.head.path, conn->request.head.path_len);
 }
 
 /* With a head of `len` bytes, which is copied because what follows it moves; or with none, and the

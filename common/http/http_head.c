@@ -11,40 +11,36 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/text.h"
+
 enum {
     METHOD_MAX = 32, /* longer than any method that anyone has registered */
     LEADING_MAX = 8  /* bytes of empty lines before a request: old clients send one after a body */
 };
 
 /* UNLINK and REBALANCE are minikeyvalue's. */
-static const struct {
-    const char *name;
-    enum http_method method;
-} methods[] = {{"GET", HTTP_GET},
-               {"HEAD", HTTP_HEAD},
-               {"PUT", HTTP_PUT},
-               {"POST", HTTP_POST},
-               {"DELETE", HTTP_DELETE},
-               {"UNLINK", HTTP_UNLINK},
-               {"REBALANCE", HTTP_REBALANCE},
-               {"OPTIONS", HTTP_OPTIONS}};
+static const char *const method_names[HTTP_OTHER] = {
+    [HTTP_GET] = "GET",
+    [HTTP_HEAD] = "HEAD",
+    [HTTP_PUT] = "PUT",
+    [HTTP_POST] = "POST",
+    [HTTP_DELETE] = "DELETE",
+    [HTTP_UNLINK] = "UNLINK",
+    [HTTP_REBALANCE] = "REBALANCE",
+    [HTTP_OPTIONS] = "OPTIONS",
+};
 
 /* --- Classes of bytes --- */
 
 /* None of them asks the locale, as <ctype.h> would. */
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 static bool is_alnum(char c)
 {
-    return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
 /* RFC 9110's tchar: what methods and names of fields are made of. The '-' is looked at first, as
  * hardly any name has another of these. */
-static bool is_token(char c)
+bool http_is_token_char(char c)
 {
     return is_alnum(c) || c == '-' || (c && strchr("!#$%&'*+.^_`|~", c));
 }
@@ -59,7 +55,7 @@ static bool is_target(char c)
 
 /* Bytes of a field's value (RFC 9110, 5.5): what is not ASCII passes, other control bytes do
  * not. */
-static bool is_value(char c)
+bool http_is_value_char(char c)
 {
     unsigned char byte = (unsigned char)c;
     return byte == '\t' || (byte >= ' ' && byte != 0x7f);
@@ -78,12 +74,12 @@ static bool is_host(char c)
 
 /* How many bytes of empty lines stand before the request; -1 where they are too many. Half of such
  * a line is left for the next call. */
-static long leading_lines(const char *bytes, size_t len)
+static size_t leading_lines(const char *bytes, size_t len)
 {
     size_t at = 0;
     while (at + 1 < len && bytes[at] == '\r' && bytes[at + 1] == '\n')
         at += 2;
-    return at > LEADING_MAX ? -1 : (long)at;
+    return at;
 }
 
 /* Looks at the beginning of a request line, as much of it as there is: what can never become one is
@@ -93,7 +89,7 @@ static long leading_lines(const char *bytes, size_t len)
 static enum status check_start(const char *line, size_t len)
 {
     size_t method = 0;
-    while (method < len && is_token(line[method]))
+    while (method < len && http_is_token_char(line[method]))
         method++;
     if (method > METHOD_MAX)
         return ST_BAD_REQUEST;
@@ -113,46 +109,40 @@ static enum status check_start(const char *line, size_t len)
 
 /* A complete request line (its LF at `len`) must have a version: HTTP/0.9 has no fields that would
  * end, so waiting for them would only hold the connection. */
-static enum status check_line(const char *line, size_t len)
+static bool has_version(const char *line, size_t len)
 {
     const char *version = memrchr(line, ' ', len);
-    if (!version || version == memchr(line, ' ', len) || line + len - version < 8 ||
-        memcmp(version + 1, "HTTP/", 5) != 0)
-        return ST_BAD_REQUEST;
-    return ST_OK;
+    return version && version != memchr(line, ' ', len) && line + len - version >= 8 &&
+           memcmp(version + 1, "HTTP/", 5) == 0;
 }
 
 /* Goes on from *at, line by line; each byte is looked at once, whatever pieces it comes in.
  * The length of the head, or 0. */
-static size_t find_end(const char *bytes, size_t begin, size_t len, size_t *at,
-                       enum status *refusal)
+static enum status find_end(const char *bytes, size_t begin, size_t len, size_t *at, size_t *end)
 {
     while (*at < len) {
         const char *from = bytes + *at;
         const char *lf = memchr(from, '\n', len - *at);
         size_t stop = lf ? (size_t)(lf - bytes) : len;
-        if (memchr(from, 0, stop - *at)) {
-            *refusal = ST_BAD_REQUEST;
-            return 0;
-        }
+        if (memchr(from, 0, stop - *at))
+            return ST_BAD_REQUEST;
         *at = stop;
         if (!lf)
-            return 0;
-        if (stop == begin || bytes[stop - 1] != '\r') {
-            *refusal = ST_BAD_REQUEST;
-            return 0;
-        }
+            return ST_OK;
+        if (stop == begin || bytes[stop - 1] != '\r')
+            return ST_BAD_REQUEST;
         *at = stop + 1;
         /* This LF ends an empty line: CRLF right behind the LF of the line before. */
-        if (stop >= begin + 3 && bytes[stop - 2] == '\n')
-            return stop + 1;
+        if (stop >= begin + 3 && bytes[stop - 2] == '\n') {
+            *end = stop + 1;
+            return ST_OK;
+        }
         /* The first line is over: it is judged now, since no other may ever come. */
-        if (memchr(bytes + begin, '\n', stop + 1 - begin) == lf)
-            *refusal = check_line(bytes + begin, stop - begin);
-        if (*refusal)
-            return 0;
+        if (memchr(bytes + begin, '\n', stop + 1 - begin) == lf &&
+            !has_version(bytes + begin, stop - begin))
+            return ST_BAD_REQUEST;
     }
-    return 0;
+    return ST_OK;
 }
 
 /* Beyond HTTP_HEAD_MAX nothing is looked at: what has no end by then is too large, even if the rest
@@ -162,21 +152,12 @@ size_t http_head_find(const char *bytes, size_t len, size_t *scanned, enum statu
     size_t from_start = 0;
     size_t *at = scanned ? scanned : &from_start;
     size_t within = len > HTTP_HEAD_MAX ? HTTP_HEAD_MAX : len;
-    *refusal = ST_OK;
-    long leading = leading_lines(bytes, within);
-    if (leading < 0) {
-        *refusal = ST_BAD_REQUEST;
-        return 0;
-    }
-    size_t begin = (size_t)leading;
+    size_t begin = leading_lines(bytes, within), end = 0;
     if (*at < begin)
         *at = begin;
-    if (begin == within)
-        return 0;
-    *refusal = check_start(bytes + begin, within - begin);
-    if (*refusal)
-        return 0;
-    size_t end = find_end(bytes, begin, within, at, refusal);
+    *refusal = begin > LEADING_MAX ? ST_BAD_REQUEST : check_start(bytes + begin, within - begin);
+    if (!*refusal)
+        *refusal = find_end(bytes, begin, within, at, &end);
     if (!end && !*refusal && within == HTTP_HEAD_MAX)
         *refusal = ST_HEAD_TOO_LARGE;
     return end;
@@ -185,15 +166,12 @@ size_t http_head_find(const char *bytes, size_t len, size_t *scanned, enum statu
 /* --- The request line --- */
 
 /* Any token passes: whether it is allowed is for the handler to say, who knows the path. */
-static void set_method(struct http_head *head, const char *name)
+static enum http_method find_method(const char *name)
 {
-    head->method = HTTP_OTHER;
-    head->method_name = name;
-    for (size_t i = 0; i < sizeof methods / sizeof *methods; i++)
-        if (strcmp(methods[i].name, name) == 0) {
-            head->method = methods[i].method;
-            return;
-        }
+    for (enum http_method method = HTTP_GET; method < HTTP_OTHER; method++)
+        if (strcmp(method_names[method], name) == 0)
+            return method;
+    return HTTP_OTHER;
 }
 
 /* 1.2 would mean 1.1 to a lenient server; nobody sends it, so it is refused with the others. */
@@ -203,12 +181,11 @@ static enum status parse_version(struct http_head *head, const char *text)
         head->minor = 1;
     else if (strcmp(text, "HTTP/1.0") == 0)
         head->minor = 0;
-    else if (strncmp(text, "HTTP/", 5) == 0 && is_digit(text[5]) &&
+    else if (strncmp(text, "HTTP/", 5) == 0 && text[5] >= '0' && text[5] <= '9' &&
              strspn(text + 5, "0123456789.") == strlen(text + 5))
         return ST_HTTP_VERSION;
     else
         return ST_BAD_REQUEST;
-    head->keep_alive = head->minor == 1;
     return ST_OK;
 }
 
@@ -254,17 +231,15 @@ static enum status parse_request_line(struct http_head *head, char *line, size_t
 {
     char *target = memchr(line, ' ', len);
     char *version = memrchr(line, ' ', len);
-    if (!target || target == version || target == line)
+    if (!target || target == line || version - target < 2) /* The method or the target is empty. */
         return ST_BAD_REQUEST;
     for (const char *c = line; c < target; c++)
-        if (!is_token(*c))
+        if (!http_is_token_char(*c))
             return ST_BAD_REQUEST;
     *target++ = 0;
     *version++ = 0;
-    /* Two spaces in a row: the target is empty. */
-    if (version - 1 == target)
-        return ST_BAD_REQUEST;
-    set_method(head, line);
+    head->method = find_method(line);
+    head->method_name = line;
     if (version - 1 - target > HTTP_URI_MAX)
         return ST_URI_TOO_LONG;
     enum status st = parse_version(head, version);
@@ -315,7 +290,7 @@ static bool join_repeated(struct http_head *head, char *line, const char *value)
 static enum status parse_field(struct http_head *head, char *line, size_t len)
 {
     size_t name = 0;
-    while (name < len && is_token(line[name]))
+    while (name < len && http_is_token_char(line[name]))
         name++;
     /* White space before the colon and folded lines end up here: both have been used to make two
      * servers see two different requests. */
@@ -326,7 +301,7 @@ static enum status parse_field(struct http_head *head, char *line, size_t len)
     char *value = line + name + 1;
     char *end = line + len;
     for (const char *c = value; c < end; c++)
-        if (!is_value(*c))
+        if (!http_is_value_char(*c))
             return ST_BAD_REQUEST;
     while (value < end && (*value == ' ' || *value == '\t'))
         value++;
@@ -345,17 +320,9 @@ static enum status parse_field(struct http_head *head, char *line, size_t len)
  * elsewhere. */
 static enum status parse_length(struct http_head *head, const char *text)
 {
-    if (head->has_length || !*text)
+    uint64_t length;
+    if (head->has_length || !decimal_parse(text, &length) || length > INT64_MAX)
         return ST_BAD_REQUEST;
-    uint64_t length = 0;
-    for (; *text; text++) {
-        if (!is_digit(*text))
-            return ST_BAD_REQUEST;
-        unsigned digit = (unsigned)(*text - '0');
-        if (length > ((uint64_t)INT64_MAX - digit) / 10)
-            return ST_BAD_REQUEST;
-        length = length * 10 + digit;
-    }
     head->has_length = true;
     head->length = length;
     return ST_OK;
@@ -436,10 +403,7 @@ static enum status check_framing(struct http_head *head)
      * request. */
     if ((head->method == HTTP_GET || head->method == HTTP_HEAD) && http_head_has_body(head))
         return ST_BAD_REQUEST;
-    if (seen.close)
-        head->keep_alive = false;
-    else if (seen.keep)
-        head->keep_alive = true;
+    head->keep_alive = !seen.close && (seen.keep || head->minor == 1);
     return ST_OK;
 }
 
@@ -459,8 +423,8 @@ static void clear(struct http_head *head)
 enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
 {
     clear(head);
-    long leading = leading_lines(bytes, len);
-    if (leading < 0)
+    size_t leading = leading_lines(bytes, len);
+    if (leading > LEADING_MAX)
         return ST_BAD_REQUEST;
     char *line = bytes + leading;
     const char *end = bytes + len;
@@ -495,4 +459,37 @@ const char *http_head_header(const struct http_head *head, const char *name)
 bool http_head_has_body(const struct http_head *head)
 {
     return head->chunked || head->length > 0;
+}
+
+/* --- Explaining a refusal --- */
+
+#define MALFORMED "the request is malformed: "
+
+static size_t count_of(const struct http_head *head, const char *name)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < head->header_count; i++)
+        count += !strcasecmp(head->fields[i].name, name);
+    return count;
+}
+
+const char *http_malformed_why(const struct http_head *head)
+{
+    const char *length = http_head_header(head, "Content-Length");
+    size_t codings = count_of(head, "Transfer-Encoding");
+    if (!head->path_len)
+        return MALFORMED "it must start with METHOD /PATH HTTP/1.1, and every line must end with "
+                         "CRLF. Also percent-encode spaces, '#' and control characters in the URL";
+    if (count_of(head, "Content-Length") > 1)
+        return MALFORMED "it has more than one Content-Length header. Send exactly one";
+    if (length && (!*length || length[strspn(length, "0123456789")]))
+        return MALFORMED "its Content-Length is not a number. Send only decimal digits";
+    if (codings && (codings > 1 || length || !head->minor))
+        return MALFORMED "Transfer-Encoding must appear only once, only in HTTP/1.1, and without "
+                         "Content-Length";
+    if ((head->method == HTTP_GET || head->method == HTTP_HEAD) && http_head_has_body(head))
+        return MALFORMED "a GET or HEAD cannot have a body";
+    /* Parsing stops at a bad line, so a Host that seems to be missing may follow it. */
+    return MALFORMED "it needs exactly one Host header with a valid host name, and every header "
+                     "line must have the form 'Name: value', without control characters";
 }

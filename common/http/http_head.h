@@ -77,4 +77,14 @@ const char *http_head_header(const struct http_head *head, const char *name);
 /* True where a body follows that must be read before the next request. False for a length of 0. */
 bool http_head_has_body(const struct http_head *head);
 
+/* Returns a static message that explains to the client why http_head_parse() returned
+ * ST_BAD_REQUEST. `head` must be as that function left it. */
+const char *http_malformed_why(const struct http_head *head);
+
+/* Returns whether a byte may appear in a method or a header name (tchar in RFC 9110). */
+bool http_is_token_char(char c);
+/* Returns whether a byte may appear in a header value (RFC 9110, 5.5). That is true of all bytes
+ * except control characters other than the tab. */
+bool http_is_value_char(char c);
+
 #endif

@@ -29,21 +29,14 @@ struct http_latency *http_latency_new(void)
 
 enum http_kind http_kind_of_method(const struct http_request *req)
 {
-    switch (http_request_method(req)) {
-    case HTTP_GET:
-        return HTTP_KIND_GET;
-    case HTTP_HEAD:
-        return HTTP_KIND_HEAD;
-    case HTTP_PUT:
-        return HTTP_KIND_PUT;
-    case HTTP_POST:
-        return HTTP_KIND_POST;
-    case HTTP_DELETE:
-    case HTTP_UNLINK:
-        return HTTP_KIND_DELETE;
-    default:
-        return HTTP_KIND_OTHER;
-    }
+    static const enum http_kind kinds[HTTP_OTHER + 1] = {
+        [HTTP_GET] = HTTP_KIND_GET,         [HTTP_HEAD] = HTTP_KIND_HEAD,
+        [HTTP_PUT] = HTTP_KIND_PUT,         [HTTP_POST] = HTTP_KIND_POST,
+        [HTTP_DELETE] = HTTP_KIND_DELETE,   [HTTP_UNLINK] = HTTP_KIND_DELETE,
+        [HTTP_REBALANCE] = HTTP_KIND_OTHER, [HTTP_OPTIONS] = HTTP_KIND_OTHER,
+        [HTTP_OTHER] = HTTP_KIND_OTHER,
+    };
+    return kinds[http_request_method(req)];
 }
 
 /* A counter has one writer, so no locked instruction is needed. */

@@ -10,55 +10,49 @@
 
 #include "common/base/log.h"
 
-/* With SO_REUSEPORT a second program would get the port as well, and half of the connections. One
- * socket without it tells whether anybody listens. */
-static bool is_free(const struct addrinfo *info)
+/* Sets the options of a listening socket, which the accepted sockets inherit at no cost. TCP
+ * keepalive detects after two minutes that a client has lost power or its route, even if the
+ * request has a longer timeout. */
+static bool set_listen_options(int fd)
 {
-    int fd = socket(info->ai_family, info->ai_socktype | SOCK_CLOEXEC, info->ai_protocol);
-    if (fd < 0)
-        return false;
-    int on = 1;
-    bool free_port = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-                     bind(fd, info->ai_addr, info->ai_addrlen) == 0;
-    int saved = errno;
-    (void)close(fd);
-    errno = saved;
-    return free_port;
-}
-
-/* Who is gone without a word (no power, no route) is noticed after two minutes, also where a
- * request may stand still for longer. Accepted sockets inherit it. */
-static bool watch_peers(int fd)
-{
-    const int on = 1, idle = 60, every = 15, times = 4;
-    return setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on) == 0 &&
+    const int on = 1, idle = 60, interval = 15, probes = 4;
+    return setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) == 0 &&
+           setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) == 0 &&
+           setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on) == 0 &&
            setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof idle) == 0 &&
-           setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &every, sizeof every) == 0 &&
-           setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &times, sizeof times) == 0;
+           setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof interval) == 0 &&
+           setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes) == 0;
 }
 
-/* A socket that listens on one address; -1 with errno set. SO_REUSEADDR, because a restart would
- * otherwise wait for the old connections' TIME_WAIT to pass. */
-static int open_socket(const struct addrinfo *info, bool exclusive)
+/* Returns a socket that is bound to the address, and that listens unless `bind_only` is set.
+ * Returns -1 and sets errno on failure. Without SO_REUSEADDR, a restarted server would have to wait
+ * until its old connections leave TIME_WAIT. */
+static int open_socket(const struct addrinfo *info, bool bind_only)
 {
-    if (exclusive && !is_free(info))
-        return -1;
+    const int on = 1;
     int fd = socket(info->ai_family, info->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC,
                     info->ai_protocol);
     if (fd < 0)
         return -1;
-    /* Accepted sockets inherit TCP_NODELAY, so it costs them nothing. */
-    int on = 1;
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) ||
-        setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) ||
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) || !watch_peers(fd) ||
-        bind(fd, info->ai_addr, info->ai_addrlen) || listen(fd, SOMAXCONN)) {
-        int saved = errno;
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+        (bind_only || set_listen_options(fd)) && bind(fd, info->ai_addr, info->ai_addrlen) == 0 &&
+        (bind_only || listen(fd, SOMAXCONN) == 0))
+        return fd;
+    int saved = errno;
+    (void)close(fd);
+    errno = saved;
+    return -1;
+}
+
+/* Returns whether nothing listens on the address, and sets errno if it returns false. With
+ * SO_REUSEPORT, a second program would silently share the port and receive half of the connections,
+ * so the test uses a socket without that option. */
+static bool is_free(const struct addrinfo *info)
+{
+    int fd = open_socket(info, true);
+    if (fd >= 0)
         (void)close(fd);
-        errno = saved;
-        return -1;
-    }
-    return fd;
+    return fd >= 0;
 }
 
 /* The port that the kernel has chosen where 0 was asked for. */
@@ -114,7 +108,7 @@ int http_listen(const char *address, uint16_t port, bool exclusive, uint16_t *bo
     int code = getaddrinfo(address, service, &hints, &list);
     int fd = -1;
     for (struct addrinfo *info = list; !code && info && fd < 0; info = info->ai_next)
-        fd = open_socket(info, exclusive);
+        fd = !exclusive || is_free(info) ? open_socket(info, false) : -1;
     if (fd < 0)
         log_failure(address, port, code, errno);
     if (list)

@@ -192,16 +192,15 @@ static void end_body(struct http_output *out, int err)
         over(out->over_arg, err);
 }
 
-static void reply_with(struct http_request *req, int status, const struct http_output *body)
+/* Sends a response whose body is the file or block that the caller has put into the output. */
+static void reply_with_body(struct http_request *req, int status, uint64_t length,
+                            void (*over)(void *arg, int err), void *arg)
 {
     struct http_output *out = &req->conn->out;
-    bool sends = start(req, status, (int64_t)body->left, true);
-    out->block = body->block;
-    out->file = body->file;
-    out->offset = body->offset;
-    out->left = body->left;
-    out->over = body->over;
-    out->over_arg = body->over_arg;
+    bool sends = start(req, status, (int64_t)length, true);
+    out->left = length;
+    out->over = over;
+    out->over_arg = arg;
     if (!sends || !out->left)
         end_body(out, 0);
     finish(req, true);
@@ -210,17 +209,16 @@ static void reply_with(struct http_request *req, int status, const struct http_o
 void http_reply_file(struct http_request *req, int status, int fd, uint64_t offset, uint64_t length,
                      void (*over)(void *arg, int err), void *arg)
 {
-    reply_with(req, status,
-               &(struct http_output){
-                   .file = fd, .offset = offset, .left = length, .over = over, .over_arg = arg});
+    req->conn->out.file = fd;
+    req->conn->out.offset = offset;
+    reply_with_body(req, status, length, over, arg);
 }
 
 void http_reply_block(struct http_request *req, int status, const char *block, size_t length,
                       void (*over)(void *arg, int err), void *arg)
 {
-    reply_with(req, status,
-               &(struct http_output){
-                   .file = -1, .block = block, .left = length, .over = over, .over_arg = arg});
+    req->conn->out.block = block;
+    reply_with_body(req, status, length, over, arg);
 }
 
 /* --- Answers in pieces --- */

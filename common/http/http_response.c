@@ -3,22 +3,19 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/text.h"
+
 enum { HEADERS_MAX = 64 * 1024 };
 
 /* Returns the status code of a line such as "HTTP/1.1 200 OK", or 0 if it is malformed. */
 static int parse_status_line(const char *line, size_t len)
 {
     enum { CODE_START = sizeof "HTTP/1.1 " - 1, CODE_END = CODE_START + 3 };
-    int status = 0;
+    uint64_t status;
     if (len < CODE_END || memcmp(line, "HTTP/1.", 7) != 0 || line[CODE_START - 1] != ' ' ||
         (len > CODE_END && line[CODE_END] != ' '))
         return 0;
-    for (size_t i = CODE_START; i < CODE_END; i++) {
-        if (line[i] < '0' || line[i] > '9')
-            return 0;
-        status = status * 10 + (line[i] - '0');
-    }
-    return status < 100 ? 0 : status;
+    return decimal_parse_bytes(line + CODE_START, 3, &status) && status >= 100 ? (int)status : 0;
 }
 
 static bool is_space(char c)

@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "common/base/version.h"
 #include "common/format/scheme.h"
 #include "common/http/http_conn.h"
 #include "common/http/http_listen.h"
@@ -163,9 +162,8 @@ static void let_in(struct http_server *server, int socket, const struct sockaddr
     }
     server->stats.refused++;
     /* Says why before it closes, as far as that goes without waiting. */
-    ssize_t sent =
-        url_scheme_is_tls() ? 0 : send(socket, busy, sizeof busy - 1, MSG_NOSIGNAL | MSG_DONTWAIT);
-    (void)sent;
+    if (!url_scheme_is_tls())
+        (void)send(socket, busy, sizeof busy - 1, MSG_NOSIGNAL | MSG_DONTWAIT);
     (void)close(socket);
 }
 
@@ -237,37 +235,28 @@ enum status http_server_start(struct http_server **started,
                               const struct http_server_options *options)
 {
     static atomic_uint servers;
-    enum status st = ST_NO_MEMORY;
     struct http_server *server = calloc(1, sizeof *server);
     if (!server)
-        return st;
+        return ST_NO_MEMORY;
     server->options = *options;
     set_limits(server);
     TAILQ_INIT(&server->conns);
     server->number = atomic_fetch_add(&servers, 1) + 1;
     server->sweep = loop_timer_new(options->loop, sweep, server);
-    if (!server->sweep)
-        goto no_sweep;
-    server->listening =
-        http_listen(options->listen, options->port, options->exclusive, &server->options.port);
-    if (server->listening < 0) {
-        st = ST_IO;
-        goto no_socket;
+    server->listening = -1;
+    if (server->sweep)
+        server->listening =
+            http_listen(options->listen, options->port, options->exclusive, &server->options.port);
+    if (server->listening >= 0)
+        server->waiting =
+            loop_watch_new(options->loop, server->listening, true, false, accept_some, server);
+    if (server->waiting) {
+        loop_timer_set(server->sweep, server->sweep_ms);
+        *started = server;
+        return ST_OK;
     }
-    server->waiting =
-        loop_watch_new(options->loop, server->listening, true, false, accept_some, server);
-    if (!server->waiting)
-        goto no_watch;
-    loop_timer_set(server->sweep, server->sweep_ms);
-    *started = server;
-    return ST_OK;
-
-no_watch:
-    (void)close(server->listening);
-no_socket:
-    loop_timer_free(server->sweep);
-no_sweep:
-    free(server);
+    enum status st = server->sweep && server->listening < 0 ? ST_IO : ST_NO_MEMORY;
+    http_server_free(server);
     return st;
 }
 
@@ -305,6 +294,7 @@ void http_server_drain(struct http_server *server)
     loop_watch_free(server->waiting);
     server->waiting = NULL;
     (void)close(server->listening);
+    server->listening = -1;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
         http_conn_drain(conn);
 }
@@ -324,7 +314,7 @@ void http_server_free(struct http_server *server)
     if (!server)
         return;
     loop_watch_free(server->waiting);
-    if (!server->draining)
+    if (server->listening >= 0)
         (void)close(server->listening);
     while (!TAILQ_EMPTY(&server->conns))
         http_conn_free(TAILQ_FIRST(&server->conns));

@@ -66,13 +66,6 @@ void http_sockets_forget(struct http_sockets *sockets, int fd)
     entry->user = NULL;
 }
 
-/* The watch is removed first, because another thread may reuse the descriptor at once. */
-int http_sockets_close(struct http_sockets *sockets, int fd)
-{
-    http_sockets_forget(sockets, fd);
-    return close(fd);
-}
-
 static void socket_ready(void *arg, bool readable, bool writable)
 {
     struct http_socket *entry = arg;

@@ -24,9 +24,8 @@ struct http_sockets {
     size_t table_size;
 };
 
-/* Works like socket(2). The socket must be closed with http_sockets_close(). */
+/* Works like socket(2). Call http_sockets_forget() before the socket is closed. */
 int http_sockets_open(struct http_sockets *sockets, int family, int type, int protocol) MUST_CHECK;
-int http_sockets_close(struct http_sockets *sockets, int fd);
 /* Drops the watch of a socket that is closed in another way. libcurl 7.88 bypasses its close
  * callback for a socket that is still connecting. The kernel then removes that socket from epoll,
  * so a watch that stayed in place would never fire for the next socket with the same descriptor. */

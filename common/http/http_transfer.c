@@ -29,6 +29,7 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/ioctl.h>
+#include <unistd.h>
 
 #include "common/format/address.h"
 #include "common/http/http_call.h"
@@ -127,15 +128,11 @@ void http_client_use_proxy(const char *url)
 
 static void try_next_address(struct http_transfer *transfer);
 
-static bool is_https(const struct http_transfer *transfer)
-{
-    return strncmp(transfer->origin, "https:", 6) == 0;
-}
-
 /* An HTTP proxy forwards plain requests itself. Everything else passes through a tunnel. */
 static bool is_forwarded(const struct http_transfer *transfer)
 {
-    return proxy && strncasecmp(proxy, "socks", 5) != 0 && !is_https(transfer);
+    return proxy && strncasecmp(proxy, "socks", 5) != 0 &&
+           strncmp(transfer->origin, "https:", 6) != 0;
 }
 
 /* --- Ending a transfer --- */
@@ -335,8 +332,7 @@ static uint64_t stage_deadline(const struct http_transfer *transfer)
 
 static uint64_t next_deadline(const struct http_transfer *transfer)
 {
-    uint64_t stage = stage_deadline(transfer), total = transfer->call->deadline_ms;
-    return stage && (!total || stage < total) ? stage : total;
+    return earlier_deadline(stage_deadline(transfer), transfer->call->deadline_ms);
 }
 
 static void set_timer(struct http_transfer *transfer)
@@ -423,9 +419,11 @@ static curl_socket_t on_open_socket(void *arg, curlsocktype kind UNUSED, struct 
     return fd;
 }
 
+/* The watch is removed first, because another thread may reuse the descriptor at once. */
 static int on_close_socket(void *sockets, curl_socket_t fd)
 {
-    return http_sockets_close(sockets, fd);
+    http_sockets_forget(sockets, fd);
+    return close(fd);
 }
 
 /* The first handshake of a process may have to read the system's CA certificates. That time does
