@@ -21,5 +21,5 @@ scrape_configs:
     scheme: https
     tls_config: {ca_file: larder-ca.pem}
     static_configs:
-      - targets: ["localhost:3001"] # Add every volume that `larder volumes` lists.
+      - targets: ["localhost:3001"] # Add every volume that `larder status` lists.
         labels: {store: main}

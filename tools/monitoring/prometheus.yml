@@ -15,5 +15,5 @@ scrape_configs:
   - job_name: larder-volume
     metrics_path: /admin/metrics
     static_configs:
-      - targets: ["localhost:3001"] # Add every volume that `larder volumes` lists.
+      - targets: ["localhost:3001"] # Add every volume that `larder status` lists.
         labels: {store: main}

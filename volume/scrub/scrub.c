@@ -581,7 +581,7 @@ static int is_wanted(const struct dirent *entry)
     const char *name = entry->d_name;
     bool file = entry->d_type == DT_REG || entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN;
     return file && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
-           strcmp(name, ".larder") != 0;
+           strcmp(name, ".larder") != 0 && strcmp(name, "lost+found") != 0;
 }
 
 static int by_name(const struct dirent **a, const struct dirent **b)
