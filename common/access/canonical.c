@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/key.h"
+#include "common/format/query.h"
 
 enum { PARAMETERS_MAX = 100 };
 
@@ -75,17 +76,13 @@ static bool parse_query(struct query *query, const struct http_head *head)
     query->count = 0;
     if (head->query_len > HTTP_URI_MAX)
         return false;
-    for (size_t at = 0, len; at < head->query_len; at += len + 1) {
-        const char *name = head->query + at, *next = memchr(name, '&', head->query_len - at);
-        len = next ? (size_t)(next - name) : head->query_len - at;
-        if (!len)
-            continue;
+    struct parameter raw;
+    for (size_t at = 0; query_next(head->query, head->query_len, &at, &raw);) {
         if (query->count == PARAMETERS_MAX)
             return false;
-        const char *end = name + len, *equals = memchr(name, '=', len);
-        char *value = recode(to, name, equals ? equals : end, true);
+        char *value = recode(to, raw.name, raw.name + raw.name_len, true);
         query->parameters[query->count++] = (struct http_header){to, value};
-        if (!value || !(to = recode(value, equals ? equals + 1 : end, end, false)))
+        if (!value || !(to = recode(value, raw.value, raw.value + raw.value_len, false)))
             return false;
     }
     qsort(query->parameters, query->count, sizeof query->parameters[0], by_name_and_value);

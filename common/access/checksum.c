@@ -78,18 +78,13 @@ bool checksum_parse(struct checksum_value *value, enum checksum_algorithm algori
 {
     char bytes[SHA256_SIZE];
     size_t size = algorithms[algorithm].size, at = BASE64_LENGTH(size);
-    unsigned parts = 0;
+    uint64_t parts = 0;
     if (!algorithm || len < at || base64_decode(bytes, sizeof bytes, text, at) != (long)size)
         return false;
-    if (at < len) {
-        if (text[at++] != '-' || len - at > PARTS_DIGITS)
-            return false;
-        for (; at < len && text[at] >= '0' && text[at] <= '9'; at++)
-            parts = parts * 10 + (unsigned)(text[at] - '0');
-        if (at < len || !parts)
-            return false;
-    }
-    *value = (struct checksum_value){.algorithm = algorithm, .parts = parts};
+    if (at < len && (text[at++] != '-' || len - at > PARTS_DIGITS ||
+                     !decimal_parse_bytes(text + at, len - at, &parts) || !parts))
+        return false;
+    *value = (struct checksum_value){.algorithm = algorithm, .parts = (unsigned)parts};
     value->base64[base64_encode(value->base64, bytes, size)] = 0;
     return true;
 }

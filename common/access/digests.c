@@ -88,14 +88,13 @@ static enum status read_header(struct digests **made, const struct http_head *he
                                const char *name, const char **why)
 {
     bool present = false, known = false;
-    for (const struct http_header *at = head->fields; at < head->fields + head->header_count;
-         at++) {
-        if (!*at->value || strcasecmp(at->name, name) != 0)
+    for (size_t i = 0; i < head->header_count; i++) {
+        if (!*head->fields[i].value || strcasecmp(head->fields[i].name, name) != 0)
             continue;
         if (!*made && !(*made = calloc(1, sizeof **made)))
             return ST_NO_MEMORY;
         present = true;
-        enum status st = read_list(*made, at->value, &known);
+        enum status st = read_list(*made, head->fields[i].value, &known);
         if (st) {
             *why = st == ST_CHECKSUM ? DIGESTS_MISMATCH
                                      : "a Content-Digest, Repr-Digest or Digest header is "

@@ -211,10 +211,10 @@ static enum status read_length(struct payload *p, const struct http_head *head)
     p->source.length = p->framed || head->chunked ? -1 : (int64_t)head->length;
     if (!p->framed || !decoded)
         return ST_OK;
-    size_t digits = strspn(decoded, "0123456789");
-    if (!digits || digits > 18 || decoded[digits])
+    uint64_t length;
+    if (strlen(decoded) > 18 || !decimal_parse(decoded, &length))
         return ST_INCOMPLETE;
-    p->source.length = strtoll(decoded, NULL, 10);
+    p->source.length = (int64_t)length;
     return ST_OK;
 }
 

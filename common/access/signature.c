@@ -90,7 +90,8 @@ static enum status time_of_head(const struct check *c, time_t *when)
 
 struct claim {
     char *credential; /* ACCESS-KEY/SCOPE */
-    const char *names, *signature, *body_hash;
+    char *names;
+    const char *signature, *body_hash;
     time_t when;
 };
 
@@ -138,12 +139,12 @@ static bool sign_digest(struct signer *s, const char *algorithm, const char *cha
     return crypto_hmac(CRYPTO_SHA256, s->key, sizeof s->key, text, strlen(text), s->last);
 }
 
-static enum status sign_head(struct signer *s, const struct http_head *head, const char *names,
-                             const char *body_hash, bool as_sent)
+static enum status sign_head(struct signer *s, const struct http_head *head,
+                             const struct claim *claim, bool as_sent)
 {
     struct buf text = BUF_INIT;
     unsigned char digest[SHA256_SIZE];
-    enum status st = canonical_v4(&text, head, names, body_hash, as_sent);
+    enum status st = canonical_v4(&text, head, claim->names, claim->body_hash, as_sent);
     if (!st && !(crypto_digest(CRYPTO_SHA256, text.data, text.len, digest) &&
                  sign_digest(s, V4, "", digest)))
         st = ST_NO_MEMORY;
@@ -169,6 +170,19 @@ static const char *find_unsigned(const struct http_head *head, const char *names
     return canonical_lists(names, "host") ? NULL : "Host";
 }
 
+/* Names the first signed header that the request lacks, if there is one. Modifies `names`. */
+static void explain_mismatch(const struct http_head *head, char *names, char why[SIGNATURE_WHY])
+{
+    const char *name = strsep(&names, ";");
+    while (name && (!*name || http_head_header(head, name)))
+        name = strsep(&names, ";");
+    if (name)
+        snprintf(why, SIGNATURE_WHY,
+                 "the signature does not match, because the signed header '%.64s' is missing "
+                 "from the request. Send it, or check whether a proxy removes it",
+                 name);
+}
+
 static enum status check_v4(struct check *c, const struct claim *claim)
 {
     struct signer *s = c->signer;
@@ -177,15 +191,25 @@ static enum status check_v4(struct check *c, const struct claim *claim)
     if (!scope || !claim->names || !claim->signature || !set_date(s, claim->when) ||
         !set_scope(s, scope))
         return ST_AUTHORIZATION;
-    if (find_unsigned(c->head, claim->names))
+    const char *name = find_unsigned(c->head, claim->names);
+    if (name) {
+        if (c->context->why)
+            snprintf(
+                c->context->why, SIGNATURE_WHY,
+                "the header '%.64s' is not signed, but Host and all x-amz- headers of the request "
+                "must be signed. Sign it, or check whether a proxy adds it",
+                name);
         return ST_HEADER_UNSIGNED;
+    }
     if (!derive_key(s, find_secret(c, access_key)))
         return ST_NO_MEMORY;
     for (int as_sent = 0; as_sent <= 1; as_sent++) {
-        enum status st = sign_head(s, c->head, claim->names, claim->body_hash, as_sent);
+        enum status st = sign_head(s, c->head, claim, as_sent);
         if (st || matches(s, claim->signature))
             return st;
     }
+    if (c->context->why && s->account)
+        explain_mismatch(c->head, claim->names, c->context->why);
     return ST_SIGNATURE;
 }
 
@@ -248,7 +272,8 @@ enum status signature_check_chunk(struct signer *signer, bool trailer,
 void signature_sign(struct buf *lines, const char *access_key, const char *secret,
                     const char *method, const char *host, const char *target, uint64_t now_ms)
 {
-    static const char names[] = "host;" HASH_HEADER ";x-amz-date";
+    char names[] = "host;" HASH_HEADER ";x-amz-date";
+    const struct claim claim = {.names = names, .body_hash = UNSIGNED_PAYLOAD};
     struct signer s = {0};
     struct http_head head = {
         .method_name = method,
@@ -261,7 +286,7 @@ void signature_sign(struct buf *lines, const char *access_key, const char *secre
     head.query_len = strlen(head.query);
     bool dated = set_date(&s, (time_t)(now_ms / 1000));
     snprintf(s.scope, sizeof s.scope, "%.*s/us-east-1/s3/aws4_request", DAY_LENGTH, s.date);
-    if (!dated || !derive_key(&s, secret) || sign_head(&s, &head, names, UNSIGNED_PAYLOAD, false)) {
+    if (!dated || !derive_key(&s, secret) || sign_head(&s, &head, &claim, false)) {
         lines->failed = true;
         return;
     }

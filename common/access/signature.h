@@ -23,10 +23,15 @@ struct signer {
     char scope[128]; /* DAY/REGION/SERVICE/aws4_request */
 };
 
+enum { SIGNATURE_WHY = 320 };
+
 struct signature_context {
     uint64_t now_ms;         /* since 1970 */
     const char *host_bucket; /* the bucket where the host names it, or NULL */
     bool basic;              /* Authorization: Basic is allowed on this connection */
+    /* NULL, or a buffer of SIGNATURE_WHY bytes. If the check fails because a header is signed but
+     * missing, or present but not signed, it receives a message that names the header. */
+    char *why;
 };
 
 /* Fills the signer; with zeros where `credentials` is NULL, and after a refusal. Rights are the
@@ -34,8 +39,6 @@ struct signature_context {
 enum status signature_check(struct credentials *credentials, const struct http_head *head,
                             const struct signature_context *context,
                             struct signer *signer) MUST_CHECK;
-
-enum { SIGNATURE_WHY = 320 };
 
 /* Explains a failure `st` of signature_check() by naming a header that is signed but missing, or
  * present but not signed. Returns `why`, or NULL if no header is to blame. */

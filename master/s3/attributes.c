@@ -37,15 +37,14 @@ static bool wants(const struct s3 *s3, const char *attribute)
 
 static void add_checksum(struct s3 *s3, const struct meta *meta)
 {
-    const struct checksum_value checksum = stored_checksum_of(meta->fields).value;
+    const struct stored_checksum saved = stored_checksum_of(meta->fields);
+    struct checksum_value checksum = saved.value;
     if (!checksum.base64[0])
         return;
+    checksum.parts = 0; /* As in S3, the number of parts appears only in ObjectParts. */
     buf_adds(&s3->xml, "<Checksum>");
-    /* As in S3, the number of parts is left out here; ObjectParts has it. */
-    struct checksum_value bare = checksum;
-    bare.parts = 0;
-    s3_xml_checksum(s3, &bare);
-    s3_xml_checksum_type(s3, &checksum);
+    s3_xml_checksum(s3, &checksum);
+    s3_xml_checksum_type(s3, &saved.value);
     buf_adds(&s3->xml, "</Checksum>");
 }
 

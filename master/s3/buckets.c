@@ -6,8 +6,6 @@
  * So where the mark is another shard's, a key of the bucket in this index, a witness, proves as
  * much: it saves the question, and answers it while that shard is down.
  */
-#include "master/s3/buckets.h"
-
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +13,6 @@
 #include "master/context.h"
 #include "master/objects/catalog.h"
 #include "master/objects/put.h"
-#include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
@@ -33,18 +30,12 @@ enum {
     UPLOADS_PAGE = 1000
 };
 
-static void change_mark(struct s3 *s3, bool exists, edit_done *done, void *arg)
+static void change_mark(struct s3 *s3, bool exists, edit_done *done)
 {
-    static const struct put_operation empty = {.overwrite = false};
-    const struct edit_operation order = {.request = http_request_id(s3->req),
-                                         .put = exists ? &empty : NULL,
-                                         .done = done,
-                                         .arg = arg};
+    static struct put_operation empty; /* s3_edit() does not modify it for an internal key. */
     struct key mark;
     names_bucket(&mark, &s3->key);
-    enum status st = shard_edit_submit(s3->worker, &mark, &order);
-    if (st)
-        done(arg, st, NULL, NULL);
+    s3_edit(s3, &mark, exists ? &empty : NULL, done, s3);
 }
 
 /* --- whether there is one --- */
@@ -133,8 +124,8 @@ static void mark_sought(void *arg, enum status st)
                   search);
 }
 
-void s3_find_bucket(struct s3 *s3, const struct key *of, bool marks,
-                    void (*found)(struct s3 *s3, enum status st))
+void s3_find_bucket_eager(struct s3 *s3, const struct key *of, bool marks,
+                          void (*found)(struct s3 *s3, enum status st))
 {
     struct key mark;
     names_bucket(&mark, of);
@@ -161,28 +152,24 @@ static void tell_missing(struct s3 *s3, enum status st)
 void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st)
 {
     if (st == ST_NOT_FOUND)
-        s3_find_bucket(s3, key, false, tell_missing);
+        s3_find_bucket_eager(s3, key, false, tell_missing);
     else
         s3_fail(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
 }
 
 /* A failure to write the marker is ignored, so that deletes still work on a full store. */
-static void marked_200(void *s3, enum status st UNUSED, const char *why UNUSED,
-                       const char *md5 UNUSED)
+static void marker_written(void *arg, enum status st UNUSED, const char *why UNUSED,
+                           const char *md5 UNUSED)
 {
-    s3_answer(s3, 200);
-}
-
-static void marked_204(void *s3, enum status st UNUSED, const char *why UNUSED,
-                       const char *md5 UNUSED)
-{
-    s3_answer(s3, 204);
+    struct s3 *s3 = arg;
+    s3_answer(s3, s3->status);
 }
 
 void s3_answer_change(struct s3 *s3, int status)
 {
+    s3->status = status;
     if (s3->bucket_unmarked)
-        change_mark(s3, true, status == 200 ? marked_200 : marked_204, s3);
+        change_mark(s3, true, marker_written);
     else
         s3_answer(s3, status);
 }
@@ -192,7 +179,7 @@ void s3_keep_bucket(struct s3 *s3, edit_done *done)
     bool unmarked = s3->bucket_unmarked;
     s3->bucket_unmarked = false;
     if (unmarked)
-        change_mark(s3, true, done, s3);
+        change_mark(s3, true, done);
     else
         done(s3, ST_OK, NULL, NULL);
 }
@@ -220,10 +207,8 @@ static bool is_good_name(const struct s3 *s3)
 static void created(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct s3 *s3 = arg;
-    if (st && st != ST_EXISTS) {
-        s3_fail(s3, st, why);
+    if (st != ST_EXISTS && !s3_check(s3, st, why))
         return;
-    }
     http_reply_headerf(s3->req, "Location", "%.*s", (int)s3->bucket_len - 1, s3->key.bytes);
     s3_answer_change(s3, 200);
 }
@@ -231,10 +216,8 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
 static void create_unless_in_host(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND || st == ST_LAGGING)
-        change_mark(s3, true, created, s3);
-    else if (st)
-        s3_fail(s3, st, NULL);
-    else
+        change_mark(s3, true, created);
+    else if (s3_check(s3, st, NULL))
         s3_refuse(
             s3, S3_InvalidRequest,
             "The host name starts with the name of a bucket, so this could be an empty upload "
@@ -255,9 +238,9 @@ static void create_missing(struct s3 *s3, enum status st)
     else if (!is_good_name(s3))
         s3_refuse(s3, S3_InvalidBucketName, NULL);
     else if (s3_bucket_suspected_in_host(s3, &in_host))
-        s3_find_bucket(s3, &in_host, false, create_unless_in_host);
+        s3_find_bucket_eager(s3, &in_host, false, create_unless_in_host);
     else
-        change_mark(s3, true, created, s3);
+        change_mark(s3, true, created);
 }
 
 struct creation {
@@ -284,7 +267,7 @@ static void configuration_read(void *state)
                   "larder has neither bucket tags nor directory buckets; leave out everything but "
                   "<LocationConstraint>");
     else
-        s3_find_bucket(s3, &s3->key, s3_may(s3, RIGHT_WRITE, &s3->key), create_missing);
+        s3_find_bucket_eager(s3, &s3->key, s3_may(s3, RIGHT_WRITE, &s3->key), create_missing);
 }
 
 void s3_create_bucket(struct s3 *s3)
@@ -340,10 +323,8 @@ static void upload_aborted(void *arg, const char *key, enum status st, const cha
 static void uploads_listed(void *arg, enum status st)
 {
     struct deletion *deletion = arg;
-    if (st) {
-        s3_fail(deletion->s3, st, catalog_why(&deletion->uploads));
+    if (!s3_check(deletion->s3, st, catalog_why(&deletion->uploads)))
         return;
-    }
     for (size_t i = 0; i < deletion->uploads.count; i++)
         removal_add(&deletion->removal, deletion->uploads.entries[i].key, "");
     removal_start(&deletion->removal);
@@ -360,7 +341,7 @@ static void page_aborted(void *arg, enum status st)
         buf_add(&page->start, page->next.data, page->next.len);
         catalog_start(page, deletion->s3->worker, uploads_listed, deletion);
     } else {
-        change_mark(deletion->s3, false, s3_deleted, deletion->s3);
+        change_mark(deletion->s3, false, s3_deleted);
     }
 }
 
@@ -383,9 +364,7 @@ static void delete_empty(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND)
         abort_uploads(s3);
-    else if (st)
-        s3_fail(s3, st, NULL);
-    else
+    else if (s3_check(s3, st, NULL))
         s3_refuse(s3, S3_BucketNotEmpty, NULL);
 }
 

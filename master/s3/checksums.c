@@ -13,23 +13,18 @@ bool s3_read_checksum(struct s3 *s3, struct checksum_request *request)
 {
     const char *why;
     enum status st = checksum_read_request(request, s3->head, &why);
-    if (st)
-        s3_fail(s3, st, why);
-    else if (request->trailing)
-        s3_refuse(s3, S3_InvalidRequest,
-                  "this operation cannot verify a checksum in a trailer; send it as a header");
-    else
-        return true;
-    return false;
+    if (!st && request->trailing) {
+        st = ST_BAD_REQUEST;
+        why = "this operation cannot verify a checksum in a trailer; send it as a header";
+    }
+    return s3_check(s3, st, why);
 }
 
 bool s3_open_payload(struct s3 *s3, bool of_body)
 {
     const char *why;
     enum status st = payload_new(&s3->payload, s3->req, s3->head, &s3->signer, of_body, &why);
-    if (st)
-        s3_fail(s3, st, why);
-    return !st;
+    return s3_check(s3, st, why);
 }
 
 /* --- Responses --- */
@@ -91,20 +86,19 @@ static void all_read(void *arg, enum status st)
     computation.done(computation.arg, st);
 }
 
-void s3_compute_checksum(const struct reader_spec *spec, enum checksum_algorithm algorithm,
-                         struct checksum_value *result, void (*done)(void *arg, enum status st),
-                         void *arg)
+enum status s3_compute_checksum(const struct reader_spec *spec, enum checksum_algorithm algorithm,
+                                struct checksum_value *result,
+                                void (*done)(void *arg, enum status st), void *arg)
 {
     static const struct http_body_sink sink = {bytes_read, all_read};
     struct computation *computation = malloc(sizeof *computation);
-    if (!computation) {
-        done(arg, ST_NO_MEMORY);
-        return;
+    struct http_source *source = reader_new(spec);
+    if (!computation || !source || checksum_begin(&computation->sum, algorithm)) {
+        free(computation);
+        reader_free(source);
+        return ST_NO_MEMORY;
     }
-    *computation = (struct computation){
-        .source = reader_new(spec), .result = result, .done = done, .arg = arg};
-    if (!computation->source || checksum_begin(&computation->sum, algorithm))
-        all_read(computation, ST_NO_MEMORY);
-    else
-        computation->source->read(computation->source, &sink, computation);
+    *computation = (struct computation){source, computation->sum, result, done, arg};
+    source->read(source, &sink, computation);
+    return ST_OK;
 }

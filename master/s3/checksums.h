@@ -25,8 +25,8 @@ void s3_xml_checksum_type(struct s3 *s3, const struct checksum_value *value);
 
 /* Reads stored bytes and writes their checksum to `result`. Calls `done` once, and before it
  * returns only with ST_NO_MEMORY. */
-void s3_compute_checksum(const struct reader_spec *spec, enum checksum_algorithm algorithm,
-                         struct checksum_value *result, void (*done)(void *arg, enum status st),
-                         void *arg);
+enum status s3_compute_checksum(const struct reader_spec *spec, enum checksum_algorithm algorithm,
+                                struct checksum_value *result,
+                                void (*done)(void *arg, enum status st), void *arg);
 
 #endif

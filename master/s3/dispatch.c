@@ -52,9 +52,13 @@ static const struct s3_operation operations[] = {
      "x-amz-object-attributes x-amz-max-parts x-amz-part-number-marker "},
     {ON_OBJECT, HTTP_GET, NULL, READS | NO_BUCKET, s3_get_object,
      VERSION "partNumber response-* download dl raw inline relay redirect ", ""},
+    {ON_OBJECT, HTTP_PUT, "uploadId", WRITES | AT_PART | COPIES, s3_upload_part, "partNumber ",
+     CHECKSUMS COPYING "x-amz-copy-source-range "},
     {ON_OBJECT, HTTP_PUT, "uploadId", WRITES | AT_PART, s3_upload_part, "partNumber ", CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, "partNumber", WRITES, s3_upload_part, "", CHECKSUMS},
     {ON_OBJECT, HTTP_PUT, "acl", WRITES | VALUE, s3_put_acl, VERSION, CHECKSUMS},
+    {ON_OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY | COPIES, s3_put_object, VERSION,
+     CONDITIONS CHECKSUMS COPYING},
     {ON_OBJECT, HTTP_PUT, NULL, WRITES | AT_KEY, s3_put_object, VERSION, CONDITIONS CHECKSUMS},
     {ON_OBJECT, HTTP_POST, "uploads", WRITES, s3_create_upload, "", CONDITIONS CHECKSUMS},
     {ON_OBJECT, HTTP_POST, "uploadId", WRITES | AT_KEY, s3_complete_upload, "",
@@ -75,22 +79,6 @@ static const struct s3_operation operations[] = {
      "prefix continuation-token max-buckets bucket-region ", ""},
 };
 
-/* The header x-amz-copy-source selects these instead of PutObject and UploadPart. */
-static const struct s3_operation copy_object = {ON_OBJECT,
-                                                HTTP_PUT,
-                                                NULL,
-                                                WRITES | AT_KEY,
-                                                s3_put_object,
-                                                VERSION,
-                                                CONDITIONS CHECKSUMS COPYING};
-static const struct s3_operation copy_part = {ON_OBJECT,
-                                              HTTP_PUT,
-                                              "uploadId",
-                                              WRITES | AT_PART,
-                                              s3_upload_part,
-                                              "partNumber ",
-                                              CHECKSUMS COPYING "x-amz-copy-source-range "};
-
 /* The name of a bucket setting (settings.c) selects these. */
 static const struct s3_operation get_setting = {ON_BUCKET,      HTTP_GET, NULL, 0,
                                                 s3_get_setting, "",       ""};
@@ -110,12 +98,11 @@ static const struct s3_operation *choose(const struct s3 *s3, const char **selec
         const struct s3_operation *op = &operations[i];
         if (op->target != target ||
             (op->method == HTTP_GET ? !s3_reads(s3) : op->method != s3->head->method) ||
-            (op->selector && !s3_has(s3, op->selector)))
+            (op->selector && !s3_has(s3, op->selector)) ||
+            (op->needs & COPIES && !s3_header(s3, "x-amz-copy-source")))
             continue;
         *selector = op->selector;
-        if (op->start == s3_put_object && s3_header(s3, "x-amz-copy-source"))
-            return &copy_object;
-        return op->needs & AT_PART && s3_header(s3, "x-amz-copy-source") ? &copy_part : op;
+        return op;
     }
     return NULL;
 }
@@ -171,7 +158,7 @@ static bool accepts_header(const struct s3 *s3, const struct http_header *header
 static bool is_copy_with_body(const struct s3 *s3)
 {
     const char *decoded = s3_header(s3, "x-amz-decoded-content-length");
-    return (s3->operation == &copy_object || s3->operation == &copy_part) &&
+    return s3->operation->needs & COPIES &&
            (decoded ? strcmp(decoded, "0") != 0 : http_request_body_length(s3->req) > 0);
 }
 
@@ -180,23 +167,21 @@ static bool check_digests_without_body(struct s3 *s3)
 {
     const char *why;
     if ((s3->head->method != HTTP_PUT && s3->head->method != HTTP_POST) ||
-        (http_request_has_body(s3->req) && s3->operation != &copy_object &&
-         s3->operation != &copy_part && s3->operation->start != s3_create_upload))
+        (http_request_has_body(s3->req) && !(s3->operation->needs & COPIES) &&
+         s3->operation->start != s3_create_upload))
         return true;
     enum status st = digests_check_empty(s3->head, &why);
-    if (st)
-        s3_fail(s3, st, why);
-    return !st;
+    return s3_check(s3, st, why);
 }
 
 /* Every operation on a bucket looks like an unknown one on the store if the bucket is in a host
  * name that --s3-domain does not cover. */
-static bool refuse(struct s3 *s3, const char *why)
+static bool refuse(struct s3 *s3, enum s3_error error, const char *why)
 {
-    if (!s3->bucket_len && s3_host_may_name_bucket(s3))
+    if (error == S3_NotImplemented && !s3->bucket_len && s3_host_may_name_bucket(s3))
         s3_refuse(s3, S3_InvalidRequest, "The path names no bucket. " S3_HOST_ADVICE);
     else
-        s3_refuse(s3, S3_NotImplemented, why);
+        s3_refuse(s3, error, why);
     return false;
 }
 
@@ -207,7 +192,7 @@ static bool refuse_name(struct s3 *s3, const char *kind, const char *name, size_
                    "The %s '%.*s' asks for something that larder does not implement for this "
                    "request, so nothing was done. See larder-s3(7) for what is supported",
                    kind, len < ALLOW_NAME_SHOWN ? (int)len : ALLOW_NAME_SHOWN, name);
-    return refuse(s3, why);
+    return refuse(s3, S3_NotImplemented, why);
 }
 
 bool s3_dispatch(struct s3 *s3)
@@ -215,14 +200,12 @@ bool s3_dispatch(struct s3 *s3)
     const struct http_head *head = s3->head;
     const char *selector = NULL;
     struct parameter parameter;
-    if (s3_is_misaddressed(s3)) {
-        s3_refuse(
+    if (s3_is_misaddressed(s3))
+        return refuse(
             s3, S3_InvalidRequest,
             "The request is for an object, but its path names only a bucket. " S3_HOST_ADVICE);
-        return false;
-    }
     if (!(s3->operation = choose(s3, &selector)))
-        return refuse(s3, NULL);
+        return refuse(s3, S3_NotImplemented, NULL);
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         if (!accepts_parameter(s3, selector, &parameter))
             return refuse_name(s3, "query parameter", parameter.name, parameter.name_len);
@@ -233,13 +216,11 @@ bool s3_dispatch(struct s3 *s3)
     if (ambiguous) {
         char why[320];
         (void)snprintf(why, sizeof why, ALLOW_AMBIGUOUS, ALLOW_NAME_SHOWN, ambiguous);
-        s3_refuse(s3, S3_InvalidArgument, why);
-        return false;
+        return refuse(s3, S3_InvalidArgument, why);
     }
-    if (is_copy_with_body(s3)) {
-        s3_refuse(s3, S3_InvalidRequest,
-                  "A request with x-amz-copy-source cannot have a body. Send only one of the two");
-        return false;
-    }
+    if (is_copy_with_body(s3))
+        return refuse(
+            s3, S3_InvalidRequest,
+            "A request with x-amz-copy-source cannot have a body. Send only one of the two");
     return check_digests_without_body(s3);
 }

@@ -18,7 +18,8 @@ enum s3_needs {
     NO_BUCKET = 4, /* The operation itself checks whether the bucket exists. */
     VALUE = 8,     /* The object exists. */
     AT_KEY = 16,   /* The operation runs on the shard that has its key. */
-    AT_PART = 32   /* The operation runs on the shard that has its part. */
+    AT_PART = 32,  /* The operation runs on the shard that has its part. */
+    COPIES = 64    /* The request has an x-amz-copy-source header. Otherwise the row is skipped. */
 };
 
 struct s3_operation {

@@ -23,12 +23,12 @@
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
 
-static enum s3_error read_target(struct s3 *s3, const char *host_bucket)
+static enum s3_error read_target(struct s3 *s3)
 {
     struct buf *path = &s3->worker->texts[0];
     buf_clear(path);
-    if (host_bucket[0])
-        buf_addf(path, "/%s", host_bucket);
+    if (s3->host_bucket[0])
+        buf_addf(path, "/%s", s3->host_bucket);
     buf_add(path, s3->head->path, s3->head->path_len);
     if (!buf_ok(path))
         return S3_InternalError;
@@ -46,9 +46,7 @@ static bool is_allowed(const struct s3 *s3)
 static void endpoint_ready(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
-    if (st)
-        s3_fail(s3, st, NULL);
-    else
+    if (s3_check(s3, st, NULL))
         s3->operation->start(s3);
 }
 
@@ -68,7 +66,7 @@ static void endpoint_trusted(void *arg, enum status st)
     if (st || s3->operation->needs & NO_BUCKET)
         endpoint_entered(s3, st);
     else
-        s3_find_bucket(s3, &s3->key, !s3_reads(s3), endpoint_entered);
+        s3_find_bucket_eager(s3, &s3->key, !s3_reads(s3), endpoint_entered);
 }
 
 static void endpoint_passed(void *arg, enum status st)
@@ -113,16 +111,15 @@ static void pass_gate(struct s3 *s3)
 /* Returns false if the request was refused. */
 static bool authenticate(struct s3 *s3)
 {
-    char why[SIGNATURE_WHY];
-    const struct signature_context context = {
-        .now_ms = loop_wall_ms(),
-        .host_bucket = s3->host_bucket[0] ? s3->host_bucket : NULL,
-        .basic = s3->hops || http_request_is_private(s3->req)};
+    char why[SIGNATURE_WHY] = "";
+    const struct signature_context context = {.now_ms = loop_wall_ms(),
+                                              .host_bucket =
+                                                  s3->host_bucket[0] ? s3->host_bucket : NULL,
+                                              .basic = s3->hops || http_request_is_private(s3->req),
+                                              .why = why};
     enum status st =
         signature_check(s3->worker->master->credentials, s3->sent, &context, &s3->signer);
-    if (st)
-        s3_fail(s3, st, signature_explain(s3->sent, st, why));
-    return !st;
+    return s3_check(s3, st, why[0] ? why : NULL);
 }
 
 /* Returns false if the request was refused. */
@@ -133,9 +130,7 @@ static bool merge_query_headers(struct s3 *s3)
         s3_refuse(s3, S3_InvalidArgument,
                   "An x-amz- query parameter is not valid as a header, or is given twice with "
                   "different values. Send each one once, without control characters");
-    else if (st)
-        s3_fail(s3, st, NULL);
-    else if (s3->merged)
+    else if (s3_check(s3, st, NULL) && s3->merged)
         s3->head = s3->merged;
     return !st;
 }
@@ -160,7 +155,7 @@ static void endpoint_open(struct s3 *s3)
         s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
     if (!authenticate(s3) || !merge_query_headers(s3))
         return;
-    enum s3_error error = read_target(s3, s3->host_bucket);
+    enum s3_error error = read_target(s3);
     if (error) {
         s3_refuse(s3, error, NULL);
         return;

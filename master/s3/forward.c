@@ -73,9 +73,7 @@ static void body_ended(void *arg, enum status st)
 {
     struct forward *forward = arg;
     forward->ended = true;
-    if (st)
-        s3_fail(forward->s3, st, NULL);
-    else if (forward->call)
+    if (s3_check(forward->s3, st, NULL) && forward->call)
         http_call_resume(forward->call);
 }
 

@@ -68,11 +68,10 @@ static void describe(void *arg, const struct stored *value, char *lines, int sta
 {
     const struct s3 *s3 = arg;
     const char *mode = s3_header(s3, "x-amz-checksum-mode");
-    bool checksum = status == 200 && mode && !strcasecmp(mode, "ENABLED");
     uint64_t parts = s3->state ? joined_of(&value->meta).count : 0;
     if (parts)
         http_reply_headerf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
-    if (checksum) {
+    if (status == 200 && mode && !strcasecmp(mode, "ENABLED")) {
         const struct stored_checksum kept = stored_checksum_of(lines);
         s3_checksum_headers(s3, &kept.value);
     }
@@ -104,47 +103,41 @@ static void over(void *arg, enum status st)
         s3_fail_reading(s3, &s3->key, st);
 }
 
-/* Without a signature, anyone could make a link that serves a public image as HTML. Basic
- * authentication does not count, because a browser adds it to any link. */
-static bool has_unsigned_override(const struct s3 *s3)
+/* Returns false if it has refused the request because of a response- parameter. */
+static bool check_overrides(struct s3 *s3)
 {
-    if (!s3->worker->master->credentials || s3->signer.has_key || s3->signer.version2)
-        return false;
-    for (size_t i = 0; i < OVERRIDES; i++)
-        if (s3_has(s3, overrides[i].parameter))
-            return true;
-    return false;
-}
-
-/* Leaving out an override could show a page that was meant to be downloaded. */
-static bool has_invalid_override(const struct s3 *s3)
-{
-    bool invalid = false;
-    for (size_t i = 0; s3->head->query_len && i < OVERRIDES && !invalid; i++) {
+    /* Without a signature, anyone could make a link that serves a public image as HTML. Basic
+     * authentication does not count, because a browser adds it to any link. */
+    bool allowed = !s3->worker->master->credentials || s3->signer.has_key || s3->signer.version2;
+    for (size_t i = 0; s3->head->query_len && i < OVERRIDES; i++) {
+        if (!s3_has(s3, overrides[i].parameter))
+            continue;
+        if (!allowed)
+            return s3_check(
+                s3, ST_BAD_REQUEST,
+                "Only a signed request can override response headers. Remove the response- "
+                "parameters, or use a presigned URL");
         struct buf text = BUF_INIT;
-        invalid = !s3_text(s3, overrides[i].parameter, &text) || strpbrk(buf_text(&text), "\r\n");
+        bool valid =
+            s3_text(s3, overrides[i].parameter, &text) && !strpbrk(buf_text(&text), "\r\n");
         buf_free(&text);
+        /* Ignoring an invalid override could display a page that was meant to be downloaded. */
+        if (!valid) {
+            s3_refuse(s3, S3_InvalidArgument,
+                      "A response- parameter is not valid as a header. Percent-encode it, keep it "
+                      "under 4 KiB, and leave out line breaks");
+            return false;
+        }
     }
-    return invalid;
+    return true;
 }
 
 void s3_get_object(struct s3 *s3)
 {
     static const struct relay_endpoint door = {
         .narrow = narrow, .describe = describe, .over = over};
-    if (has_unsigned_override(s3)) {
-        s3_refuse(s3, S3_InvalidRequest,
-                  "Only a signed request can override response headers. Remove the response- "
-                  "parameters, or use a presigned URL");
+    if (!check_overrides(s3))
         return;
-    }
-    if (has_invalid_override(s3)) {
-        s3_refuse(
-            s3, S3_InvalidArgument,
-            "A response- parameter is not valid as a header. Percent-encode it, keep it under "
-            "4 KiB, and leave out line breaks");
-        return;
-    }
     if (s3_has(s3, "partNumber")) {
         struct part *part = s3_state(s3, sizeof *part, NULL);
         if (!part)

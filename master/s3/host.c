@@ -90,7 +90,7 @@ bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket)
     bucket->len = (size_t)snprintf(bucket->bytes, sizeof bucket->bytes, "/%.*s/", len, host);
     for (char *c = bucket->bytes; *c; c++)
         *c = (char)tolower((unsigned char)*c);
-    return strcmp(bucket->bytes, "/admin/") != 0 &&
+    return !key_is_admin(bucket->bytes, bucket->len) &&
            account_sees(s3->signer.account, bucket->bytes, bucket->len);
 }
 

@@ -3,7 +3,6 @@
 #define LARDER_MASTER_S3_OPERATIONS_H
 
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "master/objects/edit.h"
 
@@ -17,10 +16,18 @@ void s3_head_bucket(struct s3 *s3);
 void s3_delete_bucket(struct s3 *s3);
 /* Whether the bucket of a key exists: ST_OK, ST_NOT_FOUND; perhaps before it returns. `marks`, for
  * the request's own: it is to stay when its keys have gone. */
-void s3_find_bucket(struct s3 *s3, const struct key *of, bool marks,
-                    void (*found)(struct s3 *s3, enum status st));
+void s3_find_bucket_eager(struct s3 *s3, const struct key *of, bool marks,
+                          void (*found)(struct s3 *s3, enum status st));
 /* s3_fail() that tells a missing key from a missing bucket. */
 void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st);
+/* Like s3_answer(), for a request that has changed something in its bucket. If the bucket has no
+ * marker yet, it gets one first, so that it remains when its last key is deleted. `status` is 200
+ * or 204. */
+void s3_answer_change(struct s3 *s3, int status);
+
+/* Gives the bucket that marker before keys are deleted, so that it does not vanish in between.
+ * `done` gets `s3` as its argument, and should ignore the status. */
+void s3_keep_bucket(struct s3 *s3, edit_done *done);
 
 /* settings.c */
 void s3_get_setting(struct s3 *s3);

@@ -23,7 +23,6 @@
 #include "master/objects/reader.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
-#include "master/s3/buckets.h"
 #include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
 #include "master/s3/names.h"
@@ -140,6 +139,12 @@ void s3_fail_writing(struct s3 *s3, enum status st, const char *why)
     s3_fail(s3, st, why);
 }
 
+static void report_edit_error(void *arg)
+{
+    const struct s3 *s3 = arg;
+    s3->edit_done(s3->edit_arg, s3->edit_error, NULL, "");
+}
+
 void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, edit_done *done,
              void *arg)
 {
@@ -152,17 +157,19 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, ed
         if (put)
             put->overwrite = s3->worker->master->config->s3_overwrite;
     }
-    enum status st = put && put->source ? edit_submit(s3->worker, key, &put_flow, &order)
+    s3->edit_error = put && put->source ? edit_submit(s3->worker, key, &put_flow, &order)
                                         : shard_edit_submit(s3->worker, key, &order);
-    if (st)
-        done(arg, st, NULL, "");
+    if (!s3->edit_error)
+        return;
+    s3->edit_done = done;
+    s3->edit_arg = arg;
+    s3->message = (struct loop_message){.fn = report_edit_error, .arg = s3};
+    loop_post(s3->worker->loop, &s3->message);
 }
 
 static void store(struct writing *writing, enum status st)
 {
-    if (st)
-        s3_fail(writing->s3, st, NULL);
-    else
+    if (s3_check(writing->s3, st, NULL))
         s3_edit(writing->s3, &writing->key, &writing->put, stored, writing);
 }
 
@@ -183,6 +190,15 @@ static enum status add_encodings(struct buf *lines, const char *list)
         buf_ok(&kept) ? stored_headers_add(lines, "Content-Encoding", kept.data) : ST_NO_MEMORY;
     buf_free(&kept);
     return st;
+}
+
+/* Adds the checksum, if it is known by now, and returns all stored headers. */
+static const char *add_checksum_header(void *arg)
+{
+    struct writing *writing = arg;
+    stored_checksum_add(&writing->fields, checksum_of(writing), NULL);
+    writing->put.fields = writing->fields.data;
+    return writing->put.fields;
 }
 
 /* An upload that could not be completed for want of room for one more line is refused now. */
@@ -207,27 +223,18 @@ static enum status take_fields(struct writing *writing)
     buf_truncate(lines, len);
     if (!st && writing->kind == UPLOAD)
         st = stored_checksum_add_choice(lines, writing->named.value.algorithm, writing->named.type);
-    stored_checksum_add(lines, checksum_of(writing), NULL);
+    (void)add_checksum_header(writing);
     writing->put.type = http_head_header(head, "Content-Type");
-    writing->put.fields = lines->data;
     if (users > USERS_MAX || (writing->put.type && strlen(writing->put.type) > META_TYPE_MAX))
         return ST_METADATA_TOO_LARGE;
     return st || buf_ok(lines) ? st : ST_NO_MEMORY;
 }
 
+/* A part has no stored headers except its checksum. */
 static enum status take_part_fields(struct writing *writing)
 {
-    stored_checksum_add(&writing->fields, checksum_of(writing), NULL);
-    writing->put.fields = writing->fields.data;
+    (void)add_checksum_header(writing);
     return buf_ok(&writing->fields) ? ST_OK : ST_NO_MEMORY;
-}
-
-static const char *fields_with_trailer(void *arg)
-{
-    struct writing *writing = arg;
-    stored_checksum_add(&writing->fields, checksum_of(writing), NULL);
-    writing->put.fields = writing->fields.data;
-    return writing->put.fields;
 }
 
 /* The index keeps the checksum even if the volumes have no space for it. */
@@ -244,14 +251,12 @@ static void take_body(struct writing *writing)
     const char *md5 = s3_header(s3, "Content-MD5");
     if (md5 && md5_parse(md5, writing->put.md5)) {
         s3_refuse(s3, S3_InvalidDigest, NULL);
-        return;
-    }
-    if (http_request_no_length(s3->req)) {
+    } else if (http_request_no_length(s3->req)) {
         s3_fail(s3, ST_LENGTH_REQUIRED, NULL);
     } else if (s3_open_payload(s3, true)) {
         writing->put.source = payload_source(s3->payload);
         if (checksum_of(writing)->algorithm && !checksum_of(writing)->base64[0])
-            writing->put.last_headers = fields_with_trailer;
+            writing->put.last_headers = add_checksum_header;
         store(writing, writing->kind == PART ? take_part_fields(writing) : take_fields(writing));
     }
 }
@@ -302,10 +307,8 @@ static void copy(void *arg, enum status st)
     struct s3 *s3 = writing->s3;
     const struct stored *of = &writing->original;
     const struct checksum_value *named = &writing->named.value;
-    if (st) {
-        s3_fail(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
+    if (!s3_check(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL))
         return;
-    }
     if (named->base64[0] && !checksum_matches(named, &writing->checksum)) {
         s3_refuse(s3, S3_BadDigest, "the bytes to be copied do not match the request's checksum");
         return;
@@ -335,10 +338,10 @@ static void choose_checksum(struct writing *writing, enum checksum_algorithm inh
     s3_may_take_long(writing->s3);
     if (has.algorithm == algorithm && !has.parts && writing->range.length == of->meta.size)
         writing->checksum = has;
-    if (algorithm && !writing->checksum.base64[0])
-        s3_compute_checksum(&writing->range, algorithm, &writing->checksum, copy, writing);
-    else
+    if (!algorithm || writing->checksum.base64[0])
         copy(writing, ST_OK);
+    else if (s3_compute_checksum(&writing->range, algorithm, &writing->checksum, copy, writing))
+        s3_fail(writing->s3, ST_NO_MEMORY, NULL);
 }
 
 static void upload_found(void *arg, enum status st)
@@ -417,25 +420,30 @@ static void write_marker(struct writing *writing)
         store(writing, take_fields(writing));
 }
 
+/* Makes a new struct writing the state of the request. Returns NULL if the request has failed. */
+static struct writing *writing_new(struct s3 *s3, unsigned kind)
+{
+    struct writing *writing = s3_state(s3, sizeof *writing, writing_clear);
+    if (writing) {
+        writing->kind = kind;
+        writing->put = (struct put_operation){.overwrite = true, .beside = &s3->key};
+    }
+    return writing;
+}
+
+/* Starts to store an object or a part under `key`. */
 static void begin(struct s3 *s3, unsigned kind, const struct key *key)
 {
     const char *source = s3_header(s3, "x-amz-copy-source");
-    struct writing *writing = s3_state(s3, sizeof *writing, writing_clear);
+    struct writing *writing = writing_new(s3, kind);
     if (!writing)
         return;
-    writing->kind = kind;
     writing->key = *key;
-    writing->put = (struct put_operation){.overwrite = true, .beside = &s3->key};
-    if (kind != UPLOAD) /* A marker is stored by shard_edit_submit(), which replaces `arg`. */
-        writing->put.note = note_checksum;
-    if (kind != UPLOAD && !source) {
+    writing->put.note = note_checksum;
+    if (!source)
         take_body(writing);
-    } else if (s3_read_checksum(s3, &writing->named)) {
-        if (kind == UPLOAD)
-            write_marker(writing);
-        else
-            find_original(writing, source);
-    }
+    else if (s3_read_checksum(s3, &writing->named))
+        find_original(writing, source);
 }
 
 /* --- the operations --- */
@@ -445,66 +453,50 @@ void s3_put_object(struct s3 *s3)
     begin(s3, OBJECT, &s3->key);
 }
 
-/* `st`: of the look for a value that is in the way. */
+/* Creates the upload if `st` is ST_NOT_FOUND, which means that no object is in the way. */
 static void create_upload(void *arg, enum status st)
 {
-    struct s3 *s3 = arg;
+    struct writing *writing = arg;
+    struct s3 *s3 = writing->s3;
     char id[UPLOAD_ID + 1];
-    struct key upload;
     if (st != ST_NOT_FOUND)
         s3_fail(s3, st ? st : ST_EXISTS, NULL);
-    else if (names_new_id(id) && names_upload(&upload, &s3->key, id))
-        begin(s3, UPLOAD, &upload);
-    else
+    else if (!names_new_id(id) || !names_upload(&writing->key, &s3->key, id))
         s3_fail(s3, ST_IO, "the kernel gives no random bytes");
-}
-
-struct upload_condition {
-    struct s3 *s3;
-    struct stored current;
-};
-
-static void upload_condition_clear(void *state)
-{
-    stored_free(&((struct upload_condition *)state)->current);
+    else if (s3_read_checksum(s3, &writing->named))
+        write_marker(writing);
 }
 
 /* As in MinIO, whose clients rely on it, the conditions are checked when the upload is created. */
 static void check_upload_condition(void *arg, enum status st)
 {
-    const struct upload_condition *condition = arg;
-    const struct stored *current = &condition->current;
-    struct s3 *s3 = condition->s3;
+    struct writing *writing = arg;
+    struct s3 *s3 = writing->s3;
     const struct conditions conditions = {
         .if_match = s3_quoted(s3_header(s3, "If-Match"), s3->match),
         .if_none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match),
         .if_unmodified_since = s3_header(s3, "If-Unmodified-Since"),
     };
-    if (!st && !object_satisfies(current, &conditions))
+    if (!st && !object_satisfies(&writing->original, &conditions))
         s3_fail(s3, ST_CONDITION, NULL);
     else if (st == ST_NOT_FOUND && conditions.if_match)
         s3_fail(s3, st, NULL);
     else
-        create_upload(s3, !st && s3->worker->master->config->s3_overwrite ? ST_NOT_FOUND : st);
-}
-
-static void create_upload_if(struct s3 *s3)
-{
-    struct upload_condition *condition = s3_state(s3, sizeof *condition, upload_condition_clear);
-    if (!condition)
-        return;
-    condition->current.key = s3->key;
-    stored_find(s3->worker, &condition->current, check_upload_condition, condition);
+        create_upload(writing, !st && s3->worker->master->config->s3_overwrite ? ST_NOT_FOUND : st);
 }
 
 void s3_create_upload(struct s3 *s3)
 {
+    struct writing *writing = writing_new(s3, UPLOAD);
+    if (!writing)
+        return;
+    writing->original.key = s3->key;
     if (s3_is_conditional(s3))
-        create_upload_if(s3);
+        stored_find(s3->worker, &writing->original, check_upload_condition, writing);
     else if (s3->worker->master->config->s3_overwrite)
-        create_upload(s3, ST_NOT_FOUND);
+        create_upload(writing, ST_NOT_FOUND);
     else
-        stored_check(s3->worker, &s3->key, create_upload, s3);
+        stored_check(s3->worker, &s3->key, create_upload, writing);
 }
 
 static void upload_part(void *s3, enum status st)

@@ -109,3 +109,10 @@ void s3_fail(struct s3 *s3, enum status st, const char *why)
         why = payload_why(s3->payload);
     s3_refuse(s3, s3_error_of(st), why ? why : s3_why(st));
 }
+
+bool s3_check(struct s3 *s3, enum status st, const char *why)
+{
+    if (st)
+        s3_fail(s3, st, why);
+    return !st;
+}

@@ -9,6 +9,8 @@
 #include "master/context.h"
 #include "master/http/input.h"
 
+#define END_OF_YEAR_9999 253402300799 /* Clients cannot parse a later time. */
+
 enum { SILENCE_MS = 10000 }; /* boto3 bears 60 s */
 
 struct s3 *s3_new(struct worker *worker, struct http_request *req)
@@ -73,7 +75,7 @@ enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path
     *bucket_len = name + 2;
     if (key->len < *bucket_len)
         memcpy(key->bytes + key->len++, "/", 2);
-    return strncmp(key->bytes, "/admin/", 7) ? S3_OK : S3_InvalidBucketName;
+    return key_is_admin(key->bytes, key->len) ? S3_InvalidBucketName : S3_OK;
 }
 
 bool s3_reads(const struct s3 *s3)
@@ -166,34 +168,21 @@ void s3_xml(struct s3 *s3, const char *name, const char *text)
     s3_xml_bytes(s3, name, text, strlen(text), false);
 }
 
-/* Writes it before `end`; where it begins. A list has thousands, and formats would be most of its
- * time. */
-static char *digits(char *end, uint64_t number)
-{
-    do
-        *--end = (char)('0' + number % 10);
-    while (number /= 10);
-    return end;
-}
-
 void s3_xml_number(struct s3 *s3, const char *name, uint64_t number)
 {
-    char text[24] = "";
-    s3_xml(s3, name, digits(text + sizeof text - 1, number));
+    add_tag(&s3->xml, "<", name);
+    buf_add_number(&s3->xml, number);
+    add_tag(&s3->xml, "</", name);
 }
 
 /* Whole seconds, as in Last-Modified: clients compare the two. */
 void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms)
 {
-    time_t when = (time_t)(ms / 1000);
+    time_t when = ms / 1000 < END_OF_YEAR_9999 ? (time_t)(ms / 1000) : END_OF_YEAR_9999;
     struct tm tm = {0};
-    char text[] = "0000-00-00T00:00:00.000Z";
+    char text[sizeof "2026-01-02T03:04:05.000Z"];
     (void)gmtime_r(&when, &tm);
-    const int parts[] = {
-        (tm.tm_year + 1900) % 10000, tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec};
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
-        (void)digits(text + 4 + 3 * i, (uint64_t)parts[i]);
-    s3_xml(s3, name, text);
+    s3_xml_bytes(s3, name, text, strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S.000Z", &tm), false);
 }
 
 void s3_xml_bucket(struct s3 *s3, const char *name)

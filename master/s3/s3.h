@@ -12,6 +12,7 @@
 #include "common/format/meta.h"
 #include "common/http/http_request.h"
 #include "master/cluster/cluster.h"
+#include "master/objects/edit.h"
 #include "master/s3/errors.h"
 
 #define S3_DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
@@ -36,7 +37,14 @@ struct s3 {
     char match[META_ETAG], none_match[META_ETAG]; /* room for s3_quoted() */
     void *state;                                  /* the operation's */
     void (*clear)(void *state);
+    /* The message and the callbacks for a step that waits for the next loop iteration. */
+    struct loop_message message;
+    void (*upload_found)(void *s3, enum status st);
+    edit_done *edit_done;
+    void *edit_arg;
+    enum status edit_error;
     /* The answer: */
+    int status; /* The status to send once the bucket marker is written. */
     struct buf xml;
     const char *root;                /* the element that is still to be closed */
     struct loop_timer *timer;        /* s3_may_take_long()'s: */
@@ -88,5 +96,7 @@ void s3_may_take_long(struct s3 *s3);
 void s3_answer(struct s3 *s3, int status);
 void s3_refuse(struct s3 *s3, enum s3_error error, const char *why);
 void s3_fail(struct s3 *s3, enum status st, const char *why);
+/* Returns true if `st` is ST_OK. Otherwise calls s3_fail() and returns false. */
+bool s3_check(struct s3 *s3, enum status st, const char *why) MUST_CHECK;
 
 #endif
