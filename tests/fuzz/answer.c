@@ -1,5 +1,5 @@
-/* Answers to our own requests: pieces give what the whole gives, a sink gets what is kept without
- * one, and what is accepted is framed. */
+/* Fuzzes the response parser of `larder bench`. The result must be the same whether the input
+ * arrives at once or in pieces, and an accepted response must be properly framed. */
 #include "tools/larder/bench/response_parser.h"
 
 #include <string.h>
@@ -21,7 +21,7 @@ static size_t feed(struct response_parser *answer, const char *bytes, size_t len
     return used;
 }
 
-/* The body as it came to the sink, of the answer in pieces. */
+/* Collects the body in a buffer. */
 static void keep(void *arg, uint64_t offset, const char *data, size_t len)
 {
     struct buf *body = arg;
@@ -29,18 +29,11 @@ static void keep(void *arg, uint64_t offset, const char *data, size_t len)
     buf_add(body, data, len);
 }
 
-static void count(void *arg, const char *name, const char *value)
-{
-    size_t *total = arg;
-    *total += strlen(name) + strlen(value) + 2;
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct response_parser whole = {0};
-    struct buf body = BUF_INIT;
-    const struct response_parser_sink sink = {keep, &body};
-    struct response_parser pieces = {.sink = &sink};
+    struct buf whole_body = BUF_INIT, body = BUF_INIT;
+    struct response_parser whole = {.on_body = keep, .arg = &whole_body};
+    struct response_parser pieces = {.on_body = keep, .arg = &body};
     if (len < 1)
         return 0;
     const char *text = (const char *)bytes + 1;
@@ -51,12 +44,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         check(used == used_in_pieces, "the same bytes");
         check(whole.status == pieces.status && whole.status >= 200 && whole.status <= 599,
               "a final status");
-        size_t kept = body.len < RESPONSE_BODY_MAX ? body.len : RESPONSE_BODY_MAX;
-        check(whole.got == body.len && whole.body.len == kept, "the same body");
-        check(!kept || !memcmp(whole.body.data, body.data, kept), "the same bytes of it");
-        size_t fields = 0;
-        response_parser_each_header(&whole, count, &fields);
-        check(fields == whole.head.len, "every field is reached, and nothing else");
+        check(whole.got == body.len && whole_body.len == body.len, "the same body");
+        check(!body.len || !memcmp(whole_body.data, body.data, body.len), "the same bytes of it");
+        size_t nuls = 0;
+        for (size_t i = 0; i < whole.head.len; i++)
+            nuls += !whole.head.data[i];
+        check(nuls % 2 == 0 && (!whole.head.len || !whole.head.data[whole.head.len - 1]),
+              "the headers consist of names and values, and nothing else");
         (void)response_parser_header(&whole, "content-md5");
     }
     response_parser_end(&whole);
@@ -64,6 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     check(whole.state == RESPONSE_DONE || whole.state == RESPONSE_BAD, "it is over");
     response_parser_free(&whole);
     response_parser_free(&pieces);
+    buf_free(&whole_body);
     buf_free(&body);
     return 0;
 }

@@ -83,9 +83,8 @@ START_TEST(one_size)
     } cases[] = {{"1", 1},        {"1000", 1000},   {"1k", 1024},       {"64KiB", 65536},
                  {"1M", 1 << 20}, {"2MB", 2 << 20}, {"1G", 1ULL << 30}, {"1T:5", 1ULL << 40}};
     struct benchsize size;
-    const char *why;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        ck_assert(benchsize_parse(&size, cases[i].text, &why));
+        ck_assert(benchsize_parse(&size, cases[i].text) == NULL);
         ck_assert_uint_eq(benchsize_of(&size, 12345), cases[i].bytes);
     }
 }
@@ -99,10 +98,8 @@ START_TEST(what_is_no_size)
                                       "1K 2K",    "2T",       "1K:9999999", "99999999999999999999",
                                       "1K-1M-1G", "1K::1"};
     struct benchsize size;
-    const char *why = NULL;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        ck_assert_msg(!benchsize_parse(&size, bad[i], &why), "%s", bad[i]);
-        ck_assert_ptr_nonnull(why);
+        ck_assert_msg(benchsize_parse(&size, bad[i]) != NULL, "%s", bad[i]);
     }
 }
 END_TEST
@@ -111,12 +108,11 @@ START_TEST(there_are_sixteen_parts_at_most)
 {
     struct buf text = BUF_INIT;
     struct benchsize size;
-    const char *why;
     for (int i = 0; i < BENCHSIZE_PARTS; i++)
         buf_adds(&text, i ? ",1K" : "1K");
-    ck_assert(benchsize_parse(&size, buf_text(&text), &why));
+    ck_assert(benchsize_parse(&size, buf_text(&text)) == NULL);
     buf_adds(&text, ",1K");
-    ck_assert(!benchsize_parse(&size, buf_text(&text), &why));
+    ck_assert(benchsize_parse(&size, buf_text(&text)) != NULL);
     buf_free(&text);
 }
 END_TEST
@@ -125,10 +121,9 @@ START_TEST(a_mixture_has_its_weights)
 {
     enum { DRAWN = 100000 };
     struct benchsize size;
-    const char *why;
     unsigned small = 0, middle = 0, large = 0;
     uint64_t state = 1;
-    ck_assert(benchsize_parse(&size, "1K:70,64K:25,1M:5", &why));
+    ck_assert(benchsize_parse(&size, "1K:70,64K:25,1M:5") == NULL);
     for (int i = 0; i < DRAWN; i++) {
         uint64_t bytes = benchsize_of(&size, bench_random(&state));
         small += bytes == 1 << 10;
@@ -145,10 +140,9 @@ START_TEST(a_range_is_log_uniform)
 {
     enum { DRAWN = 100000 };
     struct benchsize size;
-    const char *why;
     unsigned below = 0; /* the middle of the range, in factors of two */
     uint64_t state = 1;
-    ck_assert(benchsize_parse(&size, "1K-1M", &why));
+    ck_assert(benchsize_parse(&size, "1K-1M") == NULL);
     for (int i = 0; i < DRAWN; i++) {
         uint64_t bytes = benchsize_of(&size, bench_random(&state));
         ck_assert_uint_ge(bytes, 1 << 10);
@@ -167,8 +161,7 @@ END_TEST
 static struct benchplan plan_of(uint64_t seed)
 {
     struct benchplan plan = {.seed = seed};
-    const char *why;
-    ck_assert(benchsize_parse(&plan.size, "1K", &why));
+    ck_assert(benchsize_parse(&plan.size, "1K") == NULL);
     ck_assert(benchplan_fill(&plan));
     return plan;
 }
@@ -283,8 +276,7 @@ END_TEST
 static void check_url(const char *url, const char *host, const char *base)
 {
     struct benchplan plan = {0};
-    const char *why;
-    ck_assert_msg(benchplan_url(&plan, url, &why), "%s", url);
+    ck_assert_msg(benchplan_url(&plan, url) == NULL, "%s", url);
     ck_assert_str_eq(plan.host, host);
     ck_assert_int_eq(plan.base_len, (int)strlen(base));
     ck_assert_int_eq(strncmp(plan.base, base, strlen(base)), 0);
@@ -300,9 +292,7 @@ START_TEST(urls)
     check_url("http://[::1]:80/x/y//", "[::1]:80", "/x/y");
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct benchplan plan = {0};
-        const char *why = NULL;
-        ck_assert_msg(!benchplan_url(&plan, bad[i], &why), "%s", bad[i]);
-        ck_assert_ptr_nonnull(why);
+        ck_assert_msg(benchplan_url(&plan, bad[i]) != NULL, "%s", bad[i]);
     }
 }
 END_TEST

@@ -6,15 +6,13 @@
 #include "common/base/buf.h"
 #include "tests/unit/suite.h"
 
-static struct buf body; /* what the sink got */
+static struct buf body; /* The body that keep() has received. */
 
 static void keep(void *arg UNUSED, uint64_t offset, const char *data, size_t len)
 {
     ck_assert_uint_eq(offset, body.len);
     buf_add(&body, data, len);
 }
-
-static const struct response_parser_sink sink = {keep, NULL};
 
 /* Feeds the text in pieces of `step` bytes, and then the end of the connection where `ends`.
  * Returns how much of it belongs to the answer. */
@@ -32,30 +30,24 @@ static size_t feed(struct response_parser *answer, const char *text, size_t step
     return used;
 }
 
-/* In pieces of all sizes, with a sink and without; `behind` bytes of the text are not the answer's.
+/* Parses the text in pieces of every size. Its last `behind` bytes follow the response.
  */
 static void check_answer(const char *text, bool to_head, bool ends,
                          enum response_parser_state state, int status, const char *content,
                          size_t behind)
 {
-    struct response_parser kept = {0};
-    struct response_parser passed = {.sink = &sink};
+    struct response_parser parser = {.on_body = keep};
     for (size_t step = 1; step <= strlen(text); step++) {
-        size_t used = feed(&kept, text, step, to_head, ends);
-        ck_assert_uint_eq(feed(&passed, text, step, to_head, ends), used);
-        ck_assert_msg(kept.state == state, "%s, pieces of %zu: %d", text, step, kept.state);
-        ck_assert_int_eq(passed.state, state);
-        ck_assert_uint_eq(passed.body.len, 0);
+        size_t used = feed(&parser, text, step, to_head, ends);
+        ck_assert_msg(parser.state == state, "%s, pieces of %zu: %d", text, step, parser.state);
         if (state == RESPONSE_DONE) {
             ck_assert_uint_eq(used, strlen(text) - behind);
-            ck_assert_int_eq(kept.status, status);
-            ck_assert_uint_eq(kept.got, strlen(content));
-            ck_assert_str_eq(buf_text(&kept.body), content);
+            ck_assert_int_eq(parser.status, status);
+            ck_assert_uint_eq(parser.got, strlen(content));
             ck_assert_str_eq(buf_text(&body), content);
         }
     }
-    response_parser_free(&kept);
-    response_parser_free(&passed);
+    response_parser_free(&parser);
     buf_free(&body);
 }
 
@@ -109,7 +101,7 @@ END_TEST
 /* What the owner is told of a connection that ended: too early, or after it had said nonsense. */
 START_TEST(answers_that_are_cut_off)
 {
-    struct response_parser answer = {0};
+    struct response_parser answer = {.on_body = keep};
     feed(&answer, "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", 7, false, true);
     ck_assert(answer.state == RESPONSE_BAD && answer.cut && answer.begun && !answer.reusable);
     feed(&answer, "HTTP/1.1 200 OK\r\nContent-Le", 7, false, true);
@@ -125,12 +117,13 @@ START_TEST(answers_that_are_cut_off)
     response_parser_spoil(&answer); /* as its owner does where more came */
     ck_assert(answer.state == RESPONSE_BAD && !answer.cut && !answer.reusable);
     response_parser_free(&answer);
+    buf_free(&body);
 }
 END_TEST
 
 START_TEST(a_head_without_an_end_is_given_up)
 {
-    struct response_parser answer = {0};
+    struct response_parser answer = {.on_body = keep};
     char line[1024];
     memset(line, 'a', sizeof line);
     response_parser_begin(&answer, false);
@@ -138,6 +131,7 @@ START_TEST(a_head_without_an_end_is_given_up)
         (void)response_parser_feed(&answer, line, sizeof line);
     ck_assert_int_eq(answer.state, RESPONSE_BAD);
     response_parser_free(&answer);
+    buf_free(&body);
 }
 END_TEST
 
@@ -149,7 +143,7 @@ static void ck_field(const struct response_parser *answer, const char *name, con
 
 START_TEST(the_fields_of_an_answer)
 {
-    struct response_parser answer = {0};
+    struct response_parser answer = {.on_body = keep};
     feed(&answer,
          "HTTP/1.1 302 Found\r\nLocation: http://a:1/b\r\nCONTENT-MD5:\t0123 \r\n"
          "Connection: close\r\nContent-Length: 0\r\n\r\n",
@@ -164,12 +158,13 @@ START_TEST(the_fields_of_an_answer)
     ck_assert_uint_eq(answer.length, 12); /* a HEAD is told it */
     ck_assert_uint_eq(answer.got, 0);
     response_parser_free(&answer);
+    buf_free(&body);
 }
 END_TEST
 
 START_TEST(a_body_may_be_thrown_away)
 {
-    struct response_parser answer = {.sink = &sink};
+    struct response_parser answer = {.on_body = keep};
     feed(&answer, "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc", 100, false, false);
     ck_assert_uint_eq(response_parser_left(&answer), 7);
     response_parser_skip(&answer, 3);

@@ -3,7 +3,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 
 #include "common/base/loop.h"
 #include "common/http/http_fetch.h"
@@ -226,16 +225,6 @@ void batch_print(const struct batch_job *job)
 
 /* --- all of them --- */
 
-/* Each thread keeps connections to many volumes. */
-static void allow_descriptors(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-        limit.rlim_cur = limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit);
-    }
-}
-
 /* False: said. */
 static bool work_off(struct batch *batch)
 {
@@ -297,7 +286,7 @@ int batch_run(const struct batch_plan *plan)
     struct batch batch = {.plan = plan, .client = client_new(plan->options->master)};
     if (!batch.client)
         return EXIT_TROUBLE;
-    allow_descriptors();
+    client_raise_fd_limit();
     interrupt_watch();
     bool listed = work_off(&batch);
     progress_free(batch.progress);

@@ -22,6 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
@@ -137,6 +138,29 @@ const char *client_answerer(const struct client *client)
     return client->other[0] ? client->other : client->masters[client->current];
 }
 
+void client_raise_fd_limit(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+/* Sends one request to the master with the URL `master`, without following redirects. */
+static enum status send_to(struct client *client, const char *master, struct http_call_spec spec,
+                           const char *path)
+{
+    struct buf url = BUF_INIT;
+    buf_addf(&url, "%s%s", master, path);
+    spec.url = buf_text(&url);
+    if (!spec.connect_timeout_ms)
+        spec.connect_timeout_ms = CONNECT_MS;
+    enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
+    buf_free(&url);
+    return st;
+}
+
 /* --- who lives --- */
 
 /* What an address that was looked at turned out to be. */
@@ -188,17 +212,13 @@ static bool health_failed(const struct client *client, enum status st, char why[
  * long as a request may take. */
 static enum found look(struct client *client, size_t i)
 {
-    struct buf url = BUF_INIT;
     bool alone = client->count == 1;
-    buf_addf(&url, "%s/admin/health", client->masters[i]);
     const struct http_call_spec spec = {.method = "GET",
-                                        .url = buf_text(&url),
                                         .name_timeout_ms = alone ? 0 : LOOK_NAME_MS,
                                         .connect_timeout_ms = alone ? CONNECT_MS : LOOK_CONNECT_MS,
                                         .timeout_ms = alone ? LOOK_ALONE_MS : LOOK_MS};
     char *why = client->why[i];
-    enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
-    buf_free(&url);
+    enum status st = send_to(client, client->masters[i], spec, "/admin/health");
     client->lives_until = 0;
     if (health_failed(client, st, why))
         return FOUND_NOBODY;
@@ -281,23 +301,11 @@ static bool go_to(struct client *client, const char *url)
     return look(client, i) == FOUND_MASTER;
 }
 
-/* To client_answerer(). */
-static enum status send_once(struct client *client, struct http_call_spec spec, const char *path)
-{
-    struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s", client_answerer(client), path);
-    spec.url = buf_text(&url);
-    spec.connect_timeout_ms = CONNECT_MS;
-    enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
-    buf_free(&url);
-    return st;
-}
-
 static enum status send_to_current(struct client *client, const struct http_call_spec *spec,
                                    const char *path)
 {
     client->other[0] = 0;
-    enum status st = send_once(client, *spec, path);
+    enum status st = send_to(client, client_answerer(client), *spec, path);
     if (!st)
         client->sharded = client_header(client, "Larder-Shard") != NULL;
     client->lives_until = st ? 0 : loop_now_ms() + LIVES_MS;
@@ -350,7 +358,8 @@ static bool turn_to_other(struct client *client, unsigned long home)
     }
     if (strstr(buf_text(&client->living), entry))
         return true;
-    if (health_failed(client, send_once(client, health, "/admin/health"), client->other_why))
+    enum status st = send_to(client, client->other, health, "/admin/health");
+    if (health_failed(client, st, client->other_why))
         return false;
     if (shard_of_answer(client) == home)
         return go_to(client, entry);
@@ -365,7 +374,7 @@ static enum status follow_shards(struct client *client, const struct http_call_s
 {
     unsigned long home = shard_of_answer(client);
     for (int hop = 0; hop < HOPS && turn_to_other(client, home); hop++) {
-        enum status st = send_once(client, *spec, path);
+        enum status st = send_to(client, client_answerer(client), *spec, path);
         if (st || client_status(client) != 307)
             return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
     }
@@ -418,7 +427,7 @@ enum status client_send(struct client *client, const struct http_call_spec *spec
     enum status st = send_following(client, &probe, path);
     if (st || client_status(client) != 405)
         return st;
-    st = send_once(client, *spec, path);
+    st = send_to(client, client_answerer(client), *spec, path);
     return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
 }
 
@@ -435,18 +444,25 @@ bool client_again(const struct client *client, enum status st, unsigned *tries)
     return !interrupt_seen();
 }
 
+static enum status send_for_key(struct client *client, const struct http_call_spec *spec,
+                                const struct key *key, const char *query)
+{
+    struct buf path = BUF_INIT;
+    key_encode(&path, key->bytes, key->len);
+    buf_adds(&path, query);
+    enum status st = buf_ok(&path) ? client_send(client, spec, buf_text(&path)) : ST_NO_MEMORY;
+    buf_free(&path);
+    return st;
+}
+
 enum status client_insist(struct client *client, const struct http_call_spec *spec,
                           const struct key *key, const char *query)
 {
-    struct buf path = BUF_INIT;
     enum status st;
     unsigned tries = 0;
-    key_encode(&path, key->bytes, key->len);
-    buf_adds(&path, query);
     do
-        st = buf_ok(&path) ? client_send(client, spec, buf_text(&path)) : ST_NO_MEMORY;
+        st = send_for_key(client, spec, key, query);
     while (client_again(client, st, &tries));
-    buf_free(&path);
     return st;
 }
 
@@ -516,12 +532,8 @@ enum status client_post(struct client *client, const char *path, const char *tex
 enum status client_key_request(struct client *client, const char *method, const struct key *key,
                                const char *query)
 {
-    struct buf path = BUF_INIT;
-    key_encode(&path, key->bytes, key->len);
-    buf_adds(&path, query);
-    enum status st = buf_ok(&path) ? client_request(client, method, buf_text(&path)) : ST_NO_MEMORY;
-    buf_free(&path);
-    return st;
+    const struct http_call_spec spec = {.method = method, .timeout_ms = ANSWER_MS};
+    return send_for_key(client, &spec, key, query);
 }
 
 uint64_t client_list(const struct client *client)
@@ -556,6 +568,12 @@ struct json *client_json(const struct client *client)
     size_t len;
     const char *text = client_body(client, &len);
     return json_parse(text, len, NULL);
+}
+
+uint64_t watch_number(const struct json *json, const char *name)
+{
+    int64_t n = json_int(json_member(json, name), 0);
+    return n > 0 ? (uint64_t)n : 0;
 }
 
 /* --- explaining --- */

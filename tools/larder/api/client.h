@@ -24,6 +24,9 @@ struct key;
 struct client *client_new(const char *masters) MUST_CHECK;
 void client_free(struct client *client);
 
+/* Raises the limit on open files to its maximum, for commands that open many connections. */
+void client_raise_fd_limit(void);
+
 /* "http://host:port" of each, ended by NULL; who answered last comes first. */
 const char *const *client_masters(struct client *client);
 
@@ -72,6 +75,9 @@ const char *client_body(const struct client *client, size_t *len);
 
 /* The answer's body as JSON, NULL where it is none. json_free() it. */
 struct json *client_json(const struct client *client) MUST_CHECK;
+/* Returns a numeric member of a JSON object. Returns 0 if the member is negative, or if it is
+ * missing, as it may be in the response of an older server. */
+uint64_t watch_number(const struct json *json, const char *name) MUST_CHECK;
 
 /* Appends the first line of the last answer, where it is text for people; false where there is
  * none. */

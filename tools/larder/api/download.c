@@ -76,17 +76,16 @@ static bool open_temp(struct output *output)
     if (getrandom(&chance, sizeof chance, 0) < 0 ||
         asprintf(&temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, chance) < 0)
         return complain(output, "could not write");
-    output->temp = temp;
     struct stat old;
     bool replaces =
         fstatat(output->dir, output->file, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode);
     mode_t mode = replaces ? old.st_mode & 0777 : 0666;
-    output->fd = openat(output->dir, output->temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    output->fd = openat(output->dir, temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (output->fd < 0) {
-        free(output->temp);
-        output->temp = NULL;
+        free(temp);
         return complain(output, "could not write a file beside");
     }
+    output->temp = temp;
     /* Where owner and group cannot be kept, the umask has its say. */
     if (replaces && fchown(output->fd, old.st_uid, old.st_gid) == 0)
         (void)fchmod(output->fd, mode);
@@ -237,10 +236,6 @@ struct get {
     char why[600];            /* the last copy did not do */
 };
 
-static enum get_outcome get_locate(struct get *get);
-static enum get_outcome get_fetch(struct get *get);
-static enum get_outcome get_check(struct get *get);
-
 /* What is there is no part of the value, or not of this one any more. False: it cannot be taken
  * back. */
 static bool forget(struct get *get)
@@ -269,19 +264,15 @@ static bool is_lost(struct get *get)
 /* A 302 without a Location is no answer of a master, and explained as such. */
 static enum get_outcome get_locate(struct get *get)
 {
-    struct buf query = BUF_INIT;
-    if (get->avoid.len)
-        buf_addf(&query, "?avoid=%s", buf_text(&get->avoid));
-    else
-        buf_adds(&query, "?redirect"); /* also from a master with --relay */
+    /* Either query gets a redirect even from a master that runs with --relay. */
+    const char *query = get->avoid.len ? buf_text(&get->avoid) : "?redirect";
     enum status st;
     unsigned tries = 0;
     do
-        st = buf_ok(&query) ? client_key_request(get->client, "GET", &get->key, buf_text(&query))
-                            : ST_NO_MEMORY;
+        st = buf_ok(&get->avoid) ? client_key_request(get->client, "GET", &get->key, query)
+                                 : ST_NO_MEMORY;
     while (get->order->name && !get->why[0] && (st || !get->order->hurried) &&
            client_again(get->client, st, &tries));
-    buf_free(&query);
     int http = st ? 0 : client_status(get->client);
     const char *location = http == 302 ? client_header(get->client, "Location") : NULL;
     if (!location) {
@@ -324,8 +315,7 @@ static void avoid_place(struct get *get)
     const char *end = strstr(start, middle);
     if (!end)
         return;
-    if (get->avoid.len)
-        buf_addc(&get->avoid, ',');
+    buf_adds(&get->avoid, get->avoid.len ? "," : "?avoid=");
     key_encode(&get->avoid, start, (size_t)(end - start));
 }
 
@@ -358,10 +348,8 @@ static bool take_piece(void *arg, const char *data, size_t len)
     /* All of it, though a part was asked for: another value, or a server that knows no parts. Where
      * the output cannot begin again it must turn out to be the same. */
     if (!get->begun && http == 200 && get->have) {
-        if (output_can_rewind(&get->output) || !get->wanted[0]) {
-            if (!forget(get))
-                return false;
-        }
+        if ((output_can_rewind(&get->output) || !get->wanted[0]) && !forget(get))
+            return false;
         get->skip = get->have;
     }
     get->begun = true;
@@ -477,16 +465,14 @@ static enum get_outcome get_check(struct get *get)
 static enum get_outcome get_once(struct get *get)
 {
     enum get_outcome outcome = get_locate(get);
-    if (outcome == GET_DONE) {
-        bool whole = false;
-        outcome = get_fetch(get);
-        if (outcome == GET_DONE) {
-            outcome = get_check(get);
-            whole = true;
-        }
-        if (outcome == GET_AGAIN && !(whole && get->joined))
-            avoid_place(get);
-    }
+    if (outcome != GET_DONE)
+        return outcome;
+    outcome = get_fetch(get);
+    bool complete = outcome == GET_DONE;
+    if (complete)
+        outcome = get_check(get);
+    if (outcome == GET_AGAIN && !(complete && get->joined))
+        avoid_place(get);
     return outcome;
 }
 

@@ -127,13 +127,10 @@ static enum status parse_info(const struct json *json, struct info *info)
         record->md5[0] = 0;
     record->few_copies = json_bool(json_member(json, "few"), false);
     record->suspect = json_bool(json_member(json, "suspect"), false);
-    int64_t available = json_int(json_member(json, "available"), -1);
-    info->under_replicated = available >= 0;
-    info->available = available > 0 ? (size_t)available : 0;
-    const struct json *tombstone = json_member(json, "tombstone");
-    record->has_tombstone = json_int(tombstone, -1) >= 0;
-    if (record->has_tombstone)
-        record->tombstone = (uint64_t)json_int(tombstone, 0);
+    info->under_replicated = json_int(json_member(json, "available"), -1) >= 0;
+    info->available = watch_number(json, "available");
+    record->has_tombstone = json_int(json_member(json, "tombstone"), -1) >= 0;
+    record->tombstone = watch_number(json, "tombstone");
     if (!st)
         st = parse_places(json_member(json, "volumes"), record, record_add_place);
     record->bad.missing = parse_bits(json_member(json, "missing"), record);
@@ -154,20 +151,14 @@ static enum status parse_info(const struct json *json, struct info *info)
 /* Also of keys that readers do not see: PENDING and DELETED have records as well. */
 enum status info_fetch(struct client *client, const struct key *key, struct info *info)
 {
-    enum status st = client_key_request(client, "GET", key, "?record");
-    int http = st ? 0 : client_status(client);
-    if (!st && http == 404)
+    enum status st;
+    if (info_peek(client, key, info, &st))
+        return ST_OK;
+    if (!st && client_status(client) == 404)
         return ST_NOT_FOUND;
-    if (st || http != 200) {
-        client_explain(client, st, "read the record of", key);
-        return st ? st : ST_PEER;
-    }
-    struct json *json = client_json(client);
-    st = parse_info(json, info);
-    if (st)
-        client_explain(client, st, "understand the record of", key);
-    json_free(json);
-    return st;
+    client_explain(client, st, st == ST_CORRUPT ? "understand the record of" : "read the record of",
+                   key);
+    return st ? st : ST_PEER;
 }
 
 bool info_peek(struct client *client, const struct key *key, struct info *info, enum status *st)

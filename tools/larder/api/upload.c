@@ -69,19 +69,6 @@ static size_t read_piece(void *arg, char *to, size_t max)
     return (size_t)n;
 }
 
-/* Returns false if the file could not be read or a signal arrived. */
-static bool hash_file(struct upload *upload, struct md5 *md5)
-{
-    char piece[PIECE];
-    for (upload->sent = 0; upload->sent < upload->length;) {
-        size_t n = read_piece(upload, piece, sizeof piece);
-        if (n == HTTP_READ_ABORT || interrupt_seen())
-            return false;
-        md5_update(md5, piece, n);
-    }
-    return true;
-}
-
 bool upload_digest(struct upload *upload, struct progress_share *share)
 {
     unsigned char digest[MD5_SIZE];
@@ -89,9 +76,14 @@ bool upload_digest(struct upload *upload, struct progress_share *share)
         return true;
     upload->share = share;
     struct md5 *md5 = md5_new();
-    if (md5 && !hash_file(upload, md5)) {
-        md5_free(md5);
-        return false;
+    for (upload->sent = 0; md5 && upload->sent < upload->length;) {
+        char piece[PIECE];
+        size_t n = read_piece(upload, piece, sizeof piece);
+        if (n == HTTP_READ_ABORT || interrupt_seen()) {
+            md5_free(md5);
+            return false;
+        }
+        md5_update(md5, piece, n);
     }
     enum status st = md5 ? md5_finish(md5, digest) : ST_NO_MEMORY;
     md5_free(md5);

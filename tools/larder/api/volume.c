@@ -10,18 +10,18 @@
  */
 #include "tools/larder/api/volume.h"
 
-#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/text.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/proxy.h"
@@ -136,14 +136,10 @@ static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
 {
     size_t len;
     const char *text = http_fetch_body(fetcher, &len);
-    char error[200] = "";
+    char error[200] = "no array"; /* The reason if the text is valid JSON, as from a proxy. */
     struct json *json = json_parse_names(text, len, error);
-    if (json && !json_is_list(json)) { /* what stands before a volume may speak JSON, too */
+    if (!json_is_list(json)) {
         json_free(json);
-        json = NULL;
-        (void)snprintf(error, sizeof error, "no array");
-    }
-    if (!json) {
         (void)snprintf(why, VOLUME_WHY,
                        "GET %s: not a listing in JSON (%s); nginx needs 'autoindex on' and "
                        "'autoindex_format json'",
@@ -186,23 +182,11 @@ size_t listing_count(const struct listing *listing)
     return json_count(inner(listing));
 }
 
-/* A size or a time. Negative ones are somebody's nonsense, and nothing. */
-static uint64_t number_of(const struct json *value)
-{
-    int64_t number = json_int(value, 0);
-    return number > 0 ? (uint64_t)number : 0;
-}
-
 /* So many decimal digits at `text`, -1 where it is something else. */
-static int digits_of(const char *text, int count)
+static int digits_of(const char *text, size_t count)
 {
-    int number = 0;
-    for (int i = 0; i < count; i++) {
-        if (text[i] < '0' || text[i] > '9')
-            return -1;
-        number = number * 10 + (text[i] - '0');
-    }
-    return number;
+    uint64_t number;
+    return decimal_parse_bytes(text, count, &number) ? (int)number : -1;
 }
 
 /* Names as in HTTP's dates (RFC 9110, 5.6.7), which nginx puts into its listings. */
@@ -240,12 +224,11 @@ static void take_meta(const struct json *entry, struct listing_item *item)
     const char *md5 = json_text(json_member(entry, "md5"));
     if (md5 && md5_parse(md5, item->md5))
         item->md5[0] = 0;
-    const struct json *expected = json_member(entry, "expected");
-    item->has_expected = json_int(expected, -1) >= 0;
-    item->expected = number_of(expected);
+    item->has_expected = json_int(json_member(entry, "expected"), -1) >= 0;
+    item->expected = watch_number(entry, "expected");
     item->unlinked = json_bool(json_member(entry, "unlinked"), false);
     item->unreadable = json_bool(json_member(entry, "unreadable"), false);
-    item->created = number_of(json_member(entry, "created"));
+    item->created = watch_number(entry, "created");
     if (!item->created)
         item->created = time_of(json_text(json_member(entry, "mtime")));
 }
@@ -267,7 +250,7 @@ bool listing_item(const struct listing *listing, size_t i, struct listing_item *
     }
     if (strcmp(type, "file") != 0)
         return false;
-    item->size = number_of(json_member(entry, "size"));
+    item->size = watch_number(entry, "size");
     take_meta(entry, item);
     return true;
 }
@@ -376,17 +359,6 @@ static enum status copy_url(struct buf *url, const char *place, const struct key
     return st;
 }
 
-/* The MD5 is what the volume remembers, not what it has read now. */
-static void take_answer(struct http_fetcher *fetcher, struct volume_copy *copy)
-{
-    copy->there = true;
-    const char *length = http_fetch_header(fetcher, "Content-Length");
-    copy->size = length ? strtoull(length, NULL, 10) : 0;
-    const char *md5 = http_fetch_header(fetcher, "Content-MD5");
-    if (!md5 || md5_parse(md5, copy->md5))
-        copy->md5[0] = 0;
-}
-
 /* A 404 leaves *copy zeroed: there is none. */
 static enum status head(struct http_fetcher *fetcher, const char *place, const struct key *key,
                         uint64_t generation, enum naming naming, unsigned timeout_ms,
@@ -399,8 +371,14 @@ static enum status head(struct http_fetcher *fetcher, const char *place, const s
     spec.timeout_ms = timeout_ms;
     int http = 0;
     st = st ? explain(&spec, st, why) : fetch_sure(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
-    if (!st && http == 200)
-        take_answer(fetcher, copy);
+    if (!st && http == 200) {
+        const char *md5 = http_fetch_header(fetcher, "Content-MD5");
+        copy->there = true;
+        if (!decimal_parse(http_fetch_header(fetcher, "Content-Length"), &copy->size))
+            copy->size = 0;
+        if (!md5 || md5_parse(md5, copy->md5))
+            copy->md5[0] = 0;
+    }
     buf_free(&url);
     return st;
 }
@@ -450,19 +428,6 @@ static bool read_piece(void *arg, const char *data, size_t len)
     return !interrupt_seen();
 }
 
-/* Of all bytes as they came; whether they are the right ones is the caller's to say. */
-static enum status reading_end(struct reading *reading, struct volume_copy *copy)
-{
-    unsigned char digest[MD5_SIZE];
-    enum status st = reading->md5 ? md5_finish(reading->md5, digest) : ST_NO_MEMORY;
-    if (st)
-        return st;
-    copy->there = true;
-    copy->size = reading->size;
-    md5_hex(digest, copy->md5);
-    return ST_OK;
-}
-
 /* A 404 leaves *copy zeroed: there is none. What was not read, for a signal, is not missing. */
 enum status volume_read(struct http_fetcher *fetcher, const char *place, const struct key *key,
                         uint64_t generation, enum naming naming, struct volume_copy *copy,
@@ -480,8 +445,13 @@ enum status volume_read(struct http_fetcher *fetcher, const char *place, const s
         st = ST_CLOSED;
     else
         st = stream(fetcher, buf_text(&url), unchecked, &sink, &http, why);
+    unsigned char digest[MD5_SIZE];
     if (!st && http == 200)
-        st = reading_end(&reading, copy);
+        st = reading.md5 ? md5_finish(reading.md5, digest) : ST_NO_MEMORY;
+    if (!st && http == 200) {
+        *copy = (struct volume_copy){.there = true, .size = reading.size};
+        md5_hex(digest, copy->md5);
+    }
     md5_free(reading.md5);
     buf_free(&url);
     return st;

@@ -21,7 +21,6 @@
 #include "common/base/loop.h"
 #include "common/base/status.h"
 #include "common/format/placement.h"
-#include "tools/larder/api/client.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
@@ -34,13 +33,6 @@ enum {
 };
 
 /* --- looking --- */
-
-/* Absent or negative is 0: an older master may not have it. */
-uint64_t watch_number(const struct json *json, const char *name)
-{
-    int64_t n = json_int(json_member(json, name), 0);
-    return n > 0 ? (uint64_t)n : 0;
-}
 
 uint64_t watch_below(const struct json *status)
 {
@@ -92,16 +84,16 @@ enum status watch_fetch(struct client *client, const char *path, struct json **j
     return ST_CLOSED;
 }
 
-/* Such a shard does not come back by itself. */
-static bool has_restored_shard(const struct json *status)
+/* Returns how many of the volumes or shards in the array `name` are in the state `wanted`. */
+static uint64_t count_in_state(const struct json *json, const char *name, const char *wanted)
 {
-    const struct json *shards = json_member(status, "shards");
-    for (size_t i = 0; i < json_count(shards); i++) {
-        const char *state = json_text(json_member(json_item(shards, i), "state"));
-        if (state && strcmp(state, "restored") == 0)
-            return true;
+    const struct json *list = json_member(json, name);
+    uint64_t count = 0;
+    for (size_t i = 0; i < json_count(list); i++) {
+        const char *state = json_text(json_member(json_item(list, i), "state"));
+        count += state && strcmp(state, wanted) == 0;
     }
-    return false;
+    return count;
 }
 
 /* A round of the store is over when each shard has ended one. */
@@ -137,7 +129,8 @@ static enum status wait_for_shards(struct client *client, struct json **status)
     for (bool first = true; !st && json_bool(json_member(*status, "partial"), false);
          first = false) {
         const char *why = watch_problem(*status);
-        bool late = loop_now_ms() - began > AWAY_MS || has_restored_shard(*status);
+        bool late =
+            loop_now_ms() - began > AWAY_MS || count_in_state(*status, "shards", "restored");
         if (first || late)
             output_error("%s: %s", late ? "cannot go on" : "waiting",
                          why ? why : status_text(ST_SHARD_UNAVAILABLE));
@@ -202,21 +195,6 @@ static enum status look(struct client *client, struct watch_state *state)
     return st;
 }
 
-/* How many volumes take new values: `up` is the only state in which new values are put. */
-static enum status count_writable(struct client *client, uint64_t *count)
-{
-    struct json *json;
-    enum status st = watch_fetch(client, "/admin/volumes", &json);
-    const struct json *list = json_member(json, "volumes");
-    *count = 0;
-    for (size_t i = 0; i < json_count(list); i++) {
-        const char *state = json_text(json_member(json_item(list, i), "state"));
-        *count += state && strcmp(state, "up") == 0;
-    }
-    json_free(json);
-    return st;
-}
-
 /* --- does something go on? --- */
 
 /* A number that should shrink. */
@@ -242,12 +220,15 @@ static uint64_t stalled_ms(struct pace *pace, uint64_t number, uint64_t rounds)
 static bool is_stuck(struct client *client, const struct watch_state *state, uint64_t stall_ms,
                      uint64_t patience_ms, const char *what)
 {
-    uint64_t writable;
+    struct json *volumes;
     struct buf time = BUF_INIT;
     bool stuck = stall_ms > patience_ms;
     if (!stuck && stall_ms < FEW_MS)
         return false;
-    bool few = !count_writable(client, &writable) && writable < state->replicas;
+    enum status st = watch_fetch(client, "/admin/volumes", &volumes);
+    uint64_t writable = count_in_state(volumes, "volumes", "up"); /* No other state is writable. */
+    json_free(volumes);
+    bool few = !st && writable < state->replicas;
     if (few) {
         output_error("%s: only %" PRIu64 " volumes take new values now, and %" PRIu64
                      " copies are wanted. Add a volume; the master then goes on by itself",
@@ -260,15 +241,6 @@ static bool is_stuck(struct client *client, const struct watch_state *state, uin
     }
     buf_free(&time);
     return few || stuck;
-}
-
-/* True where waiting is of no use, however long; has said so then. */
-static bool is_halted(const struct watch_state *state)
-{
-    if (state->restored)
-        output_error("the master compares, repairs and moves nothing while its index counts as "
-                     "restored: 'larder status' says what to do");
-    return state->restored;
 }
 
 /* --- waiting --- */
@@ -289,7 +261,10 @@ enum watch_end watch_wait(struct client *client, const struct watch_job *job,
             pace.least = UINT64_MAX;
         uint64_t stall = stalled_ms(&pace, (uint64_t)left, state->rounds);
         (void)snprintf(what, sizeof what, "%" PRId64 " %s", left, job->what ? job->what : "");
-        if (is_halted(state) ||
+        if (state->restored)
+            output_error("the master compares, repairs and moves nothing while its index counts as "
+                         "restored: 'larder status' says what to do");
+        if (state->restored ||
             (job->what && is_stuck(client, state, stall, job->patience_ms, what))) {
             end = WATCH_STUCK;
             break;

@@ -12,10 +12,8 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/shard_map.h"
+#include "tools/larder/api/client.h"
 
-struct buf;
-struct client;
-struct json;
 struct progress;
 
 /* What /admin/status says of it. */
@@ -39,9 +37,6 @@ struct watch_state {
     uint64_t list;  /* its number, when the wait began */
     uint64_t shard_rounds[SHARDS_MAX]; /* of each, when `rounds` last rose */
 };
-
-/* A member that is a number; 0 where it is absent or negative: an older master may not have it. */
-uint64_t watch_number(const struct json *json, const char *name) MUST_CHECK;
 
 /* Asks for a page until the master answers, for a minute at most. The JSON is the caller's. Has
  * said why not, but for ST_CLOSED: a signal. */

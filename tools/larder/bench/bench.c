@@ -14,7 +14,6 @@
  * that stands still is seen in the latencies of all that it kept from beginning ('coordinated
  * omission' is the name of not seeing that), and what never began is counted as missed.
  */
-#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -30,11 +29,13 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/options.h"
+#include "common/base/text.h"
 #include "common/base/thread.h"
 #include "common/format/scheme.h"
 #include "common/format/shard_map.h"
 #include "common/http/http_fetch.h"
 #include "common/http/http_tls.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/bench/benchclient.h"
 #include "tools/larder/bench/benchplan.h"
 #include "tools/larder/bench/benchreport.h"
@@ -240,22 +241,6 @@ static struct worker *worker_new(struct run *run, unsigned number, unsigned clie
 
 /* --- the run --- */
 
-/* At most once a second: the terminal is on the same processors. */
-static void show_progress(const struct run *run, uint64_t elapsed_ms, uint64_t *shown)
-{
-    uint64_t count = run->plan->count;
-    uint64_t begun = atomic_load(&run->begun);
-    if (!output_is_terminal() || elapsed_ms / 1000 == *shown)
-        return;
-    struct buf line = BUF_INIT;
-    struct progress_figures figures = {
-        "running", "operations", count && begun > count ? count : begun, count, -1, elapsed_ms};
-    *shown = elapsed_ms / 1000;
-    progress_text(&line, &figures);
-    output_transient(buf_text(&line));
-    buf_free(&line);
-}
-
 /* Runs all threads to their end, or until a signal comes. Where one cannot be started those that
  * were are stopped again, so that no figure comes from fewer threads than were asked for.
  *
@@ -264,20 +249,25 @@ static void show_progress(const struct run *run, uint64_t elapsed_ms, uint64_t *
 static bool run_workers(struct run *run, struct worker **workers, unsigned count)
 {
     const struct benchplan *plan = run->plan;
-    uint64_t shown = 0;
+    struct progress *progress =
+        output_is_terminal() ? progress_new("running", "operations", plan->count) : NULL;
     unsigned started = 0;
     run->start_ns = bench_now();
     run->end_ns = plan->duration_ms ? run->start_ns + plan->duration_ms * MS_NS : UINT64_MAX;
     atomic_store(&run->working, count);
     while (started < count && thread_start(&workers[started]->id, work, workers[started]))
         started++;
-    while (started == count && atomic_load(&run->working) && !interrupt_seen()) {
+    for (int i = 1; started == count && atomic_load(&run->working) && !interrupt_seen(); i++) {
         interrupt_sleep(10);
-        show_progress(run, (bench_now() - run->start_ns) / MS_NS, &shown);
+        uint64_t begun = atomic_load(&run->begun);
+        /* Update only once per second, because the terminal competes for the same processors. */
+        if (progress && i % 100 == 0)
+            progress_set(progress, plan->count && begun > plan->count ? plan->count : begun,
+                         plan->count);
     }
     if (atomic_load(&run->working))
         atomic_store(&run->stop, true);
-    output_transient("");
+    progress_free(progress);
     for (unsigned i = 0; i < started; i++)
         (void)pthread_join(workers[i]->id, NULL);
     if (started < count)
@@ -330,15 +320,11 @@ static int run_bench(const struct benchplan *plan, bool json)
 {
     struct run run = {.plan = plan};
     struct worker *workers[THREADS_MAX] = {NULL};
-    struct rlimit limit;
     unsigned threads = plan->threads;
     int result = EXIT_FAILED;
     bool good = server_is_there(&run);
     /* A client has a connection to each server that it is redirected to. */
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-        limit.rlim_cur = limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit);
-    }
+    client_raise_fd_limit();
     for (unsigned i = 0; good && i < threads; i++) {
         unsigned share = plan->clients / threads + (i < plan->clients % threads);
         workers[i] = worker_new(&run, i, share);
@@ -361,7 +347,8 @@ static int run_bench(const struct benchplan *plan, bool json)
 
 /* The command line, as far as it is not the plan itself. */
 struct asked {
-    char *master, *size, *keys, *count, *rate, *seed; /* as written */
+    struct benchplan plan;
+    char *master, *prefix, *size, *keys, *count, *rate, *seed; /* as written */
     bool json, direct;
 };
 
@@ -371,17 +358,14 @@ static bool take_number(const char *name, const char *text, uint64_t *number)
 {
     if (!text)
         return true;
-    char *end;
-    errno = 0;
-    unsigned long long value = strtoull(text, &end, 10);
-    unsigned long long unit = 1;
+    const char *end = text;
+    uint64_t value = 0, unit = 1;
+    bool good = decimal_next(&end, &value);
     if (*end == 'k' || *end == 'K')
         unit = 1000;
     else if (*end == 'm' || *end == 'M')
         unit = 1000000;
-    end += unit > 1;
-    bool good =
-        *text >= '0' && *text <= '9' && *end == 0 && errno == 0 && value < UINT64_MAX / unit;
+    good = good && end[unit > 1] == 0 && value < UINT64_MAX / unit;
     if (!good)
         output_error("bench: --%s: '%s' is no number; write 1000, 10k or 1M", name, text);
     *number = value * unit;
@@ -391,8 +375,9 @@ static bool take_number(const char *name, const char *text, uint64_t *number)
 /* Everything that is wrong is found here, before the first request: a store that is loaded with
  * something else than was meant may be somebody's. The URL is the argument, the option or the
  * environment's, as for the other commands. False: said. */
-static bool make_plan(struct benchplan *plan, const struct asked *asked, const char *url)
+static bool make_plan(struct asked *asked, const char *url)
 {
+    struct benchplan *plan = &asked->plan;
     const char *why;
     if (proxy_is_used()) {
         output_error(
@@ -405,15 +390,16 @@ static bool make_plan(struct benchplan *plan, const struct asked *asked, const c
     if (!url || !*url)
         url = "127.0.0.1:3000";
     arguments_scheme(url);
-    if (!benchplan_url(plan, url, &why)) {
+    if ((why = benchplan_url(plan, url))) {
         output_error("bench: '%s' is not a valid URL: %s. Use http[s]://HOST:PORT[/PATH]", url,
                      why);
         return false;
     }
-    if (!benchsize_parse(&plan->size, asked->size ? asked->size : "1K", &why)) {
+    if ((why = benchsize_parse(&plan->size, asked->size ? asked->size : "1K"))) {
         output_error("bench: --size %s: %s", asked->size, why);
         return false;
     }
+    plan->prefix = asked->prefix ? asked->prefix : "/bench/";
     /* The server would refuse such keys one by one; here it is one message. */
     if (plan->prefix[0] != '/' || strlen(plan->prefix) > BENCHPLAN_PREFIX_MAX) {
         output_error("bench: --prefix must begin with '/' and have %d bytes at most",
@@ -473,6 +459,24 @@ static bool fetch_shards(struct benchplan *plan)
     return plan->shards != NULL;
 }
 
+static int bench_with(void *arg, char *const *args, int count)
+{
+    struct asked *asked = arg;
+    struct benchplan *plan = &asked->plan;
+    int result = EXIT_TROUBLE;
+    if (!make_plan(asked, count ? args[0] : NULL))
+        return EXIT_TROUBLE;
+    if (asked->direct && !fetch_shards(plan))
+        return EXIT_FAILED;
+    if (benchplan_fill(plan))
+        result = run_bench(plan, asked->json);
+    else
+        output_error("bench: out of memory");
+    free(plan->shards);
+    free(plan->sequence);
+    return result;
+}
+
 static const char summary[] =
     "Loads the server at URL (default: the master) with requests by many clients at once, each\n"
     "over connections of its own, and tells how many a second it answered and how long they took.\n"
@@ -497,31 +501,35 @@ int bench_run(int argc, char **argv)
 {
 #define OP_CHOICE(name, text, method) "|" text
     static const char ops[] = BENCH_OPS(OP_CHOICE);
-    struct asked asked = {0};
-    struct benchplan plan = {
-        .op = BENCH_GET, .clients = 16, .threads = 1, .page = 1000, .seed = 1, .timeout_ms = 30000};
+    struct asked asked = {.plan = {.op = BENCH_GET,
+                                   .clients = 16,
+                                   .threads = 1,
+                                   .page = 1000,
+                                   .seed = 1,
+                                   .timeout_ms = 30000}};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &asked.master, 0, 0, NULL, "URL", "the master"},
-        {"op", 'o', OPTION_CHOICE, &plan.op, 0, 0, ops + 1, "OP", "what is done (get)"},
-        {"clients", 'c', OPTION_UNSIGNED, &plan.clients, 1, CLIENTS_MAX, NULL, "N",
+        {"op", 'o', OPTION_CHOICE, &asked.plan.op, 0, 0, ops + 1, "OP", "what is done (get)"},
+        {"clients", 'c', OPTION_UNSIGNED, &asked.plan.clients, 1, CLIENTS_MAX, NULL, "N",
          "at a time (16)"},
-        {"duration", 'd', OPTION_DURATION, &plan.duration_ms, 1, UINT32_MAX, NULL, "TIME",
+        {"duration", 'd', OPTION_DURATION, &asked.plan.duration_ms, 1, UINT32_MAX, NULL, "TIME",
          "length of the run (10s, unless --count or the last key ends it)"},
         {"count", 'n', OPTION_TEXT, &asked.count, 0, 0, NULL, "N", "so many operations"},
         {"size", 's', OPTION_TEXT, &asked.size, 0, 0, NULL, "SIZE",
          "of values (writing: 1K; reading: any)"},
         {"keys", 'k', OPTION_TEXT, &asked.keys, 0, 0, NULL, "N",
          "numbers 0 to N-1 (1000; writing: no bound)"},
-        {"order", 0, OPTION_CHOICE, &plan.random, 0, 0, "seq|random", "ORDER",
+        {"order", 0, OPTION_CHOICE, &asked.plan.random, 0, 0, "seq|random", "ORDER",
          "of keys: seq or random (seq)"},
-        {"prefix", 'p', OPTION_TEXT, &plan.prefix, 0, 0, NULL, "PREFIX", "of keys (/bench/)"},
+        {"prefix", 'p', OPTION_TEXT, &asked.prefix, 0, 0, NULL, "PREFIX", "of keys (/bench/)"},
         {"rate", 'r', OPTION_TEXT, &asked.rate, 0, 0, NULL, "N", "open loop: so many a second"},
-        {"threads", 't', OPTION_UNSIGNED, &plan.threads, 1, THREADS_MAX, NULL, "N", "(1)"},
-        {"page", 0, OPTION_UNSIGNED, &plan.page, 1, 1000000, NULL, "N", "keys of a list (1000)"},
-        {"check", 0, OPTION_CHOICE, &plan.check, 0, 0, "sample|all|none", "WHAT",
+        {"threads", 't', OPTION_UNSIGNED, &asked.plan.threads, 1, THREADS_MAX, NULL, "N", "(1)"},
+        {"page", 0, OPTION_UNSIGNED, &asked.plan.page, 1, 1000000, NULL, "N",
+         "keys of a list (1000)"},
+        {"check", 0, OPTION_CHOICE, &asked.plan.check, 0, 0, "sample|all|none", "WHAT",
          "sample: all bytes, MD5s and lists of one answer in 64"},
         {"seed", 0, OPTION_TEXT, &asked.seed, 0, 0, NULL, "N", "of values and random keys (1)"},
-        {"timeout", 0, OPTION_DURATION, &plan.timeout_ms, 1, UINT32_MAX, NULL, "TIME",
+        {"timeout", 0, OPTION_DURATION, &asked.plan.timeout_ms, 1, UINT32_MAX, NULL, "TIME",
          "of an operation (30s)"},
         {"direct", 0, OPTION_FLAG, &asked.direct, 0, 0, NULL, NULL,
          "ask each key's shard, without a redirect"},
@@ -529,24 +537,5 @@ int bench_run(int argc, char **argv)
     };
     const struct option_program program = {"larder bench", "[URL] [OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
-    int rest = 0;
-    int result = EXIT_TROUBLE;
-    plan.prefix = strdup("/bench/"); /* the option parser frees what it replaces */
-    enum options_result parsed =
-        plan.prefix ? arguments_parse(&program, argc, argv, &rest) : OPTIONS_BAD;
-    if (parsed == OPTIONS_EXIT)
-        result = EXIT_OK;
-    else if (parsed == OPTIONS_OK && arguments_fit("larder bench", argc - rest, 0, 1) &&
-             make_plan(&plan, &asked, rest < argc ? argv[rest] : NULL)) {
-        if (asked.direct && !fetch_shards(&plan))
-            result = EXIT_FAILED;
-        else if (benchplan_fill(&plan))
-            result = run_bench(&plan, asked.json);
-        else
-            output_error("bench: out of memory");
-    }
-    free(plan.shards);
-    free(plan.sequence);
-    options_free(&program);
-    return result;
+    return arguments_run(&program, argc, argv, 0, 1, bench_with, &asked);
 }

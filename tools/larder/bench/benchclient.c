@@ -85,7 +85,6 @@ struct benchclient {
     uint64_t sent, whole; /* bytes of both together */
     /* The answer, and what was found out about its body. */
     struct response_parser answer;
-    struct response_parser_sink sink;
     bool deep;         /* MD5s and lists are compared, too */
     uint64_t wrong_at; /* the piece of the body that was first seen to be wrong, or: */
     struct buf list;   /* a list, as far as it has come */
@@ -101,16 +100,55 @@ static void answered(struct benchclient *client);
 static void redirected(struct benchclient *client);
 static void step_ended(struct benchclient *client);
 static void connection_lost(struct benchclient *client);
-static void finish(struct benchclient *client);
-static void become_idle(struct benchclient *client);
-static void fail(struct benchclient *client, enum bench_fault fault, const char *format, ...)
-    PRINTF_LIKE(3, 4);
 
 uint64_t bench_now(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
     return (uint64_t)now.tv_sec * 1000000000ULL + (uint64_t)now.tv_nsec;
+}
+
+/* --- Ending an operation --- */
+
+static void become_idle(struct benchclient *client)
+{
+    struct benchthread *thread = client->thread;
+    client->state = IDLE;
+    client->wire = NULL;
+    client->next = thread->idle;
+    thread->idle = client;
+    thread->idle_count++;
+}
+
+static void finish(struct benchclient *client)
+{
+    client->thread->tally->last_ns = client->thread->now_ns;
+    become_idle(client);
+}
+
+/* Where there is no connection to be had the next try waits: else a server that is down would be
+ * asked as often as the processor can. */
+PRINTF_LIKE(3, 4)
+static void fail(struct benchclient *client, enum bench_fault fault, const char *format, ...)
+{
+    struct benchthread *thread = client->thread;
+    char why[BENCHTALLY_EXAMPLE];
+    char text[BENCHTALLY_EXAMPLE];
+    va_list values;
+    va_start(values, format);
+    (void)vsnprintf(why, sizeof why, format, values);
+    va_end(values);
+    (void)snprintf(text, sizeof text, "%.60s at %.60s: %.120s", buf_text(&client->key),
+                   thread->servers[client->wire - client->wires].name, why);
+    benchtally_fail(thread->tally, fault, client->answer.status, text);
+    thread->now_ns = bench_now();
+    if (fault == BENCH_CONNECT || fault == BENCH_LOCAL) {
+        client->state = PAUSING;
+        client->wire = NULL;
+        client->until_ns = thread->now_ns + PAUSE_NS;
+    } else {
+        finish(client);
+    }
 }
 
 /* --- servers --- */
@@ -254,8 +292,7 @@ bool benchthread_begin(struct benchthread *thread, unsigned clients)
     for (unsigned i = 0; i < thread->client_count; i++) {
         struct benchclient *client = &thread->clients[i];
         client->thread = thread;
-        client->sink = (struct response_parser_sink){take_body, client};
-        client->answer.sink = &client->sink;
+        client->answer = (struct response_parser){.on_body = take_body, .arg = client};
         for (int k = 0; k < BENCHCLIENT_SERVERS; k++)
             client->wires[k] = (struct wire){.client = client, .fd = -1};
         become_idle(client);
@@ -277,16 +314,6 @@ void benchthread_clear(struct benchthread *thread)
     free(thread->clients);
     if (thread->epoll >= 0)
         (void)close(thread->epoll);
-}
-
-static void become_idle(struct benchclient *client)
-{
-    struct benchthread *thread = client->thread;
-    client->state = IDLE;
-    client->wire = NULL;
-    client->next = thread->idle;
-    thread->idle = client;
-    thread->idle_count++;
 }
 
 /* The deadline counts from here and not from `intended_ns`: an operation that began late is not to
@@ -682,36 +709,6 @@ static void step_ended(struct benchclient *client)
     tally->operations++;
     benchhist_add(&tally->whole, now - client->intended_ns);
     finish(client);
-}
-
-/* Where there is no connection to be had the next try waits: else a server that is down would be
- * asked as often as the processor can. */
-static void fail(struct benchclient *client, enum bench_fault fault, const char *format, ...)
-{
-    struct benchthread *thread = client->thread;
-    char why[BENCHTALLY_EXAMPLE];
-    char text[BENCHTALLY_EXAMPLE];
-    va_list values;
-    va_start(values, format);
-    (void)vsnprintf(why, sizeof why, format, values);
-    va_end(values);
-    (void)snprintf(text, sizeof text, "%.60s at %.60s: %.120s", buf_text(&client->key),
-                   thread->servers[client->wire - client->wires].name, why);
-    benchtally_fail(thread->tally, fault, client->answer.status, text);
-    thread->now_ns = bench_now();
-    if (fault == BENCH_CONNECT || fault == BENCH_LOCAL) {
-        client->state = PAUSING;
-        client->wire = NULL;
-        client->until_ns = thread->now_ns + PAUSE_NS;
-    } else {
-        finish(client);
-    }
-}
-
-static void finish(struct benchclient *client)
-{
-    client->thread->tally->last_ns = client->thread->now_ns;
-    become_idle(client);
 }
 
 /* --- what happens to it --- */

@@ -16,6 +16,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/quantity.h"
+#include "common/base/text.h"
 #include "common/format/address.h"
 
 enum {
@@ -26,18 +27,18 @@ enum {
 /* --- the server and its keys --- */
 
 /* A slash at the end of the path is the first of the keys'. */
-bool benchplan_url(struct benchplan *plan, const char *url, const char **why)
+const char *benchplan_url(struct benchplan *plan, const char *url)
 {
     struct address address;
-    *why = address_parse(&address, url, strlen(url), ADDRESS_PATH);
-    if (!*why && address.authority_len >= BENCHPLAN_HOST)
-        *why = "the host name is too long";
-    if (*why)
-        return false;
+    const char *why = address_parse(&address, url, strlen(url), ADDRESS_PATH);
+    if (why)
+        return why;
+    if (address.authority_len >= BENCHPLAN_HOST)
+        return "the host name is too long";
     (void)snprintf(plan->host, sizeof plan->host, "%.*s", address.authority_len, address.text);
     plan->base = address.text + address.authority_len;
     plan->base_len = address.len - address.authority_len;
-    return true;
+    return NULL;
 }
 
 void benchplan_key(const struct benchplan *plan, uint64_t index, struct buf *out)
@@ -64,9 +65,9 @@ static uint64_t take_bytes(const char **text)
 
 /* One part, up to a comma or the end. The bound of weights keeps their sum below 2^32, of which
  * benchsize_of() takes a remainder. */
-static bool take_part(struct benchsize_part *part, const char **text, const char **why)
+static const char *take_part(struct benchsize_part *part, const char **text)
 {
-    *why = "a size is a number from 1 to 1T with k, M, G or nothing behind it";
+    const char *why = "a size is a number from 1 to 1T with k, M, G or nothing behind it";
     part->min = part->max = take_bytes(text);
     part->weight = 1;
     if (**text == '-') {
@@ -74,35 +75,29 @@ static bool take_part(struct benchsize_part *part, const char **text, const char
         part->max = take_bytes(text);
     }
     if (!part->min || !part->max)
-        return false;
-    if (part->max < part->min) {
-        *why = "the first size of a range is the smaller one";
-        return false;
-    }
+        return why;
+    if (part->max < part->min)
+        return "the first size of a range is the smaller one";
     if (**text == ':') {
-        *why = "a weight is a number from 1 to 1000000";
-        char *end = (char *)(uintptr_t)(*text + 1);
-        part->weight = *end >= '0' && *end <= '9' ? strtoull(end, &end, 10) : 0;
-        *text = end;
+        why = "a weight is a number from 1 to 1000000";
+        (*text)++;
+        if (!decimal_next(text, &part->weight) || !part->weight || part->weight > WEIGHT_MAX)
+            return why;
     }
-    return part->weight > 0 && part->weight <= WEIGHT_MAX && (**text == ',' || **text == '\0');
+    return **text == ',' || **text == '\0' ? NULL : why;
 }
 
-bool benchsize_parse(struct benchsize *size, const char *text, const char **why)
+const char *benchsize_parse(struct benchsize *size, const char *text)
 {
     memset(size, 0, sizeof *size);
-    for (;; text++) {
-        if (size->count == BENCHSIZE_PARTS) {
-            *why = "there may be 16 parts at most";
-            return false;
-        }
+    for (; size->count < BENCHSIZE_PARTS; text++) {
         struct benchsize_part *part = &size->parts[size->count++];
-        if (!take_part(part, &text, why))
-            return false;
+        const char *why = take_part(part, &text);
         size->weights += part->weight;
-        if (!*text)
-            return true;
+        if (why || !*text)
+            return why;
     }
+    return "there may be 16 parts at most";
 }
 
 /* The low half chooses the part, the high half the size within it: min * (max / min)^u, u from 0 to

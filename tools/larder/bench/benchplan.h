@@ -64,7 +64,7 @@ struct benchsize {
 };
 
 /* False where the text is none; *why (a constant) then says what is wrong with it. */
-bool benchsize_parse(struct benchsize *size, const char *text, const char **why) MUST_CHECK;
+const char *benchsize_parse(struct benchsize *size, const char *text) MUST_CHECK;
 
 /* The size that belongs to 64 random bits: the same bits, the same size. */
 uint64_t benchsize_of(const struct benchsize *size, uint64_t random) MUST_CHECK;
@@ -78,7 +78,7 @@ struct benchplan {
     char host[BENCHPLAN_HOST]; /* "host:port", as redirects to it would have it */
     const char *base;          /* the path of the URL, base_len bytes, without '/' at its end */
     int base_len;
-    char *prefix; /* of all keys, raw; begins with '/' */
+    const char *prefix; /* of all keys, raw; begins with '/' */
     struct benchsize size;
     bool any_size;        /* values that are read are as long as they are */
     uint64_t keys;        /* how many there are: numbers 0 to keys-1; 0: no bound */
@@ -97,7 +97,7 @@ struct benchplan {
 
 /* Takes "http://host[:port][/path]" (the scheme may be left off) apart; `base` points into it.
  * False where it is none; *why (a constant) says what is wrong with it. */
-bool benchplan_url(struct benchplan *plan, const char *url, const char **why) MUST_CHECK;
+const char *benchplan_url(struct benchplan *plan, const char *url) MUST_CHECK;
 
 /* Makes the sequence that belongs to the seed; free() it. False: no memory. */
 bool benchplan_fill(struct benchplan *plan) MUST_CHECK;

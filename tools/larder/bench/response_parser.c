@@ -8,18 +8,18 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/text.h"
+
 void response_parser_begin(struct response_parser *answer, bool to_head)
 {
     *answer = (struct response_parser){
-        .sink = answer->sink, .to_head = to_head, .head = answer->head, .body = answer->body};
+        .on_body = answer->on_body, .arg = answer->arg, .to_head = to_head, .head = answer->head};
     buf_clear(&answer->head);
-    buf_clear(&answer->body);
 }
 
 void response_parser_free(struct response_parser *answer)
 {
     buf_free(&answer->head);
-    buf_free(&answer->body);
 }
 
 void response_parser_spoil(struct response_parser *answer)
@@ -35,30 +35,21 @@ void response_parser_spoil(struct response_parser *answer)
 /* "HTTP/1.1 204 No Content"; the reason is optional. Servers of HTTP/1.0 close after the answer. */
 static bool take_status_line(struct response_parser *answer, const char *line)
 {
-    if (strncmp(line, "HTTP/1.", 7) != 0 || (line[7] != '0' && line[7] != '1') || line[8] != ' ')
+    uint64_t status;
+    if (strncmp(line, "HTTP/1.", 7) != 0 || (line[7] != '0' && line[7] != '1') || line[8] != ' ' ||
+        !decimal_parse_bytes(line + 9, 3, &status))
         return false;
     answer->reusable = line[7] == '1';
-    int status = 0;
-    for (size_t i = 9; i < 12; i++) {
-        if (line[i] < '0' || line[i] > '9')
-            return false;
-        status = status * 10 + (line[i] - '0');
-    }
-    answer->status = status;
+    answer->status = (int)status;
     return status >= 100 && status <= 599 && (line[12] == '\0' || line[12] == ' ');
 }
 
 /* Two lengths must be the same, or nobody knows where the next answer begins. */
 static bool take_length(struct response_parser *answer, const char *value)
 {
-    uint64_t length = 0;
-    if (*value == '\0')
+    uint64_t length;
+    if (!decimal_parse(value, &length) || length > INT64_MAX)
         return false;
-    for (; *value; value++) {
-        if (*value < '0' || *value > '9' || length > (uint64_t)INT64_MAX / 10 - 1)
-            return false;
-        length = length * 10 + (uint64_t)(*value - '0');
-    }
     bool same = !answer->has_length || answer->length == length;
     answer->has_length = true;
     answer->length = length;
@@ -194,26 +185,18 @@ static size_t feed_head(struct response_parser *answer, const char *data, size_t
 /* The next bytes of the body: to the sink, or kept as far as there is room. */
 static void take(struct response_parser *answer, const char *data, size_t len)
 {
-    uint64_t offset = answer->got;
+    answer->on_body(answer->arg, answer->got, data, len);
     answer->got += len;
-    if (answer->sink) {
-        answer->sink->take(answer->sink->arg, offset, data, len);
-        return;
-    }
-    size_t room = RESPONSE_BODY_MAX - answer->body.len;
-    buf_add(&answer->body, data, len < room ? len : room);
-    if (!buf_ok(&answer->body))
-        response_parser_spoil(answer);
 }
 
-static size_t feed_length(struct response_parser *answer, const char *data, size_t len)
+static size_t feed_unchunked(struct response_parser *answer, const char *data, size_t len)
 {
-    uint64_t left = answer->length - answer->got;
-    size_t more = left < len ? (size_t)left : len;
-    take(answer, data, more);
-    if (answer->got == answer->length && answer->state == RESPONSE_BODY)
+    if (answer->has_length && len >= answer->length - answer->got) {
+        len = (size_t)(answer->length - answer->got);
         answer->state = RESPONSE_DONE;
-    return more;
+    }
+    take(answer, data, len);
+    return len;
 }
 
 static size_t feed_chunks(struct response_parser *answer, const char *data, size_t len)
@@ -242,22 +225,11 @@ size_t response_parser_feed(struct response_parser *answer, const char *data, si
 {
     size_t used = 0;
     answer->begun = answer->begun || len > 0;
-    while (used < len) {
-        const char *at = data + used;
-        size_t rest = len - used;
-        if (answer->state == RESPONSE_HEAD) {
-            used += feed_head(answer, at, rest);
-        } else if (answer->state != RESPONSE_BODY) {
-            break;
-        } else if (answer->chunked) {
-            used += feed_chunks(answer, at, rest);
-        } else if (answer->has_length) {
-            used += feed_length(answer, at, rest);
-        } else {
-            take(answer, at, rest);
-            used += rest;
-        }
-    }
+    while (used < len && answer->state == RESPONSE_HEAD)
+        used += feed_head(answer, data + used, len - used);
+    while (used < len && answer->state == RESPONSE_BODY)
+        used += answer->chunked ? feed_chunks(answer, data + used, len - used)
+                                : feed_unchunked(answer, data + used, len - used);
     return used;
 }
 
@@ -288,32 +260,14 @@ void response_parser_end(struct response_parser *answer)
 
 /* --- Fields --- */
 
-/* The field at `*at` bytes of the head, and moves on; false at the end. */
-static bool next_field(const struct response_parser *answer, size_t *at, const char **name,
-                       const char **value)
-{
-    if (!answer->status || *at >= answer->head.len)
-        return false;
-    *name = answer->head.data + *at;
-    *value = *name + strlen(*name) + 1;
-    *at = (size_t)(*value + strlen(*value) + 1 - answer->head.data);
-    return true;
-}
-
 const char *response_parser_header(const struct response_parser *answer, const char *name)
 {
-    const char *each, *value;
-    for (size_t at = 0; next_field(answer, &at, &each, &value);)
-        if (strcasecmp(each, name) == 0)
+    for (size_t at = 0; answer->status && at < answer->head.len;) {
+        const char *header = answer->head.data + at;
+        const char *value = header + strlen(header) + 1;
+        if (strcasecmp(header, name) == 0)
             return value;
+        at += strlen(header) + strlen(value) + 2;
+    }
     return NULL;
-}
-
-void response_parser_each_header(const struct response_parser *answer,
-                                 void (*fn)(void *arg, const char *name, const char *value),
-                                 void *arg)
-{
-    const char *name, *value;
-    for (size_t at = 0; next_field(answer, &at, &name, &value);)
-        fn(arg, name, value);
 }

@@ -14,12 +14,7 @@
 #include "common/base/buf.h"
 #include "common/http/http_chunk.h"
 
-enum {
-    RESPONSE_HEAD_MAX = 16 * 1024,
-    /* What is kept without a sink; the rest is read and dropped. The longest answer that must be
-     * had whole is a volume's health: 4,096 subvolumes (PLACEMENT_SUBVOLUMES_MAX) of 256 bytes. */
-    RESPONSE_BODY_MAX = 1024 * 1024 + 64 * 1024
-};
+enum { RESPONSE_HEAD_MAX = 16 * 1024 };
 
 enum response_parser_state {
     RESPONSE_HEAD, /* more of the head is to come */
@@ -28,22 +23,17 @@ enum response_parser_state {
     RESPONSE_BAD /* not HTTP, or memory was short: nothing can be said of what follows */
 };
 
-/* Where the bytes of a body go as they arrive, with their place in it. It may look at the answer,
- * whose head is whole, and must not change it. */
-struct response_parser_sink {
-    void (*take)(void *arg, uint64_t offset, const char *data, size_t len);
-    void *arg;
-};
-
 /* All fields but `sink` are for reading only; `status`, `length` and the fields are valid from BODY
  * on, also where it breaks off later (else `status` is 0), `body` and `reusable` once it is DONE.
  */
 struct response_parser {
-    const struct response_parser_sink
-        *sink; /* the owner's, for all answers; NULL: kept in `body` */
+    /* Receives each part of the body with its offset. It may read the parser, whose headers are
+     * complete by then, but must not change it. */
+    void (*on_body)(void *arg, uint64_t offset, const char *data, size_t len);
+    void *arg;
+
     enum response_parser_state state;
     int status;
-    struct buf body; /* up to RESPONSE_BODY_MAX bytes of it, where there is no sink */
     uint64_t length; /* as announced; 0: not announced */
     uint64_t got;    /* bytes of the body so far */
     bool to_head;    /* it answers a HEAD: a length is told, no body follows */
@@ -80,9 +70,6 @@ void response_parser_end(struct response_parser *answer);
 
 /* The value of the first field of that name, in any case of letters; NULL without one. */
 const char *response_parser_header(const struct response_parser *answer, const char *name);
-void response_parser_each_header(const struct response_parser *answer,
-                                 void (*fn)(void *arg, const char *name, const char *value),
-                                 void *arg);
 
 void response_parser_free(struct response_parser *answer);
 
