@@ -47,11 +47,12 @@ static const char *missing_permission(const struct account *account, const struc
 }
 
 static enum status check_account(struct credentials *credentials, const struct http_request *req,
-                                 enum permission permission, const char **why)
+                                 enum permission permission, char explanation[SIGNATURE_WHY],
+                                 const char **why)
 {
     const struct http_head *head = http_request_head(req);
-    const struct signature_context context = {.now_ms = loop_wall_ms(),
-                                              .basic = http_request_is_private(req)};
+    const struct signature_context context = {
+        .now_ms = loop_wall_ms(), .basic = http_request_is_private(req), .why = explanation};
     struct signer signer;
     enum status st = signature_check(credentials, head, &context, &signer);
     if (st)
@@ -94,6 +95,7 @@ bool permit_request(const struct master *master, struct http_request *req,
     const struct http_head *head = http_request_head(req);
     const char *why = NULL;
     char explanation[SIGNATURE_WHY];
+    explanation[0] = 0;
     enum status st;
     if (permission == PERMIT_ANYONE || (permission == PERMIT_VOLUME && !secret_is_set()))
         return true;
@@ -105,9 +107,9 @@ bool permit_request(const struct master *master, struct http_request *req,
         why = "a web page of another origin may not use this password; if the page is yours, name "
               "its origin in --cors";
     } else {
-        st = check_account(master->credentials, req, permission, &why);
-        if (!why)
-            why = signature_explain(head, st, explanation);
+        st = check_account(master->credentials, req, permission, explanation, &why);
+        if (explanation[0])
+            why = explanation;
     }
     if (st == ST_UNSIGNED) {
         why = advice_to_unsigned(head);

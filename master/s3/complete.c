@@ -37,7 +37,6 @@
 #include "master/objects/put.h"
 #include "master/objects/reader.h"
 #include "master/objects/window.h"
-#include "master/s3/buckets.h"
 #include "master/s3/checksums.h"
 #include "master/s3/document.h"
 #include "master/s3/expiry.h"
@@ -400,8 +399,8 @@ static void compute_checksum(struct complete *complete, enum checksum_algorithm 
     s3_may_take_long(s3);
     if (st)
         refuse(complete, s3_error_of(st), NULL);
-    else
-        s3_compute_checksum(&spec, algorithm, &part->actual, check_parts, complete);
+    else if (s3_compute_checksum(&spec, algorithm, &part->actual, check_parts, complete))
+        check_parts(complete, ST_NO_MEMORY);
 }
 
 /* Verifies the checksum that the request gives for each part, and makes sure that each part has a

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "master/s3/buckets.h"
 #include "master/s3/document.h"
 #include "master/s3/operations.h"
 #include "master/s3/removal.h"

@@ -36,13 +36,21 @@ bool s3_name_part(const struct s3 *s3, struct key *part)
     return true;
 }
 
-void s3_find_upload(struct s3 *s3, void (*found)(void *s3, enum status st))
+static void look_up_marker(void *arg)
 {
+    struct s3 *s3 = arg;
     struct key upload;
     if (s3_name_upload(s3, &upload))
-        stored_check(s3->worker, &upload, found, s3);
+        stored_check(s3->worker, &upload, s3->upload_found, s3);
     else
-        found(s3, ST_NOT_FOUND);
+        s3->upload_found(s3, ST_NOT_FOUND);
+}
+
+void s3_find_upload(struct s3 *s3, void (*found)(void *s3, enum status st))
+{
+    s3->upload_found = found;
+    s3->message = (struct loop_message){.fn = look_up_marker, .arg = s3};
+    loop_post(s3->worker->loop, &s3->message);
 }
 
 bool s3_is_open(struct s3 *s3, enum status st)

@@ -174,7 +174,7 @@ class OwnersTest(ClusterTest):
                     os.remove(os.path.join(folder, "owner"))
             volume.start()
         empty = self.master_beside(cluster, cluster.path("empty"), *FAST)
-        self.says(empty, "has values and no owner", "larder rebuild")
+        self.says(empty, "has objects but no owner", "larder rebuild")
         self.scrub(empty)
         self.expect(fetch("PUT", empty.url + "/x/y", b"mine"), 503)
         empty.stop()

@@ -37,7 +37,7 @@ class WrongAddressTest(ToolTest):
         c.start_master()
         c.client.close()
         poll("it says what that is", 20 * SLOW, lambda: (
-            lambda v: v["state"] == "foreign" and "a master answers" in v["why"])(self.volume(c, own)))
+            lambda v: v["state"] == "foreign" and "the server is a master" in v["why"])(self.volume(c, own)))
         for i in range(20):
             self.expect(c.put("/k/%d" % i, "x"), 201)
         self.assertEqual(len(c.list()["keys"]), 20)
