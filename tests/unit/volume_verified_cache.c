@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "common/base/attr.h"
+#include "common/base/loop.h"
 #include "tests/unit/suite.h"
 #include "volume/objects/memory_budget.h"
 #include "volume/objects/store.h"
@@ -37,11 +38,11 @@ static struct verified_file file_of(ino_t inode)
 START_TEST(test_known_and_unknown)
 {
     struct verified_file file = file_of(5);
-    ck_assert(!verified_cache_has(table, &file));
-    verified_cache_add(table, &file, NULL);
-    ck_assert(verified_cache_has(table, &file));
+    ck_assert(!verified_cache_has(table, &file, loop_now_ms()));
+    verified_cache_add(table, &file, NULL, loop_now_ms());
+    ck_assert(verified_cache_has(table, &file, loop_now_ms()));
     verified_cache_remove(table, &file);
-    ck_assert(!verified_cache_has(table, &file));
+    ck_assert(!verified_cache_has(table, &file, loop_now_ms()));
     verified_cache_remove(table, &file);
 }
 END_TEST
@@ -58,10 +59,10 @@ START_TEST(test_every_field_counts)
         identify(7, 5, (struct timespec){1700000001, 123456789}, 1000),
         identify(7, 5, changed, 1001),
     };
-    verified_cache_add(table, &file, NULL);
+    verified_cache_add(table, &file, NULL, loop_now_ms());
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
-        ck_assert_msg(!verified_cache_has(table, &others[i]), "%zu", i);
-    ck_assert(verified_cache_has(table, &file));
+        ck_assert_msg(!verified_cache_has(table, &others[i], loop_now_ms()), "%zu", i);
+    ck_assert(verified_cache_has(table, &file, loop_now_ms()));
 }
 END_TEST
 
@@ -70,22 +71,22 @@ START_TEST(test_new_state_replaces_the_old)
 {
     struct verified_file before = file_of(5);
     struct verified_file after = identify(7, 5, (struct timespec){1700000009, 0}, 1000);
-    verified_cache_add(table, &before, NULL);
-    verified_cache_add(table, &after, NULL);
-    ck_assert(!verified_cache_has(table, &before));
-    ck_assert(verified_cache_has(table, &after));
+    verified_cache_add(table, &before, NULL, loop_now_ms());
+    verified_cache_add(table, &after, NULL, loop_now_ms());
+    ck_assert(!verified_cache_has(table, &before, loop_now_ms()));
+    ck_assert(verified_cache_has(table, &after, loop_now_ms()));
 }
 END_TEST
 
 START_TEST(test_it_expires)
 {
     struct verified_file file = file_of(5);
-    verified_cache_add_at(table, &file, NULL, 1000);
-    ck_assert(verified_cache_has_at(table, &file, 1000));
-    ck_assert(verified_cache_has_at(table, &file, 1000 + VERIFIED_CACHE_MS - 1));
-    ck_assert(!verified_cache_has_at(table, &file, 1000 + VERIFIED_CACHE_MS));
-    verified_cache_add_at(table, &file, NULL, 1000 + VERIFIED_CACHE_MS);
-    ck_assert(verified_cache_has_at(table, &file, 1000 + VERIFIED_CACHE_MS));
+    verified_cache_add(table, &file, NULL, 1000);
+    ck_assert(verified_cache_has(table, &file, 1000));
+    ck_assert(verified_cache_has(table, &file, 1000 + VERIFIED_CACHE_MS - 1));
+    ck_assert(!verified_cache_has(table, &file, 1000 + VERIFIED_CACHE_MS));
+    verified_cache_add(table, &file, NULL, 1000 + VERIFIED_CACHE_MS);
+    ck_assert(verified_cache_has(table, &file, 1000 + VERIFIED_CACHE_MS));
 }
 END_TEST
 
@@ -95,8 +96,8 @@ START_TEST(test_attributes)
     struct store_attributes is = {.md5 = "0123456789abcdef0123456789abcdef", .type = "text/plain"};
     struct store_attributes got = {.type = "before", .unlinked = true, .broken = true};
     verified_cache_describe(table, &file, &is);
-    ck_assert(!verified_cache_has(table, &file));
-    verified_cache_add(table, &file, NULL);
+    ck_assert(!verified_cache_has(table, &file, loop_now_ms()));
+    verified_cache_add(table, &file, NULL, loop_now_ms());
     ck_assert(!verified_cache_attributes(table, &file, &got));
     verified_cache_describe(table, &file, &is);
     ck_assert(verified_cache_attributes(table, &file, &got));
@@ -105,7 +106,7 @@ START_TEST(test_attributes)
     ck_assert(got.has_size && got.size == 1000 && !got.unlinked && !got.broken);
     changed.changed_ns++;
     ck_assert(!verified_cache_attributes(table, &changed, &got));
-    verified_cache_add(table, &changed, &is);
+    verified_cache_add(table, &changed, &is, loop_now_ms());
     ck_assert(verified_cache_attributes(table, &changed, &got));
 }
 END_TEST
@@ -116,8 +117,8 @@ START_TEST(test_attributes_that_are_not_kept)
     struct verified_file file = file_of(5);
     struct store_attributes got, longer = {.type = "application/of-a-type-that-is-rather-long"};
     struct store_attributes broken = {.broken = true};
-    verified_cache_add(table, &file, &longer);
-    ck_assert(verified_cache_has(table, &file));
+    verified_cache_add(table, &file, &longer, loop_now_ms());
+    ck_assert(verified_cache_has(table, &file, loop_now_ms()));
     ck_assert(!verified_cache_attributes(table, &file, &got));
     verified_cache_describe(table, &file, &broken);
     ck_assert(!verified_cache_attributes(table, &file, &got));
@@ -127,8 +128,8 @@ END_TEST
 START_TEST(test_no_file)
 {
     struct verified_file none = {.inode = 0};
-    verified_cache_add(table, &none, NULL);
-    ck_assert(!verified_cache_has(table, &none));
+    verified_cache_add(table, &none, NULL, loop_now_ms());
+    ck_assert(!verified_cache_has(table, &none, loop_now_ms()));
 }
 END_TEST
 
@@ -145,23 +146,23 @@ START_TEST(test_full)
     unsigned kept = 0;
     for (ino_t inode = 1; inode <= FITS; inode++) {
         struct verified_file file = file_of(inode);
-        verified_cache_add_at(table, &file, NULL, inode);
+        verified_cache_add(table, &file, NULL, inode);
     }
     for (ino_t inode = 1; inode <= FITS; inode++) {
         struct verified_file file = file_of(inode);
-        kept += verified_cache_has_at(table, &file, inode);
+        kept += verified_cache_has(table, &file, inode);
     }
     ck_assert_uint_gt(kept, FITS - FITS / 10);
     ino_t good = 0; /* one assertion, for each of them takes its time */
     for (ino_t inode = 1; inode <= MORE; inode++) {
         struct verified_file file = file_of(inode);
-        verified_cache_add_at(table, &file, NULL, inode);
-        good += verified_cache_has_at(table, &file, inode);
+        verified_cache_add(table, &file, NULL, inode);
+        good += verified_cache_has(table, &file, inode);
     }
     ck_assert_uint_eq(good, MORE);
     for (ino_t inode = NEVER; inode < NEVER + FITS; inode++) {
         struct verified_file file = file_of(inode);
-        good -= verified_cache_has_at(table, &file, 1);
+        good -= verified_cache_has(table, &file, 1);
     }
     ck_assert_uint_eq(good, MORE);
 }
@@ -175,11 +176,11 @@ static void *add_and_look(void *arg)
         for (ino_t inode = first; inode < first + 100; inode++) {
             struct verified_file file = file_of(inode), changed = file;
             changed.changed_ns++;
-            verified_cache_add(table, &file, NULL);
-            if (verified_cache_has(table, &changed))
+            verified_cache_add(table, &file, NULL, loop_now_ms());
+            if (verified_cache_has(table, &changed, loop_now_ms()))
                 return arg;
             verified_cache_remove(table, &file);
-            if (verified_cache_has(table, &file))
+            if (verified_cache_has(table, &file, loop_now_ms()))
                 return arg;
         }
     }

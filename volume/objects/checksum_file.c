@@ -94,36 +94,26 @@ static bool publish(struct checksum_draft *draft, const struct store_at *at, int
     return true;
 }
 
-static void write_in(struct checksum_draft *draft, const struct store_at *at, int root,
-                     const struct buf *output, bool last)
+/* The files are tiny, so they may use the reserve of a full disk, as deletions do. */
+static void write_draft(struct checksum_draft *draft, const struct store_at *at,
+                        const struct buf *output, bool last)
 {
     struct subvolume *sub = subvolumes_find(at->all, at->subvolume);
+    enum status st;
+    int root = -1;
+    if (!draft->failed && buf_ok(output))
+        root = draft->root ? *draft->root : store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+    draft->failed = root < 0;
+    if (draft->failed)
+        return;
     draft->failed = !append(draft, sub, root, output) || (last && !publish(draft, at, root));
     if (draft->failed)
         log_event(LOG_WARN, "checksums",
                   "request=%s subvolume=%u path=\"%s\" error=\"cannot save the block checksums in "
                   "%s: %s\" advice=\"check the disk; the next read computes them again\"",
                   at->request, at->subvolume, at->file, DIRECTORY, strerror(errno));
-}
-
-/* The files are tiny, so they may use the reserve of a full disk, as deletions do. */
-static void write_draft(struct checksum_draft *draft, const struct store_at *at,
-                        const struct buf *output, bool last)
-{
-    struct subvolume *sub;
-    enum status st;
-    if (draft->failed || !buf_ok(output)) {
-        draft->failed = true;
-    } else if (draft->root) {
-        write_in(draft, at, *draft->root, output, last);
-    } else {
-        int root = store_enter(at, SUBVOLUME_DELETE, &sub, &st);
-        draft->failed = root < 0;
-        if (root >= 0) {
-            write_in(draft, at, root, output, last);
-            (void)subvolume_disk(sub)->close(root);
-        }
-    }
+    if (!draft->root)
+        (void)subvolume_disk(sub)->close(root);
 }
 
 void checksum_file_spill(struct checksum_draft *draft, const struct store_at *at,
@@ -158,9 +148,9 @@ void checksum_file_discard(struct checksum_draft *draft, const struct store_at *
 
 /* --- Reading --- */
 
-static int open_file(const struct store_at *at)
+int checksum_file_open(const struct store_at *at, const char *md5, uint64_t size)
 {
-    char path[FILE_PATH];
+    char path[FILE_PATH], expected[CHECKSUM_TRAILER_MAX], found[CHECKSUM_TRAILER_MAX];
     struct subvolume *sub;
     enum status st;
     file_path(at, path);
@@ -169,13 +159,6 @@ static int open_file(const struct store_at *at)
         return -1;
     int fd = openat(root, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     (void)subvolume_disk(sub)->close(root);
-    return fd;
-}
-
-int checksum_file_open(const struct store_at *at, const char *md5, uint64_t size)
-{
-    char expected[CHECKSUM_TRAILER_MAX], found[CHECKSUM_TRAILER_MAX];
-    int fd = open_file(at);
     if (fd < 0)
         return -1;
     size_t len = checksums_trailer(md5, size, expected);

@@ -1,9 +1,7 @@
 #include "volume/objects/join.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/md5.h"
 #include "volume/disk/disk.h"

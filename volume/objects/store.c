@@ -16,12 +16,12 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/text.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/owner.h"
 #include "volume/disk/parents.h"
@@ -78,12 +78,7 @@ static enum status read_attribute(struct subvolume *sub, int fd, const struct st
  * is one that readers of JSON would refuse, and with it the listing that it stands in. */
 static bool read_decimal(const char *text, uint64_t *number)
 {
-    char *end;
-    if (text[0] < '0' || text[0] > '9')
-        return false;
-    errno = 0;
-    *number = strtoull(text, &end, 10);
-    return errno == 0 && *end == '\0' && *number <= INT64_MAX;
+    return decimal_parse(text, number) && *number <= INT64_MAX;
 }
 
 bool store_is_header_value(const char *text)
@@ -98,29 +93,23 @@ bool store_is_header_value(const char *text)
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_at *at,
                                   struct store_attributes *attributes)
 {
-    char text[64];
+    char md5[64], size[64], created[64], unlinked[64];
+    enum status st;
     memset(attributes, 0, sizeof *attributes);
-    enum status st = read_attribute(sub, fd, at, "user.larder.md5", text, sizeof text);
-    if (!st && text[0] && (strlen(text) != MD5_HEX || md5_parse(text, attributes->md5))) {
+    if ((st = read_attribute(sub, fd, at, "user.larder.md5", md5, sizeof md5)) ||
+        (st = read_attribute(sub, fd, at, "user.larder.size", size, sizeof size)) ||
+        (st = read_attribute(sub, fd, at, "user.larder.created", created, sizeof created)) ||
+        (st = read_attribute(sub, fd, at, "user.larder.unlinked", unlinked, sizeof unlinked)))
+        return st;
+    if (strlen(md5) != MD5_HEX || md5_parse(md5, attributes->md5))
         attributes->md5[0] = '\0';
-        attributes->broken = true;
-    }
-    if (!st)
-        st = read_attribute(sub, fd, at, "user.larder.size", text, sizeof text);
-    if (!st)
-        attributes->has_size = read_decimal(text, &attributes->size);
-    attributes->broken = attributes->broken || (text[0] && !st && !attributes->has_size);
-    if (!st)
-        st = read_attribute(sub, fd, at, "user.larder.created", text, sizeof text);
-    if (!st && !read_decimal(text, &attributes->created))
+    attributes->has_size = read_decimal(size, &attributes->size);
+    attributes->broken = (md5[0] && !attributes->md5[0]) || (size[0] && !attributes->has_size);
+    if (!read_decimal(created, &attributes->created))
         attributes->created = 0;
-    if (!st)
-        attributes->loose = text[0] == '0';
-    if (!st)
-        st = read_attribute(sub, fd, at, "user.larder.unlinked", text, sizeof text);
-    if (!st)
-        attributes->unlinked = text[0] == '1';
-    return st;
+    attributes->loose = created[0] == '0';
+    attributes->unlinked = unlinked[0] == '1';
+    return ST_OK;
 }
 
 /* Apart, because a listing does without: reading an attribute costs as much as opening the file.
@@ -145,7 +134,9 @@ static int open_file(struct subvolume *sub, int root, const struct store_at *at,
                      enum status *st)
 {
     const struct disk *disk = subvolume_disk(sub);
-    *st = ST_OK;
+    *st = at->file[0] ? ST_OK : ST_CONFLICT;
+    if (*st)
+        return -1;
     int fd = disk->open(root, at->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY, 0);
     if (fd < 0) {
         bool nothing =
@@ -219,10 +210,6 @@ enum status store_open(const struct store_at *at, struct store_value *value)
     int root = store_enter(at, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return st;
-    if (at->file[0] == '\0') {
-        (void)subvolume_disk(sub)->close(root);
-        return ST_CONFLICT;
-    }
     struct stat is;
     value->fd = open_file(sub, root, at, &is, &st);
     (void)subvolume_disk(sub)->close(root);
@@ -314,15 +301,10 @@ static enum status remove_in(struct subvolume *sub, const struct parents *p,
 {
     if (subvolume_disk(sub)->unlink(p->fd, parents_name(at->file)) == 0)
         return ST_OK;
-    switch (errno) {
-    case ENOENT:
-    case ENAMETOOLONG:
+    if (errno == ENOENT || errno == ENAMETOOLONG)
         return ST_NOT_FOUND;
-    case EISDIR:
-        return ST_CONFLICT;
-    default:
-        return subvolume_error(sub, at->request, "unlink", at->file, errno);
-    }
+    return errno == EISDIR ? ST_CONFLICT
+                           : subvolume_error(sub, at->request, "unlink", at->file, errno);
 }
 
 /* The directory is synced before it is told: a value that comes back after a power failure would be
@@ -378,9 +360,7 @@ enum status store_unlink(const struct store_at *at)
     if (root < 0)
         return st;
     const struct disk *disk = subvolume_disk(sub);
-    int fd = at->file[0] ? open_file(sub, root, at, &is, &st) : -1;
-    if (!at->file[0])
-        st = ST_CONFLICT;
+    int fd = open_file(sub, root, at, &is, &st);
     if (fd >= 0) {
         st = store_begin_change(at, root);
         if (!st) {

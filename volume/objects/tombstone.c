@@ -20,6 +20,7 @@
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
+#include "common/base/text.h"
 #include "common/format/key.h"
 #include "common/format/name.h"
 #include "volume/disk/disk.h"
@@ -39,13 +40,8 @@ static enum status read_generation(int root, const char *path, uint64_t *generat
     struct buf text = BUF_INIT;
     enum status st = durable_read(root, path, &text);
     const char *digits = buf_text(&text);
-    if (!st) {
-        char *rest;
-        errno = 0;
-        *generation = strtoull(digits, &rest, 10);
-        if (digits[0] < '0' || digits[0] > '9' || errno || strcmp(rest, "\n") != 0)
-            st = ST_CORRUPT;
-    }
+    if (!st && (!decimal_next(&digits, generation) || strcmp(digits, "\n") != 0))
+        st = ST_CORRUPT;
     buf_free(&text);
     return st;
 }

@@ -96,8 +96,8 @@ static void describe(struct entry *entry, const struct store_attributes *attribu
     entry->described = true;
 }
 
-void verified_cache_add_at(struct verified_cache *trusted, const struct verified_file *file,
-                           const struct store_attributes *attributes, uint64_t now_ms)
+void verified_cache_add(struct verified_cache *trusted, const struct verified_file *file,
+                        const struct store_attributes *attributes, uint64_t now_ms)
 {
     struct entry *first;
     if (file->inode == 0)
@@ -109,8 +109,8 @@ void verified_cache_add_at(struct verified_cache *trusted, const struct verified
     leave(trusted, file);
 }
 
-bool verified_cache_has_at(struct verified_cache *trusted, const struct verified_file *file,
-                           uint64_t now_ms)
+bool verified_cache_has(struct verified_cache *trusted, const struct verified_file *file,
+                        uint64_t now_ms)
 {
     bool has = enter_good(trusted, file, now_ms) != NULL;
     leave(trusted, file);
@@ -150,15 +150,4 @@ void verified_cache_remove(struct verified_cache *trusted, const struct verified
     if (entry)
         *entry = (struct entry){.until = 0};
     leave(trusted, file);
-}
-
-void verified_cache_add(struct verified_cache *trusted, const struct verified_file *file,
-                        const struct store_attributes *attributes)
-{
-    verified_cache_add_at(trusted, file, attributes, loop_now_ms());
-}
-
-bool verified_cache_has(struct verified_cache *trusted, const struct verified_file *file)
-{
-    return verified_cache_has_at(trusted, file, loop_now_ms());
 }

@@ -29,9 +29,9 @@ void verified_cache_free(struct verified_cache *trusted);
 /* The value was found to be what its MD5 says. No-op for no file. `attributes` are those that it
  * has in this state; NULL: they are not at hand. */
 void verified_cache_add(struct verified_cache *trusted, const struct verified_file *file,
-                        const struct store_attributes *attributes);
-bool verified_cache_has(struct verified_cache *trusted,
-                        const struct verified_file *file) MUST_CHECK;
+                        const struct store_attributes *attributes, uint64_t now_ms);
+bool verified_cache_has(struct verified_cache *trusted, const struct verified_file *file,
+                        uint64_t now_ms) MUST_CHECK;
 /* True where it is there, and so are its attributes: sets what an answer needs of them, MD5, size
  * and Content-Type. The others are as if there were none. */
 bool verified_cache_attributes(struct verified_cache *trusted, const struct verified_file *file,
@@ -41,11 +41,5 @@ void verified_cache_describe(struct verified_cache *trusted, const struct verifi
                              const struct store_attributes *attributes);
 /* It has to be verified again: its bytes have left the page cache. */
 void verified_cache_remove(struct verified_cache *trusted, const struct verified_file *file);
-
-/* The same at a given time of loop_now_ms(): for tests. */
-void verified_cache_add_at(struct verified_cache *trusted, const struct verified_file *file,
-                           const struct store_attributes *attributes, uint64_t now_ms);
-bool verified_cache_has_at(struct verified_cache *trusted, const struct verified_file *file,
-                           uint64_t now_ms) MUST_CHECK;
 
 #endif

@@ -25,8 +25,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/buf.h"
-#include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/planted.h"
 #include "volume/disk/disk.h"
@@ -78,31 +76,22 @@ static enum status failed(struct writing *w, const char *doing, int err)
 enum status writing_begin(struct writing **writing, const struct store_at *at)
 {
     enum status st = ST_NO_MEMORY;
-    struct writing *w = calloc(1, sizeof *w);
+    struct writing *w = malloc(sizeof *w);
     if (!w)
         return ST_NO_MEMORY;
-    w->at = at;
-    w->md5 = md5_new();
-    w->sums = checksums_new();
-    if (!w->md5 || !w->sums)
-        goto no_root;
-    w->root = store_enter(at, SUBVOLUME_WRITE, &w->sub, &st);
-    if (w->root < 0)
-        goto no_root;
-    w->disk = subvolume_disk(w->sub);
-    w->sums_file.root = &w->root;
-    w->fd = subvolume_make_temp(w->sub, w->root, w->temp);
-    w->has_temp = w->fd >= 0;
-    if (w->has_temp) {
-        *writing = w;
-        return ST_OK;
+    *w = (struct writing){.at = at, .fd = -1, .md5 = md5_new(), .sums = checksums_new()};
+    w->root = w->md5 && w->sums ? store_enter(at, SUBVOLUME_WRITE, &w->sub, &st) : -1;
+    if (w->root >= 0) {
+        w->disk = subvolume_disk(w->sub);
+        w->sums_file.root = &w->root;
+        w->fd = subvolume_make_temp(w->sub, w->root, w->temp);
+        w->has_temp = w->fd >= 0;
+        st = w->has_temp ? ST_OK : failed(w, "make a temp file", errno);
     }
-    st = failed(w, "make a temp file", errno);
-    (void)w->disk->close(w->root);
-no_root:
-    checksums_free(w->sums);
-    md5_free(w->md5);
-    free(w);
+    if (w->has_temp)
+        *writing = w;
+    else
+        writing_abort(w);
     return st;
 }
 
@@ -120,16 +109,11 @@ static void end_direct(struct writing *w)
     w->direct = false;
 }
 
-/* O_DIRECT takes whole blocks from memory that begins at one; the rest of a value is none. */
-static bool is_in_blocks(const void *data, size_t len)
-{
-    return ((uintptr_t)data | len) % WRITING_BLOCK == 0;
-}
-
 static enum status write_all(struct writing *w, const char *data, size_t len)
 {
     while (len > 0) {
-        if (w->direct && !is_in_blocks(data, len))
+        /* O_DIRECT needs an aligned address and length, which the end of an object rarely has. */
+        if (w->direct && ((uintptr_t)data | len) % WRITING_BLOCK != 0)
             end_direct(w);
         ssize_t n = w->disk->write(w->fd, data, len);
         if (n < 0 && errno == EINVAL && w->direct) { /* a file system that cannot do it */
@@ -144,17 +128,6 @@ static enum status write_all(struct writing *w, const char *data, size_t len)
         len -= (size_t)n;
         w->written += (uint64_t)n;
     }
-    return ST_OK;
-}
-
-static enum status spread(struct writing *w)
-{
-    if (w->direct || w->written - w->spread < SPREAD_BYTES)
-        return ST_OK;
-    if (w->disk->spread(w->fd, w->spread, w->written - w->spread) && errno != ENOSYS &&
-        errno != EINVAL && errno != ESPIPE && errno != EOPNOTSUPP && errno != EPERM)
-        return failed(w, "sync_file_range", errno);
-    w->spread = w->written;
     return ST_OK;
 }
 
@@ -180,7 +153,13 @@ static enum status wrote(struct writing *w)
         subvolumes_each(w->at->all, count_on_same_disk, w);
         w->counted = w->written;
     }
-    return spread(w);
+    if (w->direct || w->written - w->spread < SPREAD_BYTES)
+        return ST_OK;
+    if (w->disk->spread(w->fd, w->spread, w->written - w->spread) && errno != ENOSYS &&
+        errno != EINVAL && errno != ESPIPE && errno != EOPNOTSUPP && errno != EPERM)
+        return failed(w, "sync_file_range", errno);
+    w->spread = w->written;
+    return ST_OK;
 }
 
 enum status writing_add(struct writing *w, const void *data, size_t len)
@@ -405,13 +384,16 @@ static void save_checksums(struct writing *w, const struct writing_end *end)
     }
 }
 
-static void free_writing(struct writing *w)
+void writing_abort(struct writing *w)
 {
+    if (!w)
+        return;
     if (w->fd >= 0)
         (void)w->disk->close(w->fd); /* what matters was synced */
     if (w->has_temp && w->disk->unlink(w->root, w->temp))
         (void)failed(w, "remove the temp file", errno);
-    (void)w->disk->close(w->root);
+    if (w->root >= 0)
+        (void)w->disk->close(w->root);
     checksum_file_discard(&w->sums_file, w->at);
     checksums_free(w->sums);
     md5_free(w->md5);
@@ -435,7 +417,7 @@ void writing_finish_many(struct writing_last *list, unsigned count)
             subvolume_note_written(w->sub, w->written - w->counted);
             save_checksums(w, list[i].end);
         }
-        free_writing(w);
+        writing_abort(w);
         list[i].value = NULL;
     }
 }
@@ -445,10 +427,4 @@ enum status writing_finish(struct writing *w, struct writing_end *end)
     struct writing_last last = {.value = w, .end = end};
     writing_finish_many(&last, 1);
     return last.result;
-}
-
-void writing_abort(struct writing *w)
-{
-    if (w)
-        free_writing(w);
 }

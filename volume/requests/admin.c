@@ -11,6 +11,7 @@
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
+#include "common/base/text.h"
 #include "common/base/version.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
@@ -52,11 +53,9 @@ static void add_scrub(struct buf *text, struct scrub *scrub)
 static bool read_rate(const struct http_request *req, uint64_t *rate)
 {
     char text[32];
-    size_t len;
-    const char *query = http_request_query(req, &len);
-    long size = key_query(query, len, "rate", text, sizeof text);
+    long size = flow_query(req, "rate", text, sizeof text);
     *rate = UINT64_MAX;
-    return size == -1 || (size > 0 && flow_number(text, rate) && *rate > 0);
+    return size == -1 || (size > 0 && decimal_parse(text, rate) && *rate > 0);
 }
 
 /* Answers at once: nothing of it touches a disk. */
@@ -327,9 +326,7 @@ static void name_answered(void *arg)
 void admin_name_start(struct service *service, struct http_request *req)
 {
     char text[VOLUME_NAME_MAX + 64], name[VOLUME_NAME_MAX + 1];
-    size_t len;
-    const char *query = http_request_query(req, &len);
-    long size = key_query(query, len, "name", text, sizeof text);
+    long size = flow_query(req, "name", text, sizeof text);
     if (http_request_method(req) != HTTP_POST) {
         reply_name(service, req);
         return;
@@ -413,9 +410,7 @@ static void owner_answered(void *arg)
 void admin_owner_start(struct service *service, struct http_request *req)
 {
     char text[PATH_SUBVOLUME_NAME];
-    size_t len;
-    const char *query = http_request_query(req, &len);
-    long size = key_query(query, len, "disk", text, sizeof text);
+    long size = flow_query(req, "disk", text, sizeof text);
     unsigned subvolume = size > 0 ? path_subvolume(text, (size_t)size) : 0;
     if (size < -1 || (size > 0 && !subvolume)) {
         http_reply_status(req, ST_BAD_REQUEST, "expected ?disk=svXX");
@@ -437,7 +432,6 @@ void admin_owner_start(struct service *service, struct http_request *req)
 
 struct telling {
     struct flow flow;
-    struct buf text;
     char why[OWNERS_WHY];
 };
 
@@ -453,7 +447,7 @@ static void shards_kept(void *arg)
 {
     struct telling *telling = arg;
     struct flow *flow = &telling->flow;
-    flow->result = shard_list_set(flow->service->shards, buf_text(&telling->text), &flow->at.by,
+    flow->result = shard_list_set(flow->service->shards, buf_text(&flow->body), &flow->at.by,
                                   http_request_peer(flow->req), telling->why);
 }
 
@@ -465,36 +459,21 @@ static void shards_answered(void *arg)
         http_reply_status(flow->req, flow->result, telling->why[0] ? telling->why : NULL);
     else
         reply_shards(flow->service, flow->req);
-    buf_free(&telling->text);
     flow_free(flow);
 }
 
-static size_t shards_data(void *arg, const char *data, size_t len)
+static void shards_read(void *flow, enum status st)
 {
-    struct telling *telling = arg;
-    if (telling->text.len <= OWNER_LIST_MAX)
-        buf_add(&telling->text, data, len);
-    return len;
-}
-
-static void shards_read(void *arg, enum status st)
-{
-    struct telling *telling = arg;
-    if (!st && !buf_ok(&telling->text))
-        st = ST_NO_MEMORY;
-    if (!st && telling->text.len > OWNER_LIST_MAX)
-        st = ST_TOO_LARGE;
-    flow_run(&telling->flow, st, shards_kept, shards_answered);
+    flow_run(flow, st, shards_kept, shards_answered);
 }
 
 void admin_shards_start(struct service *service, struct http_request *req)
 {
-    static const struct http_body_sink sink = {shards_data, shards_read};
     if (http_request_method(req) != HTTP_POST) {
         reply_shards(service, req);
         return;
     }
     struct telling *telling = flow_new(sizeof *telling, service, req, NULL);
     if (telling)
-        http_request_read_body(req, &sink, telling);
+        flow_read_body(&telling->flow, OWNER_LIST_MAX, shards_read);
 }

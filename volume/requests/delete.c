@@ -5,9 +5,9 @@
  * With `Larder-Tombstone: GENERATION` the tombstone is on the disk before the file goes, so that
  * the deletion is never forgotten while a copy may still turn up; `drop` forgets a tombstone.
  */
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/text.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
 #include "volume/objects/tombstone.h"
@@ -76,7 +76,7 @@ void delete_start(struct service *service, struct http_request *req, struct path
         st = ST_CONFLICT; /* nothing here removes directories */
     else if (tombstone &&
              (path_key(path, &del->key, &prefix) || /* the name tells no key */
-              (run == delete_with_tombstone && !flow_number(tombstone, &del->generation))))
+              (run == delete_with_tombstone && !decimal_parse(tombstone, &del->generation))))
         st = ST_BAD_REQUEST;
     else
         st = flow_admit(&del->flow, SUBVOLUME_DELETE, 0);

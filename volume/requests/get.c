@@ -76,7 +76,6 @@ static void get_next(void *arg);
 static void get_wait(struct get *get);
 static void get_send_chunk(struct get *get);
 static void get_send_file(struct get *get);
-static void get_redirect_to_directory(struct get *get);
 static void get_send(void *arg, bool alive);
 static void get_left(void *arg, int err);
 static void get_fail(struct get *get);
@@ -129,7 +128,7 @@ static bool is_trusted(const struct get *get)
     struct verified_cache *trusted = get->flow.service->trusted;
     struct verified_file file = store_identify(&get->value);
     return get_disk(get)->cached(get->value.fd, 0, get->value.size) == 1 &&
-           verified_cache_has(trusted, &file);
+           verified_cache_has(trusted, &file, loop_now_ms());
 }
 
 /* Without waiting for anything, and with half of the system calls. False: it takes the long way. */
@@ -177,7 +176,7 @@ static bool has_to_be_verified(const struct get *get)
     struct verified_file file = store_identify(value);
     if (!get->answer.sends || !(value->attributes.md5[0] || value->attributes.broken))
         return false;
-    if (verified_cache_has(trusted, &file)) {
+    if (verified_cache_has(trusted, &file, loop_now_ms())) {
         if (is_trusted(get)) {
             verified_cache_describe(trusted, &file, &value->attributes);
             return false;
@@ -282,7 +281,8 @@ static enum check_result read_small(struct get *get)
     struct verified_file file = store_identify(&get->value);
     enum check_result result = check_small(&get->flow.at, &get->value, get->chunk);
     if (result == CHECK_GOOD)
-        verified_cache_add(get->flow.service->trusted, &file, &get->value.attributes);
+        verified_cache_add(get->flow.service->trusted, &file, &get->value.attributes,
+                           loop_now_ms());
     get->from = (size_t)get->answer.offset;
     get->to = get->from + (size_t)get->answer.length;
     return result;

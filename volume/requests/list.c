@@ -12,7 +12,6 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
-#include "common/format/key.h"
 #include "common/http/http_server.h"
 #include "volume/objects/tombstone.h"
 #include "volume/requests/flow.h"
@@ -65,9 +64,7 @@ void list_start(struct service *service, struct http_request *req, struct path *
 static void begin_at_place(struct service *service, struct http_request *req, enum list_kind kind)
 {
     char place[PATH_LIMIT] = "";
-    size_t len;
-    const char *query = http_request_query(req, &len);
-    long place_len = key_query(query, len, "place", place, sizeof place);
+    long place_len = flow_query(req, "place", place, sizeof place);
     struct path *path = malloc(sizeof *path);
     enum status st = !path            ? ST_NO_MEMORY
                      : place_len < -1 ? ST_BAD_REQUEST

@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include <stddef.h>
-#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
@@ -11,29 +10,19 @@
 #include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
-#include "volume/config.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/requests/flow.h"
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
 
-/* Also behind the path of --base. */
-static bool is_admin(const char *base, const char *path, size_t len)
-{
-    size_t skip = strlen(base);
-    if (skip && (len < skip || memcmp(path, base, skip) != 0))
-        skip = 0;
-    return len >= skip + 7 && memcmp(path + skip, "/admin/", 7) == 0;
-}
-
 void metrics_note_answer(const struct service *service, struct http_latency *latency,
                          const struct http_request *req)
 {
-    size_t len;
+    size_t len, route_len;
     const char *path = http_request_path(req, &len);
     enum http_kind kind = http_kind_of_method(req);
-    if (is_admin(service->config->base_path, path, len))
+    if (flow_admin_route(service, req, &route_len))
         kind = HTTP_KIND_ADMIN;
     else if (kind == HTTP_KIND_GET && len && path[len - 1] == '/')
         kind = HTTP_KIND_LIST;
@@ -46,17 +35,11 @@ static void add_head(struct buf *text, const char *name, const char *type, const
              type);
 }
 
-struct metric {
-    const char *name, *type, *help;
-    uint64_t value;
-};
-
-static void add_metrics(struct buf *text, const struct metric *metrics, size_t count)
+static void add_metric(struct buf *text, const char *name, const char *type, const char *help,
+                       uint64_t value)
 {
-    for (const struct metric *metric = metrics; metric < metrics + count; metric++) {
-        add_head(text, metric->name, metric->type, metric->help);
-        buf_addf(text, "larder_volume_%s %" PRIu64 "\n", metric->name, metric->value);
-    }
+    add_head(text, name, type, help);
+    buf_addf(text, "larder_volume_%s %" PRIu64 "\n", name, value);
 }
 
 static void add_requests(struct buf *text, const struct service_counters *counters)
@@ -69,28 +52,27 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                  {"delete", counters->deletes},
                  {"unlink", counters->unlinks},
                  {"list", counters->lists}};
-    const struct metric metrics[] = {
-        {"value_bytes_written_total", "counter", "Bytes of values acknowledged.",
-         counters->bytes_written},
-        {"batches_total", "counter", "Batches of small requests that were accepted.",
-         counters->batches},
-        {"batched_requests_total", "counter", "Requests that arrived inside a batch.",
-         counters->batched_requests},
-        {"holes_total", "counter", "Readers sent to a master for another copy.", counters->holes},
-        {"reads_verified_total", "counter",
-         "Reads that were compared with an MD5 or with block checksums.", counters->reads_verified},
-        {"lookups_failed_total", "counter",
-         "Reads that were served unverified, because no master could be asked for the MD5.",
-         counters->lookups_failed},
-        {"reads_damaged_total", "counter",
-         "Values that a reader wanted, and that were damaged or unreadable.",
-         counters->reads_damaged},
-    };
     add_head(text, "operations_total", "counter", "Operations on values that began.");
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
         buf_addf(text, "larder_volume_operations_total{kind=\"%s\"} %" PRIu64 "\n", kinds[i].kind,
                  kinds[i].count);
-    add_metrics(text, metrics, sizeof metrics / sizeof *metrics);
+    add_metric(text, "value_bytes_written_total", "counter", "Bytes of values acknowledged.",
+               counters->bytes_written);
+    add_metric(text, "batches_total", "counter", "Batches of small requests that were accepted.",
+               counters->batches);
+    add_metric(text, "batched_requests_total", "counter", "Requests that arrived inside a batch.",
+               counters->batched_requests);
+    add_metric(text, "holes_total", "counter", "Readers sent to a master for another copy.",
+               counters->holes);
+    add_metric(text, "reads_verified_total", "counter",
+               "Reads that were compared with an MD5 or with block checksums.",
+               counters->reads_verified);
+    add_metric(text, "lookups_failed_total", "counter",
+               "Reads that were served unverified, because no master could be asked for the MD5.",
+               counters->lookups_failed);
+    add_metric(text, "reads_damaged_total", "counter",
+               "Values that a reader wanted, and that were damaged or unreadable.",
+               counters->reads_damaged);
 }
 
 static void add_http(struct buf *text, const struct service_lane *lanes)
@@ -98,19 +80,16 @@ static void add_http(struct buf *text, const struct service_lane *lanes)
     struct http_server_stats sum = {0};
     for (const struct service_lane *lane = lanes; lane; lane = lane->next)
         http_stats_add(&sum, http_server_stats(lane->http));
-    const struct metric metrics[] = {
-        {"requests_total", "counter", "Requests.", sum.requests},
-        {"connections", "gauge", "Connections that are open.", sum.connections},
-        {"connections_total", "counter", "Connections accepted.", sum.accepted},
-        {"connections_refused_total", "counter", "Connections refused.", sum.refused},
-        {"received_bytes_total", "counter", "Bytes received.", sum.bytes_in},
-        {"sent_bytes_total", "counter", "Bytes sent.", sum.bytes_out},
-    };
     add_head(text, "answers_total", "counter", "Answers by class of their status.");
     for (unsigned i = 2; i < sizeof sum.answers / sizeof *sum.answers; i++)
         buf_addf(text, "larder_volume_answers_total{class=\"%uxx\"} %" PRIu64 "\n", i,
                  (uint64_t)sum.answers[i]);
-    add_metrics(text, metrics, sizeof metrics / sizeof *metrics);
+    add_metric(text, "requests_total", "counter", "Requests.", sum.requests);
+    add_metric(text, "connections", "gauge", "Connections that are open.", sum.connections);
+    add_metric(text, "connections_total", "counter", "Connections accepted.", sum.accepted);
+    add_metric(text, "connections_refused_total", "counter", "Connections refused.", sum.refused);
+    add_metric(text, "received_bytes_total", "counter", "Bytes received.", sum.bytes_in);
+    add_metric(text, "sent_bytes_total", "counter", "Bytes sent.", sum.bytes_out);
 }
 
 static void add_latency(struct buf *text, const struct service_lane *lanes)
@@ -158,10 +137,8 @@ static void add_subvolume(void *arg, struct subvolume *sub)
     subvolume_report(sub, &report);
     if (!report.present)
         return;
-    if (value == offsetof(struct subvolume_report, stalled_ms))
-        buf_addf(pass->text, "larder_volume_%s{subvolume=\"%s\"} %" PRIu64 "\n", name, report.name,
-                 report.stalled_ms / 1000);
-    else if (value)
+    report.stalled_ms /= 1000; /* The metric is in seconds. */
+    if (value)
         buf_addf(pass->text, "larder_volume_%s{subvolume=\"%s\"} %" PRIu64 "\n", name, report.name,
                  *(const uint64_t *)((const char *)&report + value));
     for (int state = SUBVOLUME_UP; !value && state <= SUBVOLUME_MISSING; state++)
@@ -175,23 +152,6 @@ void admin_metrics_start(struct service *service, struct http_request *req)
     struct buf text = BUF_INIT;
     struct scrub_report scrub;
     scrub_report(service->scrub, &scrub);
-    const struct metric others[] = {
-        {"scrub_running", "gauge", "1 while values are read to be compared.", scrub.running},
-        {"scrub_values", "gauge", "Values read in this round, or the last.", scrub.values},
-        {"scrub_bytes", "gauge", "Bytes read in this round, or the last.", scrub.bytes},
-        {"scrub_finished_seconds", "gauge", "When the last round ended, unix time.",
-         scrub.finished / 1000},
-        {"damaged_values_total", "counter", "Values that turned out to be damaged.",
-         scrub.damaged_ever},
-        {"damaged_values_untold", "gauge", "Damaged values that no master knows of.",
-         scrub.waiting},
-        {"pool_queued", "gauge", "Jobs that wait for a disk.",
-         disk_queues_waiting(service->queues)},
-        {"log_lines_lost_total", "counter", "Lines of the log that standard error did not take.",
-         log_lost()},
-        {"start_time_seconds", "gauge", "When it was started, unix time.",
-         service->started_ms / 1000},
-    };
     add_head(&text, "build_info", "gauge", "1, with the version as a label.");
     buf_adds(&text, "larder_volume_build_info{version=\"" LARDER_VERSION "\"} 1\n");
     add_requests(&text, &service->counters);
@@ -202,7 +162,24 @@ void admin_metrics_start(struct service *service, struct http_request *req)
         add_head(&text, of_subvolumes[i].name, of_subvolumes[i].type, of_subvolumes[i].help);
         subvolumes_each(service->all, add_subvolume, &pass);
     }
-    add_metrics(&text, others, sizeof others / sizeof *others);
+    add_metric(&text, "scrub_running", "gauge", "1 while values are read to be compared.",
+               scrub.running);
+    add_metric(&text, "scrub_values", "gauge", "Values read in this round, or the last.",
+               scrub.values);
+    add_metric(&text, "scrub_bytes", "gauge", "Bytes read in this round, or the last.",
+               scrub.bytes);
+    add_metric(&text, "scrub_finished_seconds", "gauge", "When the last round ended, unix time.",
+               scrub.finished / 1000);
+    add_metric(&text, "damaged_values_total", "counter", "Values that turned out to be damaged.",
+               scrub.damaged_ever);
+    add_metric(&text, "damaged_values_untold", "gauge", "Damaged values that no master knows of.",
+               scrub.waiting);
+    add_metric(&text, "pool_queued", "gauge", "Jobs that wait for a disk.",
+               disk_queues_waiting(service->queues));
+    add_metric(&text, "log_lines_lost_total", "counter",
+               "Lines of the log that standard error did not take.", log_lost());
+    add_metric(&text, "start_time_seconds", "gauge", "When it was started, unix time.",
+               service->started_ms / 1000);
     http_text_reply(req, 200, HTTP_TEXT_METRICS, &text);
     buf_free(&text);
 }

@@ -23,6 +23,7 @@
 #include "common/access/secret.h"
 #include "common/base/log.h"
 #include "common/base/md5.h"
+#include "common/base/text.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
@@ -86,9 +87,8 @@ struct pull {
     enum pull_state state;
     struct pull *next;
     char expected[MD5_HEX + 1];
-    const char *url;  /* into the request's field */
-    bool known;       /* who asks is a master of ours; else the thread looks */
-    struct buf parts; /* their list, where there is no URL */
+    const char *url; /* into the request's field */
+    bool known;      /* who asks is a master of ours; else the thread looks */
     /* The thread's: */
     struct asker *asker;
     struct writing *value;
@@ -182,31 +182,21 @@ bool pull_give_up(const struct flow *flow)
 
 /* --- The head --- */
 
-static size_t parts_came(void *arg, const char *data, size_t len)
-{
-    struct pull *pull = arg;
-    if (pull->parts.len <= PARTS_BYTES)
-        buf_add(&pull->parts, data, len);
-    return len;
-}
-
 static void parts_ended(void *arg, enum status st)
 {
     struct pull *pull = arg;
     const char *type = http_request_header(pull->flow.req, "Content-Type");
     (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
     pull->known = true; /* who may PUT may join: no connection is opened for him */
-    if (!st &&
-        (pull->parts.len > PARTS_BYTES || pull->flow.path->directory || !pull->flow.path->file[0]))
+    if (pull->flow.body.len > PARTS_BYTES ||
+        (!st && (pull->flow.path->directory || !pull->flow.path->file[0])))
         st = ST_BAD_REQUEST;
     if (!st)
-        st = buf_ok(&pull->parts) ? flow_headers(&pull->flow, &pull->fields) : ST_NO_MEMORY;
+        st = flow_headers(&pull->flow, &pull->fields);
     if (!st)
         st = flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
-    flow_run_in(pull->flow.service->pulls->queues, &pull->flow, st, pull_work, pull_finish);
+    flow_run(&pull->flow, st, pull_work, pull_finish);
 }
-
-static const struct http_body_sink parts_sink = {parts_came, parts_ended};
 
 void pull_start(struct service *service, struct http_request *req, struct path *path)
 {
@@ -214,15 +204,16 @@ void pull_start(struct service *service, struct http_request *req, struct path *
     struct pull *pull = flow_new(sizeof *pull, service, req, path);
     if (!pull)
         return;
+    pull->flow.queues = pulls->queues;
     atomic_fetch_add(&service->counters.puts, 1);
     (void)pthread_mutex_lock(&pulls->lock);
     pull->next = pulls->first;
     pulls->first = pull;
     (void)pthread_mutex_unlock(&pulls->lock);
     if (http_request_method(req) == HTTP_POST)
-        http_request_read_body(req, &parts_sink, pull);
+        flow_read_body(&pull->flow, PARTS_BYTES, parts_ended);
     else
-        flow_run_in(pulls->queues, &pull->flow, pull_check_head(pull), pull_work, pull_finish);
+        flow_run(&pull->flow, pull_check_head(pull), pull_work, pull_finish);
 }
 
 /* The path in the URL; NULL where it is none. It is sent on in a request of ours: no blank may end
@@ -285,7 +276,7 @@ static enum status begin_value(struct pull *pull, const struct http_call *source
     unsigned long long most = pull->flow.service->config->max_value;
     const char *type = http_call_header(source, "Content-Type");
     if (http_call_status(source) != 200 ||
-        !flow_number(http_call_header(source, "Content-Length"), &pull->length))
+        !decimal_parse(http_call_header(source, "Content-Length"), &pull->length))
         return ST_PEER;
     if (most && pull->length > most)
         return ST_TOO_LARGE;
@@ -428,7 +419,7 @@ static void part_is_suspect(void *arg, const char *path)
 static enum status join_here(struct pull *pull)
 {
     unsigned long long most = pull->flow.service->config->max_value;
-    const char *parts = buf_text(&pull->parts);
+    const char *parts = buf_text(&pull->flow.body);
     struct join join = {.at = &pull->flow.at,
                         .chunk = pull->chunk,
                         .chunk_bytes = CHUNK_BYTES,
@@ -504,7 +495,6 @@ static void pull_finish(void *arg)
     *at = pull->next;
     (void)pthread_mutex_unlock(&service->pulls->lock);
     buf_free(&pull->fields);
-    buf_free(&pull->parts);
     free(pull->chunk);
     flow_free(&pull->flow);
 }

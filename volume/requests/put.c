@@ -26,7 +26,6 @@
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
-#include "common/format/stored_headers.h"
 #include "common/http/http_server.h"
 #include "volume/config.h"
 #include "volume/disk/buffer_pool.h"
@@ -78,14 +77,11 @@ static enum status put_check_head(struct put *put);
 static size_t put_received(void *arg, const char *data, size_t len);
 static void put_body_ended(void *arg, enum status st);
 static void put_write_next(struct put *put, bool last);
-static enum status put_write_chunk(struct put *put);
 static void put_write(void *arg); /* on the pool */
 static void put_written(void *arg);
 static void put_fail(struct put *put, enum status st);
 static void put_discard(void *arg); /* on the pool */
 static void put_finish(void *arg);
-
-static const struct http_body_sink put_sink = {put_received, put_body_ended};
 
 /* Chunks, and whatever is as large, are mappings of their own. Left to itself malloc takes them out
  * of the arenas of many threads, each of which keeps the most that it ever had. */
@@ -98,6 +94,7 @@ struct buffer_pool *put_chunks_new(void)
 
 void put_start(struct service *service, struct http_request *req, struct path *path)
 {
+    static const struct http_body_sink sink = {put_received, put_body_ended};
     struct put *put = flow_new(sizeof *put, service, req, path);
     if (!put)
         return;
@@ -110,7 +107,7 @@ void put_start(struct service *service, struct http_request *req, struct path *p
     }
     if (http_request_header(req, "Larder-Internal")) /* a master's client may pause */
         http_request_allow_pause(req, CONFIG_PAUSE_MAX_MS);
-    http_request_read_body(req, &put_sink, put);
+    http_request_read_body(req, &sink, put);
 }
 
 /* S3's clients can cut a body into signed pieces; stored as it is, it would not be the value. */
@@ -118,18 +115,6 @@ static bool is_framed(const struct http_request *req)
 {
     const char *encoding = http_request_header(req, "Content-Encoding");
     return encoding && strcasestr(encoding, "aws-chunked");
-}
-
-/* What the value is given back with. */
-static enum status read_fields(struct put *put)
-{
-    const struct http_request *req = put->flow.req;
-    enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_headers(&put->flow, &put->fields);
-    if (st)
-        return st;
-    put->end.type = http_request_header(req, "Content-Type");
-    put->end.fields = put->fields.len ? buf_text(&put->fields) : NULL;
-    return ST_OK;
 }
 
 static bool is_direct(const struct put *put)
@@ -150,9 +135,12 @@ static enum status put_check_head(struct put *put)
         return ST_CONFLICT;
     if (digest && md5_parse(digest, put->expected))
         return ST_BAD_REQUEST;
-    enum status st = read_fields(put);
+    enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_headers(&put->flow, &put->fields);
     if (st)
         return st;
+    put->end.type = http_request_header(req, "Content-Type");
+    put->end.fields = put->fields.len ? buf_text(&put->fields) : NULL;
+    put->end.expected = digest ? put->expected : NULL;
     put->length = http_request_body_length(req);
     put->chunk_bytes = is_direct(put) ? DIRECT_CHUNK_BYTES : CHUNK_BYTES;
     unsigned long long most = put->flow.service->config->max_value;
@@ -233,23 +221,6 @@ static void put_body_ended(void *arg, enum status st)
 
 /* --- Writing --- */
 
-/* A value that came whole and is small is written with others (put_write_many). */
-static bool is_small(const struct put *put)
-{
-    return put->last && !put->value && put->writing.len <= SMALL;
-}
-
-/* False: too much waits for the disk. */
-static bool begin_work(struct put *put)
-{
-    if (put->value) {
-        flow_continue(&put->flow, put_write, put_written);
-        return true;
-    }
-    return (is_small(put) && flow_join(&put->flow, put_written)) ||
-           flow_begin(&put->flow, put_write, put_written);
-}
-
 /* Hands the filled chunk to a job. */
 static void put_write_next(struct put *put, bool last)
 {
@@ -257,10 +228,10 @@ static void put_write_next(struct put *put, bool last)
     put->filling = (struct chunk){NULL, 0, 0};
     put->last = last;
     put->working = true;
-    if (!begin_work(put)) {
-        put->working = false;
-        put_fail(put, ST_BUSY);
-    }
+    if (put->value)
+        flow_continue(&put->flow, put_write, put_written);
+    else if (!last || put->writing.len > SMALL || !flow_join(&put->flow, put_written))
+        flow_run(&put->flow, ST_OK, put_write, put_written);
 }
 
 /* On the pool. */
@@ -283,7 +254,6 @@ static enum status put_write_chunk(struct put *put)
         writing_abort(put->value);
         put->value = NULL;
     }
-    put->end.expected = put->expected[0] ? put->expected : NULL;
     return st;
 }
 
@@ -292,7 +262,7 @@ static enum status put_write_chunk(struct put *put)
 static void trust(struct put *put)
 {
     if (!put->flow.result && !is_direct(put) && put->end.stored.size <= CHECKSUMS_ABOVE)
-        verified_cache_add(put->flow.service->trusted, &put->end.stored, NULL);
+        verified_cache_add(put->flow.service->trusted, &put->end.stored, NULL, loop_now_ms());
 }
 
 static void put_write(void *arg)

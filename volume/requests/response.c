@@ -107,9 +107,8 @@ bool answer_elsewhere(struct flow *flow)
     const char *internal = http_request_header(flow->req, "Larder-Internal");
     const char *host = http_request_header(flow->req, "Host");
     struct key key;
-    size_t prefix, query_len;
-    const char *query = http_request_query(flow->req, &query_len);
-    long avoid_len = key_query(query, query_len, "avoid", avoid, sizeof avoid);
+    size_t prefix;
+    long avoid_len = flow_query(flow->req, "avoid", avoid, sizeof avoid);
     if (avoid_len < 0)
         avoid[0] = '\0';
     /* Below -1: too long, or a broken escape, and so not from a master. */

@@ -316,8 +316,7 @@ static void *run_teller(void *arg)
         unsigned wait_ms;
         struct finding *finding = next_to_tell(scrub, earliest, &wait_ms);
         if (!finding) {
-            const struct timespec until = thread_time(wait_ms);
-            (void)!thread_wait(&scrub->changed, &scrub->lock, &until);
+            wait_until(scrub, now_us() + wait_ms * 1000ULL);
             continue;
         }
         finding->state = TELLING; /* nobody else changes or frees it now */
@@ -824,8 +823,8 @@ bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
  * is now. With the look first, a disk that was mounted a moment ago is in it, too. */
 void scrub_force(struct scrub *scrub, uint64_t rate)
 {
-    scrub_look(scrub);
     (void)pthread_mutex_lock(&scrub->lock);
+    subvolumes_each(scrub->options.all, look_at, scrub);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         struct part *part = scrub->parts[i];
         if (!part || !part->present)
@@ -905,12 +904,6 @@ no_scrub:
     return NULL;
 }
 
-/* True once it has ended. pthread_timedjoin_np() knows this clock only. */
-static bool join(bool running, pthread_t thread, const struct timespec *until)
-{
-    return !running || pthread_timedjoin_np(thread, NULL, until) == 0;
-}
-
 bool scrub_stop(struct scrub *scrub, unsigned timeout_ms)
 {
     struct timespec until;
@@ -921,13 +914,13 @@ bool scrub_stop(struct scrub *scrub, unsigned timeout_ms)
     (void)pthread_cond_broadcast(&scrub->changed);
     (void)pthread_mutex_unlock(&scrub->lock);
     http_fetcher_interrupt(scrub->report.fetcher);
-    (void)clock_gettime(CLOCK_REALTIME, &until);
+    (void)clock_gettime(CLOCK_REALTIME, &until); /* the clock of pthread_timedjoin_np() */
     until.tv_sec += timeout_ms / 1000 + 1;
-    scrub->telling = !join(scrub->telling, scrub->teller, &until);
+    scrub->telling = scrub->telling && pthread_timedjoin_np(scrub->teller, NULL, &until) != 0;
     bool ended = !scrub->telling;
     for (unsigned i = 0; i < LANES; i++) {
         struct lane *lane = &scrub->lanes[i];
-        lane->running = !join(lane->running, lane->thread, &until);
+        lane->running = lane->running && pthread_timedjoin_np(lane->thread, NULL, &until) != 0;
         ended = ended && !lane->running;
     }
     return ended;

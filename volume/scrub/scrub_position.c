@@ -3,12 +3,12 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stddef.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolume.h"
 #include "volume/objects/store.h"
@@ -56,12 +56,8 @@ static bool parse(struct scrub_position *position, const char *text)
 {
     bool good = skip(&text, "scrub 1\n");
     for (int i = 0; i < FIELDS && good; i++) {
-        char *end;
-        good = skip(&text, fields[i].name) && text[0] >= '0' && text[0] <= '9';
-        errno = 0;
-        *(uint64_t *)((char *)position + fields[i].at) = strtoull(text, &end, 10);
-        text = end;
-        good = good && !errno && skip(&text, "\n");
+        uint64_t *number = (uint64_t *)((char *)position + fields[i].at);
+        good = skip(&text, fields[i].name) && decimal_next(&text, number) && skip(&text, "\n");
     }
     good = good && skip(&text, "after ") && position->running <= 1 && position->forced <= 1;
     size_t len = good ? strlen(text) : 0;
