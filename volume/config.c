@@ -123,7 +123,7 @@ static bool is_any_address(const char *listen)
 }
 
 /* False: said what is wrong, and what is asked for. */
-static bool check(struct config *c)
+static bool validate(struct config *c)
 {
     if (!c->dir || !c->dir[0]) {
         (void)fprintf(stderr, "%s: --dir DIR is required: where are the values to be kept?\n",
@@ -170,7 +170,7 @@ enum options_result config_parse(struct config *config, int argc, char **argv)
                       options_redact(argv[rest]));
         result = OPTIONS_BAD;
     }
-    if (result == OPTIONS_OK && !check(config))
+    if (result == OPTIONS_OK && !validate(config))
         result = OPTIONS_BAD;
     if (result != OPTIONS_OK)
         config_free(config);

@@ -5,10 +5,10 @@
 
 #include "common/base/text.h"
 
-uint64_t fence_parse(const char *field)
+uint64_t fence_parse(const char *header)
 {
     uint64_t term;
-    return decimal_parse(field, &term) && term <= INT64_MAX
+    return decimal_parse(header, &term) && term <= INT64_MAX
                ? term
                : 0; /* a revision of etcd's is never larger */
 }
@@ -16,8 +16,8 @@ uint64_t fence_parse(const char *field)
 bool fence_holds(const struct fence *fence, uint64_t term, uint64_t now_ms)
 {
     uint64_t highest = atomic_load(&fence->term);
-    uint64_t heard = atomic_load(&fence->heard_ms);
-    return term == 0 || term >= highest || now_ms > heard + FENCE_FORGETS_MS;
+    uint64_t seen = atomic_load(&fence->heard_ms);
+    return term == 0 || term >= highest || now_ms > seen + FENCE_FORGETS_MS;
 }
 
 bool fence_hear(struct fence *fence, uint64_t term, uint64_t now_ms)

@@ -23,7 +23,7 @@ struct fence {
 enum { FENCE_FORGETS_MS = 60000 };
 
 /* What `Larder-Term` says; NULL and whatever is no number: 0, of one that is the only master. */
-uint64_t fence_parse(const char *field);
+uint64_t fence_parse(const char *header);
 /* A request of this term has come at `now_ms`. False where it is over: nothing may be changed for
  * it. 0 always passes. */
 bool fence_hear(struct fence *fence, uint64_t term, uint64_t now_ms) MUST_CHECK;

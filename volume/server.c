@@ -40,44 +40,44 @@
 #include "volume/service.h"
 
 enum {
-    DRAIN_LOOK_MS = 10,
-    SCRUB_STOP_MS = 3000,  /* longer than a request to a master for an MD5 */
-    STAMP_STOP_MS = 3000,  /* extra time for a check that is syncing a stamp */
-    LOOKS = 64,            /* at once: more disks than that may not hang */
-    LOOK_EVERY_MS = 1000,  /* the next one begins, unless the last has begun */
-    LOOK_SLOW_MS = 2000,   /* less than this ago */
-    LOOK_FIRST_MS = 10000, /* the start waits so long for a disk */
-    LOOK_STOP_MS = 2000,
+    DRAIN_POLL_MS = 10,
+    SCRUB_STOP_MS = 3000,   /* longer than a request to a master for an MD5 */
+    STAMP_STOP_MS = 3000,   /* extra time for a check that is syncing a stamp */
+    CHECKS = 64,            /* at once: more disks than that may not hang */
+    CHECK_EVERY_MS = 1000,  /* the next one begins, unless the last has begun */
+    CHECK_SLOW_MS = 2000,   /* less than this ago */
+    CHECK_FIRST_MS = 10000, /* the start waits so long for a disk */
+    CHECK_STOP_MS = 2000,
     ADMIN_RESERVE = 16,
-    JOBS_A_THREAD = 64, /* that wait for a disk */
+    JOBS_PER_THREAD = 64, /* that wait for a disk */
     MEMORY_BUDGET_BYTES = 64 * 1024 * 1024
 };
 
 /* One event loop and what belongs to it. */
 struct lane {
     struct server *server;
-    struct service_lane own; /* what requests reach of it */
+    struct service_lane shared; /* what requests reach of it */
     pthread_t thread;
     bool running;
-    struct loop_message drain; /* posted by server_stop() */
-    struct loop_timer *look;   /* whether the loop is idle yet */
-    bool idle;                 /* its last request was answered in time; read after the join */
+    struct loop_message drain;     /* posted by server_stop() */
+    struct loop_timer *idle_timer; /* whether the loop is idle yet */
+    bool idle;                     /* its last request was answered in time; read after the join */
 };
 
 /* A look at all disks, on a thread that may hang in one of them: then another look goes on with the
  * rest. */
-struct look {
+struct check {
     struct server *server;
     struct pool_job job;
     atomic_uint_least64_t since; /* loop_now_ms(); 0: it is not under way */
 };
 
 struct server {
-    struct service service;       /* what requests reach */
-    struct registrar *registrar;  /* on lane 0; NULL without masters */
-    struct loop_timer *next_look; /* on lane 0 */
-    struct pool *lookers;
-    struct look looks[LOOKS];
+    struct service service;         /* what requests reach */
+    struct registrar *registrar;    /* on lane 0; NULL without masters */
+    struct loop_timer *check_timer; /* on lane 0 */
+    struct pool *check_pool;
+    struct check checks[CHECKS];
     uint64_t drain_until; /* loop_now_ms() at which the loops stop anyway */
     unsigned lanes;
     struct lane lane[];
@@ -85,45 +85,45 @@ struct server {
 
 /* --- What is done every second --- */
 
-static void look_at_disks(void *arg)
+static void check_disks(void *arg)
 {
-    struct look *look = arg;
-    struct server *server = look->server;
+    struct check *check = arg;
+    struct server *server = check->server;
     buffer_pool_shrink(server->service.chunks); /* waits for no disk */
     subvolumes_check(server->service.all);
     scrub_look(server->service.scrub);
     shard_list_enforce(server->service.shards);
-    atomic_store(&look->since, 0);
+    atomic_store(&check->since, 0);
 }
 
 /* Where all of them hang there is nothing to be done but to wait. */
-static void begin_look(void *arg)
+static void start_check(void *arg)
 {
     struct server *server = arg;
-    struct look *next = NULL;
+    struct check *next = NULL;
     uint64_t now = loop_now_ms();
-    loop_timer_set(server->next_look, LOOK_EVERY_MS);
-    for (struct look *look = server->looks; look < server->looks + LOOKS; look++) {
-        uint64_t since = atomic_load(&look->since);
-        if (since != 0 && now - since < LOOK_SLOW_MS)
+    loop_timer_set(server->check_timer, CHECK_EVERY_MS);
+    for (struct check *check = server->checks; check < server->checks + CHECKS; check++) {
+        uint64_t since = atomic_load(&check->since);
+        if (since != 0 && now - since < CHECK_SLOW_MS)
             return;
-        next = since == 0 ? look : next;
+        next = since == 0 ? check : next;
     }
     if (!next)
         return;
     next->server = server;
-    next->job = (struct pool_job){.run = look_at_disks, .arg = next};
+    next->job = (struct pool_job){.run = check_disks, .arg = next};
     atomic_store(&next->since, now);
-    pool_continue(server->lookers, &next->job);
+    pool_continue(server->check_pool, &next->job);
 }
 
 /* Whether none is under way any more. */
-static bool wait_for_looks(struct server *server, unsigned timeout_ms)
+static bool wait_for_checks(struct server *server, unsigned timeout_ms)
 {
     const struct timespec moment = {.tv_nsec = 1000000};
     uint64_t until = loop_now_ms() + timeout_ms;
-    for (unsigned i = 0; i < LOOKS; i++)
-        while (atomic_load(&server->looks[i].since) != 0) {
+    for (unsigned i = 0; i < CHECKS; i++)
+        while (atomic_load(&server->checks[i].since) != 0) {
             if (loop_now_ms() >= until)
                 return false;
             (void)nanosleep(&moment, NULL);
@@ -133,16 +133,16 @@ static bool wait_for_looks(struct server *server, unsigned timeout_ms)
 
 /* --- Starting --- */
 
-static void lane_handles(struct http_request *req, void *arg)
+static void handle_request(struct http_request *req, void *arg)
 {
     const struct lane *lane = arg;
     routes_handle(req, &lane->server->service);
 }
 
-static void lane_answers(struct http_request *req, void *arg)
+static void note_response(struct http_request *req, void *arg)
 {
     const struct lane *lane = arg;
-    metrics_note_answer(&lane->server->service, lane->own.latency, req);
+    metrics_note_answer(&lane->server->service, lane->shared.latency, req);
 }
 
 /* The first lane binds the port for itself, so a second process on it is refused; connections are
@@ -153,12 +153,12 @@ static enum status start_lane(struct server *server, unsigned i, uint16_t port)
     struct lane *lane = &server->lane[i];
     unsigned share = (config->max_connections + server->lanes - 1) / server->lanes;
     struct http_server_options options = {
-        .loop = lane->own.loop,
+        .loop = lane->shared.loop,
         .listen = config->listen,
         .port = port,
         .exclusive = i == 0,
-        .handler = lane_handles,
-        .answering = lane_answers,
+        .handler = handle_request,
+        .answering = note_response,
         .arg = lane,
         .name = "larder-volume",
         .max_connections = share,
@@ -166,24 +166,24 @@ static enum status start_lane(struct server *server, unsigned i, uint16_t port)
         .body_timeout_ms = config->upload_pause_ms,
         .write_timeout_ms = config->download_pause_ms,
     };
-    return http_server_start(&lane->own.http, &options);
+    return http_server_start(&lane->shared.http, &options);
 }
 
-static void look_whether_idle(void *arg);
+static void stop_if_idle(void *arg);
 
 static enum status make_lanes(struct server *server)
 {
-    server->service.lanes = &server->lane[0].own;
+    server->service.lanes = &server->lane[0].shared;
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
         lane->server = server;
-        lane->own.next = i + 1 < server->lanes ? &server->lane[i + 1].own : NULL;
-        lane->own.loop = loop_new();
-        lane->own.latency = http_latency_new();
-        if (!lane->own.loop || !lane->own.latency)
+        lane->shared.next = i + 1 < server->lanes ? &server->lane[i + 1].shared : NULL;
+        lane->shared.loop = loop_new();
+        lane->shared.latency = http_latency_new();
+        if (!lane->shared.loop || !lane->shared.latency)
             return ST_NO_MEMORY;
-        lane->look = loop_timer_new(lane->own.loop, look_whether_idle, lane);
-        if (!lane->look)
+        lane->idle_timer = loop_timer_new(lane->shared.loop, stop_if_idle, lane);
+        if (!lane->idle_timer)
             return ST_NO_MEMORY;
         /* All of them on the port that the first one got. */
         enum status st =
@@ -197,19 +197,19 @@ static enum status make_lanes(struct server *server)
 static void *run_lane(void *arg)
 {
     struct lane *lane = arg;
-    loop_run(lane->own.loop);
+    loop_run(lane->shared.loop);
     return NULL;
 }
 
 static bool start_threads(struct server *server)
 {
-    bool good = true;
-    for (unsigned i = 0; i < server->lanes && good; i++) {
+    bool ok = true;
+    for (unsigned i = 0; i < server->lanes && ok; i++) {
         struct lane *lane = &server->lane[i];
-        good = thread_start(&lane->thread, run_lane, lane);
-        lane->running = good;
+        ok = thread_start(&lane->thread, run_lane, lane);
+        lane->running = ok;
     }
-    return good;
+    return ok;
 }
 
 static enum status start_scrub(struct server *server)
@@ -232,16 +232,16 @@ static enum status start_scrub(struct server *server)
 /* What runs beside requests; the registrar on lane 0. */
 static enum status start_services(struct server *server)
 {
-    struct loop *loop = server->lane[0].own.loop;
-    server->lookers = pool_new(LOOKS, LOOKS);
-    server->next_look = loop_timer_new(loop, begin_look, server);
-    if (!server->lookers || !server->next_look)
+    struct loop *loop = server->lane[0].shared.loop;
+    server->check_pool = pool_new(CHECKS, CHECKS);
+    server->check_timer = loop_timer_new(loop, start_check, server);
+    if (!server->check_pool || !server->check_timer)
         return ST_NO_MEMORY;
     /* The loop, and so its timer, does not run yet. */
-    uint64_t until = loop_now_ms() + LOOK_FIRST_MS;
+    uint64_t until = loop_now_ms() + CHECK_FIRST_MS;
     do
-        begin_look(server);
-    while (!wait_for_looks(server, LOOK_EVERY_MS) && loop_now_ms() < until);
+        start_check(server);
+    while (!wait_for_checks(server, CHECK_EVERY_MS) && loop_now_ms() < until);
     if (server->service.config->masters.count == 0)
         return ST_OK;
     server->registrar = registrar_new(loop, server->service.config, server->service.masters,
@@ -255,7 +255,7 @@ static enum status open_directory(struct server *server, const struct disk *disk
     unsigned threads = config->pool_threads;
     char *error = NULL;
     server->service.queues =
-        disk_queues_new(threads, (size_t)threads * JOBS_A_THREAD, put_write_many);
+        disk_queues_new(threads, (size_t)threads * JOBS_PER_THREAD, put_write_many);
     struct subvolumes_options options = {
         .dir = config->dir,
         .disk = disk,
@@ -274,10 +274,10 @@ static enum status open_directory(struct server *server, const struct disk *disk
 /* What reads files of DIR/.larder, and who may ask for what. */
 static enum status make_service(struct service *service)
 {
-    int own_fd = subvolumes_own_fd(service->all);
-    service->called = store_name_new(own_fd);
+    int meta_fd = subvolumes_own_fd(service->all);
+    service->called = store_name_new(meta_fd);
     service->pulls = pulls_new();
-    service->masters = access_list_new(&service->config->masters, own_fd);
+    service->masters = access_list_new(&service->config->masters, meta_fd);
     service->shards = shard_list_new(service->all, service->masters);
     service->lookups = lookups_new(service->masters);
     service->trusted = verified_cache_new();
@@ -339,18 +339,18 @@ enum status server_start(struct server **server, const struct config *config,
 
 /* --- Stopping --- */
 
-static void look_whether_idle(void *arg)
+static void stop_if_idle(void *arg)
 {
     struct lane *lane = arg;
-    lane->idle = http_server_idle(lane->own.http);
+    lane->idle = http_server_idle(lane->shared.http);
     if (lane->idle || loop_now_ms() >= lane->server->drain_until)
-        loop_stop(lane->own.loop);
+        loop_stop(lane->shared.loop);
     else
-        loop_timer_set(lane->look, DRAIN_LOOK_MS);
+        loop_timer_set(lane->idle_timer, DRAIN_POLL_MS);
 }
 
 /* What sends requests of its own ends first; then those of clients are waited for. */
-static void lane_drains(void *arg)
+static void drain_lane(void *arg)
 {
     struct lane *lane = arg;
     struct server *server = lane->server;
@@ -358,8 +358,8 @@ static void lane_drains(void *arg)
         registrar_free(server->registrar);
         server->registrar = NULL;
     }
-    http_server_drain(lane->own.http);
-    look_whether_idle(lane);
+    http_server_drain(lane->shared.http);
+    stop_if_idle(lane);
 }
 
 bool server_stop(struct server *server, unsigned timeout_ms)
@@ -370,9 +370,9 @@ bool server_stop(struct server *server, unsigned timeout_ms)
         pulls_stop(server->service.pulls);
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
-        lane->drain = (struct loop_message){.fn = lane_drains, .arg = lane};
+        lane->drain = (struct loop_message){.fn = drain_lane, .arg = lane};
         if (lane->running)
-            loop_post(lane->own.loop, &lane->drain);
+            loop_post(lane->shared.loop, &lane->drain);
     }
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
@@ -382,12 +382,12 @@ bool server_stop(struct server *server, unsigned timeout_ms)
         lane->running = false;
         idle = idle && lane->idle;
     }
-    bool looked = wait_for_looks(server, LOOK_STOP_MS);
-    if (!looked && disk_queues_stamping(server->service.queues))
-        looked = wait_for_looks(server, STAMP_STOP_MS);
-    if (idle && looked && server->service.all)
+    bool checked = wait_for_checks(server, CHECK_STOP_MS);
+    if (!checked && disk_queues_stamping(server->service.queues))
+        checked = wait_for_checks(server, STAMP_STOP_MS);
+    if (idle && checked && server->service.all)
         owners_save(server->service.all);
-    return scrub_stop(server->service.scrub, SCRUB_STOP_MS) && looked && idle;
+    return scrub_stop(server->service.scrub, SCRUB_STOP_MS) && checked && idle;
 }
 
 void server_free(struct server *server)
@@ -395,18 +395,18 @@ void server_free(struct server *server)
     if (!server)
         return;
     /* Jobs first: what they post to the loops is delivered when those are freed. */
-    pool_free(server->lookers);
+    pool_free(server->check_pool);
     pulls_free(server->service.pulls);
     lookups_free(server->service.lookups);
     disk_queues_free(server->service.queues);
     registrar_free(server->registrar);
-    loop_timer_free(server->next_look);
+    loop_timer_free(server->check_timer);
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
-        http_server_free(lane->own.http);
-        loop_timer_free(lane->look);
-        loop_free(lane->own.loop);
-        free(lane->own.latency);
+        http_server_free(lane->shared.http);
+        loop_timer_free(lane->idle_timer);
+        loop_free(lane->shared.loop);
+        free(lane->shared.latency);
     }
     scrub_free(server->service.scrub);
     shard_list_free(server->service.shards);
@@ -422,5 +422,5 @@ void server_free(struct server *server)
 
 uint16_t server_port(const struct server *server)
 {
-    return http_server_port(server->lane[0].own.http);
+    return http_server_port(server->lane[0].shared.http);
 }

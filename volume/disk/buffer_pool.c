@@ -12,25 +12,27 @@
 #include <string.h>
 
 struct buffer_pool {
-    size_t bytes, alignment;
-    unsigned most;
+    size_t buffer_size, alignment;
+    unsigned max_cached;
     pthread_mutex_t lock; /* guards what follows */
-    size_t room;          /* bytes that may still be taken */
+    size_t available;     /* bytes that may still be taken */
     unsigned used;        /* pieces of `bytes` taken, and not given back yet */
     unsigned count;
     unsigned idle; /* the least that `count` was since the last look */
-    void *kept[BUFFER_POOL_MOST];
+    void *cached[BUFFER_POOL_MOST];
 };
 
-struct buffer_pool *buffer_pool_new(size_t bytes, size_t alignment, unsigned most, size_t room)
+struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,
+                                    size_t available)
 {
     struct buffer_pool *pool = malloc(sizeof *pool);
     if (pool)
-        *pool = (struct buffer_pool){.bytes = bytes,
+        *pool = (struct buffer_pool){.buffer_size = buffer_size,
                                      .alignment = alignment,
-                                     .most = most < BUFFER_POOL_MOST ? most : BUFFER_POOL_MOST,
+                                     .max_cached = max_cached < BUFFER_POOL_MOST ? max_cached
+                                                                                 : BUFFER_POOL_MOST,
                                      .lock = PTHREAD_MUTEX_INITIALIZER,
-                                     .room = room};
+                                     .available = available};
     return pool;
 }
 
@@ -39,58 +41,58 @@ void buffer_pool_free(struct buffer_pool *pool)
     if (!pool)
         return;
     for (unsigned i = 0; i < pool->count; i++)
-        free(pool->kept[i]);
+        free(pool->cached[i]);
     (void)pthread_mutex_destroy(&pool->lock);
     free(pool);
 }
 
 /* With the lock held. */
-static void *take_kept(struct buffer_pool *pool)
+static void *take_cached(struct buffer_pool *pool)
 {
-    void *piece = pool->count > 0 ? pool->kept[--pool->count] : NULL;
+    void *buffer = pool->count > 0 ? pool->cached[--pool->count] : NULL;
     if (pool->idle > pool->count)
         pool->idle = pool->count;
     pool->used++;
-    return piece;
+    return buffer;
 }
 
 void *buffer_pool_take(struct buffer_pool *pool, size_t size)
 {
-    void *piece = NULL;
-    bool whole = size == pool->bytes;
+    void *buffer = NULL;
+    bool standard = size == pool->buffer_size;
     (void)pthread_mutex_lock(&pool->lock);
-    bool fits = size <= pool->room;
+    bool fits = size <= pool->available;
     if (fits)
-        pool->room -= size;
-    if (fits && whole)
-        piece = take_kept(pool);
+        pool->available -= size;
+    if (fits && standard)
+        buffer = take_cached(pool);
     (void)pthread_mutex_unlock(&pool->lock);
-    if (piece || !fits)
-        return piece;
-    piece = whole ? aligned_alloc(pool->alignment, size) : malloc(size);
-    if (!piece) {
+    if (buffer || !fits)
+        return buffer;
+    buffer = standard ? aligned_alloc(pool->alignment, size) : malloc(size);
+    if (!buffer) {
         (void)pthread_mutex_lock(&pool->lock);
-        pool->room += size;
-        pool->used -= whole;
+        pool->available += size;
+        pool->used -= standard;
         (void)pthread_mutex_unlock(&pool->lock);
     }
-    return piece;
+    return buffer;
 }
 
-void buffer_pool_give(struct buffer_pool *pool, void *piece, size_t size)
+void buffer_pool_give(struct buffer_pool *pool, void *buffer, size_t size)
 {
-    if (!piece)
+    if (!buffer)
         return;
-    bool whole = size == pool->bytes;
+    bool standard = size == pool->buffer_size;
     (void)pthread_mutex_lock(&pool->lock);
-    pool->room += size;
-    pool->used -= whole;
-    bool kept = whole && pool->used + pool->count < pool->most;
-    if (kept)
-        pool->kept[pool->count++] = piece;
+    pool->available += size;
+    pool->used -= standard;
+    bool cached = standard && pool->used + pool->count < pool->max_cached;
+    if (cached)
+        pool->cached[pool->count++] = buffer;
     (void)pthread_mutex_unlock(&pool->lock);
-    if (!kept)
-        free(piece);
+    if (!cached)
+        free(buffer);
 }
 
 /* The buffers are freed after the lock is released, because returning memory to the kernel is slow.
@@ -102,8 +104,8 @@ void buffer_pool_shrink(struct buffer_pool *pool)
     unsigned count = pool->idle;
     pool->count -= count;
     pool->idle = pool->count;
-    memcpy(unused, pool->kept, count * sizeof *unused);
-    memmove(pool->kept, pool->kept + count, pool->count * sizeof *unused);
+    memcpy(unused, pool->cached, count * sizeof *unused);
+    memmove(pool->cached, pool->cached + count, pool->count * sizeof *unused);
     (void)pthread_mutex_unlock(&pool->lock);
     for (unsigned i = 0; i < count; i++)
         free(unused[i]);

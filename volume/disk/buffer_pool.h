@@ -20,18 +20,18 @@ struct buffer_pool;
  * all get fresh ones. For all pages of one that was used are there, so slow clients, who take many
  * and fill none, would hold more memory with those. NULL: no memory. */
 enum { BUFFER_POOL_MOST = 64 };
-struct buffer_pool *buffer_pool_new(size_t bytes, size_t alignment, unsigned most,
-                                    size_t room) MUST_CHECK;
+struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,
+                                    size_t limit) MUST_CHECK;
 /* With all that has been given back. NULL is fine. */
-void buffer_pool_free(struct buffer_pool *buffer_pool);
+void buffer_pool_free(struct buffer_pool *pool);
 
 /* `size` bytes with anything in them, for buffer_pool_give(). NULL: too much is in use, or there is
  * no memory. Does not wait. */
-void *buffer_pool_take(struct buffer_pool *buffer_pool, size_t size) MUST_CHECK;
+void *buffer_pool_take(struct buffer_pool *pool, size_t size) MUST_CHECK;
 /* With the size that was asked for. NULL is fine. */
-void buffer_pool_give(struct buffer_pool *buffer_pool, void *piece, size_t size);
+void buffer_pool_give(struct buffer_pool *pool, void *buffer, size_t size);
 
 /* Frees what nobody has needed since the last call: to be called now and then. */
-void buffer_pool_shrink(struct buffer_pool *buffer_pool);
+void buffer_pool_shrink(struct buffer_pool *pool);
 
 #endif

@@ -36,12 +36,12 @@ static ssize_t real_read(int fd, void *to, size_t len, uint64_t offset)
 
 static ssize_t real_read_cached(int fd, void *to, size_t len, uint64_t offset)
 {
-    struct iovec part = {to, len};
-    return preadv2(fd, &part, 1, (off_t)offset, RWF_NOWAIT);
+    struct iovec iov = {to, len};
+    return preadv2(fd, &iov, 1, (off_t)offset, RWF_NOWAIT);
 }
 
 /* O_DIRECT (open(2)). A file system that cannot do it says EINVAL, here or only at the read. */
-static int real_bypass(int fd, bool on)
+static int real_set_direct(int fd, bool on)
 {
     int flags = fcntl(fd, F_GETFL);
     if (flags < 0)
@@ -50,7 +50,7 @@ static int real_bypass(int fd, bool on)
 }
 
 /* With len 0 to the end of the file. Pages that are dirty, mapped or in use stay. */
-static void real_forget(int fd, uint64_t offset, uint64_t len)
+static void real_drop_cache(int fd, uint64_t offset, uint64_t len)
 {
     (void)posix_fadvise(fd, (off_t)offset, (off_t)len, POSIX_FADV_DONTNEED);
 }
@@ -100,7 +100,7 @@ static int real_cached(int fd, uint64_t offset, uint64_t len)
 
 /* Only begins to write: it says nothing of the file's size or place, and no flush goes to the disk,
  * so an fsync must follow all the same (sync_file_range(2) warns of that). */
-static int real_spread(int fd, uint64_t offset, uint64_t len)
+static int real_start_writeback(int fd, uint64_t offset, uint64_t len)
 {
     return sync_file_range(fd, (off_t)offset, (off_t)len, SYNC_FILE_RANGE_WRITE);
 }
@@ -109,17 +109,17 @@ static int real_spread(int fd, uint64_t offset, uint64_t len)
  * sync_filesystem return errors from ->sync_fs). XFS's fsyncs by several threads share writes of
  * its log, which is faster than a syncfs for all of them. Of others is not known that their syncfs
  * makes every file durable: FUSE's, by default, does not even ask the server. */
-static enum disk_sharing real_sharing(int fd)
+static enum disk_sharing real_syncfs_use(int fd)
 {
     struct utsname name;
-    struct statfs is;
+    struct statfs fs;
     unsigned major, minor;
     if (uname(&name) || sscanf(name.release, "%u.%u", &major, &minor) != 2 || major < 5 ||
-        (major == 5 && minor < 17) || fstatfs(fd, &is))
+        (major == 5 && minor < 17) || fstatfs(fd, &fs))
         return DISK_SHARES_NEVER;
-    if (is.f_type == EXT4_SUPER_MAGIC)
+    if (fs.f_type == EXT4_SUPER_MAGIC)
         return DISK_SHARES_ALL;
-    return is.f_type == XFS_SUPER_MAGIC ? DISK_SHARES_THREAD : DISK_SHARES_NEVER;
+    return fs.f_type == XFS_SUPER_MAGIC ? DISK_SHARES_THREAD : DISK_SHARES_NEVER;
 }
 
 /* After a shutdown XFS's fsync of a directory says yes, though what was changed in it is lost; to
@@ -131,7 +131,7 @@ static int real_sync(int fd)
     return fgetxattr(fd, "user.larder.md5", NULL, 0) < 0 && errno == EIO ? -1 : 0;
 }
 
-static int real_written(int fd)
+static int real_wait_writeback(int fd)
 {
     return sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE);
 }
@@ -155,17 +155,17 @@ static int real_set_attribute(int fd, const char *name, const void *value, size_
 /* What both tables have. */
 #define REAL_CALLS                                                                                 \
     .open = real_open, .open_cached = real_open_cached, .close = close, .write = write,            \
-    .read = real_read, .read_cached = real_read_cached, .bypass = real_bypass,                     \
-    .forget = real_forget, .cached = real_cached, .rename = renameat, .unlink = real_unlink,       \
+    .read = real_read, .read_cached = real_read_cached, .bypass = real_set_direct,                 \
+    .forget = real_drop_cache, .cached = real_cached, .rename = renameat, .unlink = real_unlink,   \
     .mkdir = mkdirat, .stat = fstat, .stat_at = real_stat_at, .set_attribute = real_set_attribute, \
     .attribute = fgetxattr
 
 const struct disk disk_real = {
-    REAL_CALLS,         .spread = real_spread,   .sync = real_sync,
-    .sync_all = syncfs, .sharing = real_sharing, .written = real_written,
+    REAL_CALLS,         .spread = real_start_writeback, .sync = real_sync,
+    .sync_all = syncfs, .sharing = real_syncfs_use,     .written = real_wait_writeback,
 };
 
-static int unsynced_spread(UNUSED int fd, UNUSED uint64_t offset, UNUSED uint64_t len)
+static int unsynced_start_writeback(UNUSED int fd, UNUSED uint64_t offset, UNUSED uint64_t len)
 {
     return 0;
 }
@@ -178,7 +178,7 @@ static int unsynced_sync(UNUSED int fd)
 
 const struct disk disk_unsynced = {
     REAL_CALLS,
-    .spread = unsynced_spread,
+    .spread = unsynced_start_writeback,
     .sync = unsynced_sync,
 };
 

@@ -93,14 +93,14 @@ enum identity_result identity_check(int fd, const struct subvolume_home *home, c
     id[0] = '\0';
     errno = 0;
     enum status st = identity_read(fd, ".larder/id", id);
-    bool refused = st == ST_IO && (errno == EACCES || errno == EPERM);
+    bool denied = st == ST_IO && (errno == EACCES || errno == EPERM);
     if (st == ST_BUSY || st == ST_NO_MEMORY)
         return IDENTITY_UNKNOWN;
     if (st && st != ST_NOT_FOUND) {
         log_event(
             level, "subvolume", "subvolume=\"%s\" doing=\"read .larder/id\" error=\"%s\"", name,
-            refused ? "this process may not read it; see to its owner and mode" : status_text(st));
-        return st == ST_IO && !refused ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
+            denied ? "this process may not read it; see to its owner and mode" : status_text(st));
+        return st == ST_IO && !denied ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
     }
     if (!strcmp(id, expected))
         return IDENTITY_RIGHT;
@@ -123,14 +123,14 @@ enum status identity_claim(int fd, const struct subvolume_home *home, const char
         st = durable_mkdir(fd, ".larder");
     if (st)
         return st;
-    int own = openat(fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (own < 0)
+    int meta = openat(fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (meta < 0)
         return status_of_errno(errno);
-    st = durable_mkdir(own, "tmp");
+    st = durable_mkdir(meta, "tmp");
     if (!st)
-        st = write_id(own, "id", id);
+        st = write_id(meta, "id", id);
     if (!st && name[0])
         st = write_id(home->records_fd, name, id);
-    (void)close(own);
+    (void)close(meta);
     return st;
 }

@@ -29,9 +29,9 @@
 #include "volume/disk/subvolumes.h"
 
 enum {
-    HEARD_MS = 1000,     /* health checks come twice a second */
+    ACTIVE_MS = 1000,    /* health checks come twice a second */
     SAVE_MS = 5000,      /* between two writes of how far the owner has come */
-    REST_MS = 10000,     /* after a change: by then the number of its record was heard */
+    SETTLE_MS = 10000,   /* after a change: by then the number of its record was heard */
     CLAIM_WAIT_MS = 5000 /* for changes under way */
 };
 
@@ -40,20 +40,20 @@ static const struct owner nobody;
 /* Claims must not wait for changes without end. */
 void disk_owner_init(struct disk_owner *owner)
 {
-    pthread_rwlockattr_t kind;
-    (void)pthread_rwlockattr_init(&kind);
-    (void)pthread_rwlockattr_setkind_np(&kind, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
-    (void)pthread_rwlock_init(&owner->changes, &kind);
-    (void)pthread_rwlockattr_destroy(&kind);
+    pthread_rwlockattr_t attr;
+    (void)pthread_rwlockattr_init(&attr);
+    (void)pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    (void)pthread_rwlock_init(&owner->changes, &attr);
+    (void)pthread_rwlockattr_destroy(&attr);
     (void)pthread_mutex_init(&owner->about, NULL);
 }
 
-static void free_owners(struct shard_owner *one)
+static void free_owners(struct shard_owner *entry)
 {
-    while (one) {
-        struct shard_owner *next = one->next;
-        free(one);
-        one = next;
+    while (entry) {
+        struct shard_owner *next = entry->next;
+        free(entry);
+        entry = next;
     }
 }
 
@@ -66,64 +66,65 @@ void disk_owner_destroy(struct disk_owner *owner)
 
 /* --- The owners of a disk; with `about` held --- */
 
-static struct shard_owner *of_shard(const struct disk_owner *known, unsigned shard)
+static struct shard_owner *find_shard(const struct disk_owner *owners, unsigned shard)
 {
-    struct shard_owner *one = known->first;
-    while (one && one->shard != shard)
-        one = one->next;
-    return one;
+    struct shard_owner *entry = owners->first;
+    while (entry && entry->shard != shard)
+        entry = entry->next;
+    return entry;
 }
 
 /* A turn that has let go is over. */
-static struct shard_owner *of_turn(const struct disk_owner *known, const struct epoch *by)
+static struct shard_owner *find_epoch(const struct disk_owner *owners, const struct epoch *epoch)
 {
-    struct shard_owner *one = known->first;
-    while (one && (strcmp(one->owner.turn.id, by->id) != 0 || owner_has_released(&one->owner)))
-        one = one->next;
-    return one;
+    struct shard_owner *entry = owners->first;
+    while (entry &&
+           (strcmp(entry->owner.turn.id, epoch->id) != 0 || owner_has_released(&entry->owner)))
+        entry = entry->next;
+    return entry;
 }
 
-static bool is_heard(const struct shard_owner *one)
+static bool is_active(const struct shard_owner *entry)
 {
-    return !owner_has_released(&one->owner) && loop_now_ms() - one->heard_ms < HEARD_MS;
+    return !owner_has_released(&entry->owner) && loop_now_ms() - entry->heard_ms < ACTIVE_MS;
 }
 
 /* Puts it in the place of the shard's owner; without a store there is none afterwards. It counts as
  * heard: who has just read it cannot know better. */
-static enum status set_owner(struct shard_owner **at, unsigned shard, const struct owner *owner)
+static enum status set_owner(struct shard_owner **link, unsigned shard, const struct owner *owner)
 {
-    while (*at && (*at)->shard < shard)
-        at = &(*at)->next;
-    struct shard_owner *one = *at && (*at)->shard == shard ? *at : NULL;
-    struct shard_owner *next = one ? one->next : *at;
+    while (*link && (*link)->shard < shard)
+        link = &(*link)->next;
+    struct shard_owner *entry = *link && (*link)->shard == shard ? *link : NULL;
+    struct shard_owner *next = entry ? entry->next : *link;
     if (!owner->store[0]) {
-        free(one);
-        *at = next;
+        free(entry);
+        *link = next;
         return ST_OK;
     }
-    one = one ? one : malloc(sizeof *one);
-    if (!one)
+    entry = entry ? entry : malloc(sizeof *entry);
+    if (!entry)
         return ST_NO_MEMORY;
     uint64_t now = loop_now_ms();
-    *one = (struct shard_owner){.next = next,
-                                .shard = shard,
-                                .owner = *owner,
-                                .saved = owner->turn.number,
-                                .saved_ms = now,
-                                .heard_ms = now};
-    *at = one;
+    *entry = (struct shard_owner){.next = next,
+                                  .shard = shard,
+                                  .owner = *owner,
+                                  .saved = owner->turn.number,
+                                  .saved_ms = now,
+                                  .heard_ms = now};
+    *link = entry;
     return ST_OK;
 }
 
 /* --- The files --- */
 
 /* A file that says nothing is no owner. */
-static enum status read_file(int own, const char *name, const char *subvolume,
+static enum status read_file(int meta, const char *name, const char *subvolume,
                              struct shard_owner **first)
 {
     struct buf text = BUF_INIT;
     struct owner owner;
-    enum status st = durable_read(own, name, &text);
+    enum status st = durable_read(meta, name, &text);
     if (!st && owner_parse(&owner, buf_text(&text)))
         st = set_owner(first, owner_of_file(name), &owner);
     else if (!st)
@@ -136,22 +137,22 @@ static enum status read_file(int own, const char *name, const char *subvolume,
 /* A plain server may have left files of the store before: the first says whose the disk is. */
 static enum status read_files(int root, const char *subvolume, struct shard_owner **first)
 {
-    DIR *own = disk_list(root, ".larder", 0);
-    if (!own)
+    DIR *meta = disk_list(root, ".larder", 0);
+    if (!meta)
         return errno == ENOENT ? ST_OK : status_of_errno(errno);
     enum status st = ST_OK;
-    const struct dirent *entry;
-    while (!st && (errno = 0, entry = readdir(own)))
-        if (owner_of_file(entry->d_name))
-            st = read_file(dirfd(own), entry->d_name, subvolume, first);
+    const struct dirent *file;
+    while (!st && (errno = 0, file = readdir(meta)))
+        if (owner_of_file(file->d_name))
+            st = read_file(dirfd(meta), file->d_name, subvolume, first);
     if (!st && errno)
         st = status_of_errno(errno);
-    (void)closedir(own);
-    for (struct shard_owner *one = *first; !st && one && one->next;)
-        if (strcmp(one->owner.store, one->next->owner.store) == 0)
-            one = one->next;
+    (void)closedir(meta);
+    for (struct shard_owner *entry = *first; !st && entry && entry->next;)
+        if (strcmp(entry->owner.store, entry->next->owner.store) == 0)
+            entry = entry->next;
         else
-            st = set_owner(&one->next, one->next->shard, &nobody);
+            st = set_owner(&entry->next, entry->next->shard, &nobody);
     return st;
 }
 
@@ -161,75 +162,75 @@ static enum status write_file(int root, unsigned shard, const struct owner *owne
     char name[OWNER_FILE_SIZE];
     owner_file(shard, name);
     enum status st = durable_mkdir(root, ".larder");
-    int own = st ? -1 : openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (own < 0)
+    int meta = st ? -1 : openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (meta < 0)
         return st ? st : status_of_errno(errno);
     if (owner->store[0]) {
         owner_write(owner, &text);
         buf_addc(&text, '\n');
-        st = buf_ok(&text) ? durable_write(own, name, text.data, text.len) : ST_NO_MEMORY;
-    } else if ((unlinkat(own, name, 0) && errno != ENOENT) || fsync(own)) {
+        st = buf_ok(&text) ? durable_write(meta, name, text.data, text.len) : ST_NO_MEMORY;
+    } else if ((unlinkat(meta, name, 0) && errno != ENOENT) || fsync(meta)) {
         st = status_of_errno(errno);
     }
-    (void)close(own);
+    (void)close(meta);
     buf_free(&text);
     return st;
 }
 
 /* With `changes` held by the caller alone. With `even_full` a disk without any room keeps the owner
  * before in its file, which the next claim knows as well; so garbage can be removed there. */
-static enum status change_owner(struct disk_owner *known, int root, unsigned shard,
+static enum status change_owner(struct disk_owner *owners, int root, unsigned shard,
                                 const struct owner *owner, bool even_full)
 {
     enum status st = write_file(root, shard, owner);
     if (st && (st != ST_NO_SPACE || !even_full))
         return st;
-    (void)pthread_mutex_lock(&known->about);
-    st = set_owner(&known->first, shard, owner);
-    (void)pthread_mutex_unlock(&known->about);
+    (void)pthread_mutex_lock(&owners->about);
+    st = set_owner(&owners->first, shard, owner);
+    (void)pthread_mutex_unlock(&owners->about);
     return st;
 }
 
-void disk_owner_read(struct disk_owner *known, const char *subvolume, int root, bool come)
+void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root, bool is_new)
 {
     struct shard_owner *first = NULL;
-    (void)pthread_mutex_lock(&known->about);
-    come = come || known->unread;
-    (void)pthread_mutex_unlock(&known->about);
-    if (!come)
+    (void)pthread_mutex_lock(&owners->about);
+    is_new = is_new || owners->unread;
+    (void)pthread_mutex_unlock(&owners->about);
+    if (!is_new)
         return;
-    (void)pthread_rwlock_wrlock(&known->changes);
+    (void)pthread_rwlock_wrlock(&owners->changes);
     enum status st = read_files(root, subvolume, &first);
-    (void)pthread_mutex_lock(&known->about);
-    free_owners(known->first);
-    known->first = first;
-    known->unread = st;
-    (void)pthread_mutex_unlock(&known->about);
-    (void)pthread_rwlock_unlock(&known->changes);
+    (void)pthread_mutex_lock(&owners->about);
+    free_owners(owners->first);
+    owners->first = first;
+    owners->unread = st;
+    (void)pthread_mutex_unlock(&owners->about);
+    (void)pthread_rwlock_unlock(&owners->changes);
 }
 
 /* Where nothing was changed lately a number is not worth a write: nothing on the disk rests on it.
  * No claim comes meanwhile: it would be written over. */
-void disk_owner_save(struct disk_owner *known, int root, bool now)
+void disk_owner_save(struct disk_owner *owners, int root, bool now)
 {
     uint64_t ms = loop_now_ms();
-    (void)pthread_rwlock_rdlock(&known->changes);
-    for (struct shard_owner *one = known->first; one; one = one->next) {
-        (void)pthread_mutex_lock(&known->about);
-        struct owner owner = one->owner;
-        bool due = owner.turn.number > one->saved &&
-                   (now || (ms - one->saved_ms >= SAVE_MS && ms - one->changed_ms < REST_MS));
-        one->saved_ms = due ? ms : one->saved_ms;
-        (void)pthread_mutex_unlock(&known->about);
-        enum status st = due ? write_file(root, one->shard, &owner) : ST_OK;
-        (void)pthread_mutex_lock(&known->about);
+    (void)pthread_rwlock_rdlock(&owners->changes);
+    for (struct shard_owner *entry = owners->first; entry; entry = entry->next) {
+        (void)pthread_mutex_lock(&owners->about);
+        struct owner owner = entry->owner;
+        bool due = owner.turn.number > entry->saved &&
+                   (now || (ms - entry->saved_ms >= SAVE_MS && ms - entry->changed_ms < SETTLE_MS));
+        entry->saved_ms = due ? ms : entry->saved_ms;
+        (void)pthread_mutex_unlock(&owners->about);
+        enum status st = due ? write_file(root, entry->shard, &owner) : ST_OK;
+        (void)pthread_mutex_lock(&owners->about);
         if (due && !st)
-            one->saved = owner.turn.number;
+            entry->saved = owner.turn.number;
         else if (due)
-            one->changed_ms = loop_now_ms(); /* tried again */
-        (void)pthread_mutex_unlock(&known->about);
+            entry->changed_ms = loop_now_ms(); /* tried again */
+        (void)pthread_mutex_unlock(&owners->about);
     }
-    (void)pthread_rwlock_unlock(&known->changes);
+    (void)pthread_rwlock_unlock(&owners->changes);
 }
 
 static void save_one(void *arg UNUSED, struct subvolume *sub)
@@ -244,109 +245,111 @@ static void save_one(void *arg UNUSED, struct subvolume *sub)
     (void)subvolume_disk(sub)->close(root);
 }
 
-void owners_save(struct subvolumes *all)
+void owners_save(struct subvolumes *disks)
 {
-    subvolumes_each(all, save_one, NULL);
+    subvolumes_each(disks, save_one, NULL);
 }
 
 /* --- Who is heard --- */
 
 /* With `about` held. */
-static void note_heard(struct shard_owner *one, const struct epoch *by)
+static void note_seen(struct shard_owner *entry, const struct epoch *epoch)
 {
-    one->heard_ms = loop_now_ms();
-    if (by->number > one->owner.turn.number)
-        one->owner.turn.number = by->number;
+    entry->heard_ms = loop_now_ms();
+    if (epoch->number > entry->owner.turn.number)
+        entry->owner.turn.number = epoch->number;
 }
 
 /* The shard for which the turn owns the disk, and its line; 0: for none. `sub` may be NULL. */
-static unsigned owned_by(struct subvolume *sub, const struct epoch *by, struct owner *owner)
+static unsigned owned_by(struct subvolume *sub, const struct epoch *epoch, struct owner *owner)
 {
     if (!sub)
         return 0;
-    struct disk_owner *known = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&known->about);
-    const struct shard_owner *one = of_turn(known, by);
-    unsigned shard = one ? one->shard : 0;
-    *owner = one ? one->owner : nobody;
-    (void)pthread_mutex_unlock(&known->about);
+    struct disk_owner *owners = subvolume_owner(sub);
+    (void)pthread_mutex_lock(&owners->about);
+    const struct shard_owner *entry = find_epoch(owners, epoch);
+    unsigned shard = entry ? entry->shard : 0;
+    *owner = entry ? entry->owner : nobody;
+    (void)pthread_mutex_unlock(&owners->about);
     return shard;
 }
 
 /* Whether the turn owns the disk, or nobody does. */
-static bool hear(struct subvolume *sub, const struct epoch *by)
+static bool note_request(struct subvolume *sub, const struct epoch *epoch)
 {
-    struct disk_owner *known = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&known->about);
-    struct shard_owner *one = of_turn(known, by);
-    if (one)
-        note_heard(one, by);
-    bool good = one || !known->first;
-    (void)pthread_mutex_unlock(&known->about);
-    return good;
+    struct disk_owner *owners = subvolume_owner(sub);
+    (void)pthread_mutex_lock(&owners->about);
+    struct shard_owner *entry = find_epoch(owners, epoch);
+    if (entry)
+        note_seen(entry, epoch);
+    bool allowed = entry || !owners->first;
+    (void)pthread_mutex_unlock(&owners->about);
+    return allowed;
 }
 
 /* At a disk that is new to its shard owners_begin_change() looks. */
-bool owners_hear(struct subvolumes *all, unsigned subvolume, const struct epoch *by)
+bool owners_hear(struct subvolumes *disks, unsigned subvolume, const struct epoch *epoch)
 {
     struct owner owner;
-    bool heard;
-    struct subvolume *sub = by->id[0] ? subvolumes_find(all, subvolume) : NULL;
-    if (!sub || hear(sub, by))
+    bool active;
+    struct subvolume *sub = epoch->id[0] ? subvolumes_find(disks, subvolume) : NULL;
+    if (!sub || note_request(sub, epoch))
         return true;
-    unsigned shard = owned_by(subvolumes_find(all, 0), by, &owner);
-    return shard && (!owners_report(all, subvolume, shard, &owner, &heard) || hear(sub, by));
+    unsigned shard = owned_by(subvolumes_find(disks, 0), epoch, &owner);
+    return shard &&
+           (!owners_report(disks, subvolume, shard, &owner, &active) || note_request(sub, epoch));
 }
 
-static void hear_one(void *arg, struct subvolume *sub)
+static void note_on_disk(void *arg, struct subvolume *sub)
 {
-    (void)hear(sub, arg);
+    (void)note_request(sub, arg);
 }
 
-void owners_hear_all(struct subvolumes *all, const struct epoch *by)
+void owners_hear_all(struct subvolumes *disks, const struct epoch *epoch)
 {
-    struct epoch turn = *by;
-    if (by->id[0])
-        subvolumes_each(all, hear_one, &turn);
+    struct epoch copy = *epoch;
+    if (epoch->id[0])
+        subvolumes_each(disks, note_on_disk, &copy);
 }
 
-bool owners_report(struct subvolumes *all, unsigned subvolume, unsigned shard, struct owner *owner,
-                   bool *heard)
+bool owners_report(struct subvolumes *disks, unsigned subvolume, unsigned shard,
+                   struct owner *owner, bool *active)
 {
-    struct subvolume *sub = subvolumes_find(all, subvolume);
-    struct disk_owner *known = sub ? subvolume_owner(sub) : NULL;
+    struct subvolume *sub = subvolumes_find(disks, subvolume);
+    struct disk_owner *owners = sub ? subvolume_owner(sub) : NULL;
     *owner = nobody;
-    *heard = false;
-    if (!known)
+    *active = false;
+    if (!owners)
         return false;
-    (void)pthread_mutex_lock(&known->about);
-    const struct shard_owner *own = of_shard(known, shard), *one = own ? own : known->first;
-    if (one) {
-        *owner = one->owner;
-        *heard = is_heard(one);
+    (void)pthread_mutex_lock(&owners->about);
+    const struct shard_owner *current = find_shard(owners, shard),
+                             *entry = current ? current : owners->first;
+    if (entry) {
+        *owner = entry->owner;
+        *active = is_active(entry);
     }
-    (void)pthread_mutex_unlock(&known->about);
-    return own != NULL;
+    (void)pthread_mutex_unlock(&owners->about);
+    return current != NULL;
 }
 
-void owners_each(struct subvolumes *all, unsigned subvolume,
-                 void (*fn)(void *arg, const struct shard_owner *one, bool heard), void *arg)
+void owners_each(struct subvolumes *disks, unsigned subvolume,
+                 void (*fn)(void *arg, const struct shard_owner *entry, bool active), void *arg)
 {
-    struct subvolume *sub = subvolumes_find(all, subvolume);
+    struct subvolume *sub = subvolumes_find(disks, subvolume);
     if (!sub)
         return;
-    struct disk_owner *known = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&known->about);
-    for (const struct shard_owner *one = known->first; one; one = one->next)
-        fn(arg, one, is_heard(one));
-    (void)pthread_mutex_unlock(&known->about);
+    struct disk_owner *owners = subvolume_owner(sub);
+    (void)pthread_mutex_lock(&owners->about);
+    for (const struct shard_owner *entry = owners->first; entry; entry = entry->next)
+        fn(arg, entry, is_active(entry));
+    (void)pthread_mutex_unlock(&owners->about);
 }
 
 /* --- Values on a disk that nobody owns --- */
 
 /* Values are below such a directory: in the root of a disk, or below the path of the volume's URL,
  * which may have been any. */
-static bool may_hold_values(const char *name, bool inside, bool in_subvolume)
+static bool may_hold_objects(const char *name, bool inside, bool in_subvolume)
 {
     if (in_subvolume && strcmp(name, "lost+found") == 0)
         return false;
@@ -357,7 +360,7 @@ static bool may_hold_values(const char *name, bool inside, bool in_subvolume)
 /* Whether there is a file below a directory that may hold values; `inside`: the path is or is in
  * one. What cannot be looked at may be such a file, but for what is another user's beside them, as
  * lost+found is. */
-static bool has_values(int root, const char *path, unsigned depth, bool inside)
+static bool has_objects(int root, const char *path, unsigned depth, bool inside)
 {
     enum { DEPTH_MAX = 32 };
     if (depth > DEPTH_MAX)
@@ -372,8 +375,8 @@ static bool has_values(int root, const char *path, unsigned depth, bool inside)
     const struct dirent *entry;
     while (!found && (errno = 0, entry = readdir(dir)))
         found = entry->d_name[0] != '.' &&
-                has_values(dirfd(dir), entry->d_name, depth + 1,
-                           may_hold_values(entry->d_name, inside, subvolume));
+                has_objects(dirfd(dir), entry->d_name, depth + 1,
+                            may_hold_objects(entry->d_name, inside, subvolume));
     found = found || errno;
     (void)closedir(dir);
     return found;
@@ -383,7 +386,7 @@ static bool has_values(int root, const char *path, unsigned depth, bool inside)
 
 /* A subvolume that its first value has made, or an empty disk that was mounted, belongs to whom the
  * volume itself does: to each shard from its first change on. */
-static enum status take_new(const struct owners_change *change, struct disk_owner *known)
+static enum status inherit_owner(const struct owners_change *change, struct disk_owner *owners)
 {
     struct owner owner;
     char name[PATH_SUBVOLUME_NAME];
@@ -395,21 +398,23 @@ static enum status take_new(const struct owners_change *change, struct disk_owne
     if ((size_t)snprintf(owner.place + len, sizeof owner.place - len, "/%s", name) >=
         sizeof owner.place - len)
         return ST_INTERNAL;
-    (void)pthread_rwlock_wrlock(&known->changes);
+    (void)pthread_rwlock_wrlock(&owners->changes);
     enum status st = ST_OK;
-    if (!of_shard(known, shard)) {
-        const struct owner *other = known->first ? &known->first->owner : NULL;
-        bool may = other ? !strcmp(other->store, owner.store) && !strcmp(other->place, owner.place)
-                         : !has_values(change->root, ".", 0, false);
-        st = may ? change_owner(known, change->root, shard, &owner, other != NULL) : ST_NOT_LEADER;
+    if (!find_shard(owners, shard)) {
+        const struct owner *other = owners->first ? &owners->first->owner : NULL;
+        bool allowed =
+            other ? !strcmp(other->store, owner.store) && !strcmp(other->place, owner.place)
+                  : !has_objects(change->root, ".", 0, false);
+        st = allowed ? change_owner(owners, change->root, shard, &owner, other != NULL)
+                     : ST_NOT_LEADER;
     }
-    (void)pthread_rwlock_unlock(&known->changes);
+    (void)pthread_rwlock_unlock(&owners->changes);
     return st;
 }
 
 /* The time at which it was stored begins with a 0 where it came without a turn (writing.c). What
  * bears none was put there by other means, or there are no attributes. */
-static bool is_owned_value(int root, const char *file)
+static bool is_owned_object(int root, const char *file)
 {
     char path[PATH_LIMIT + 32];
     char created[32];
@@ -419,44 +424,44 @@ static bool is_owned_value(int root, const char *file)
 }
 
 /* With `changes` held as a reader. ST_NOT_FOUND: the turn is no owner of this disk. */
-static enum status judge(const struct owners_change *change, struct disk_owner *known)
+static enum status check_change(const struct owners_change *change, struct disk_owner *owners)
 {
-    (void)pthread_mutex_lock(&known->about);
-    enum status unread = known->unread;
-    struct shard_owner *ours = of_turn(known, change->by);
-    bool free_now = true;
-    for (const struct shard_owner *one = known->first; one && free_now; one = one->next)
-        free_now = owner_has_released(&one->owner);
+    (void)pthread_mutex_lock(&owners->about);
+    enum status unread = owners->unread;
+    struct shard_owner *ours = find_epoch(owners, change->by);
+    bool released = true;
+    for (const struct shard_owner *entry = owners->first; entry && released; entry = entry->next)
+        released = owner_has_released(&entry->owner);
     if (ours) {
-        note_heard(ours, change->by);
+        note_seen(ours, change->by);
         ours->changed_ms = loop_now_ms();
     }
-    (void)pthread_mutex_unlock(&known->about);
+    (void)pthread_mutex_unlock(&owners->about);
     if (unread)
         return unread;
     if (change->by->id[0])
         return ours ? ST_OK : ST_NOT_FOUND;
-    return free_now || !is_owned_value(change->root, change->file) ? ST_OK : ST_FORBIDDEN;
+    return released || !is_owned_object(change->root, change->file) ? ST_OK : ST_FORBIDDEN;
 }
 
 enum status owners_begin_change(const struct owners_change *change)
 {
     struct subvolume *sub = subvolumes_find(change->all, change->subvolume);
-    struct disk_owner *known = subvolume_owner(sub);
+    struct disk_owner *owners = subvolume_owner(sub);
     enum status st = ST_OK;
     for (int tries = 0; !st; tries++) {
-        (void)pthread_rwlock_rdlock(&known->changes);
-        st = subvolume_is_at(sub, change->root) ? judge(change, known) : ST_UNAVAILABLE;
+        (void)pthread_rwlock_rdlock(&owners->changes);
+        st = subvolume_is_at(sub, change->root) ? check_change(change, owners) : ST_UNAVAILABLE;
         if (!st)
             return ST_OK;
-        (void)pthread_rwlock_unlock(&known->changes);
+        (void)pthread_rwlock_unlock(&owners->changes);
         if (st == ST_NOT_FOUND)
-            st = tries ? ST_NOT_LEADER : take_new(change, known);
+            st = tries ? ST_NOT_LEADER : inherit_owner(change, owners);
     }
     if (st == ST_FORBIDDEN) {
         struct owner owner;
-        bool heard;
-        (void)owners_report(change->all, change->subvolume, 1, &owner, &heard);
+        bool active;
+        (void)owners_report(change->all, change->subvolume, 1, &owner, &active);
         log_event(LOG_WARN, "owner",
                   "request=%s path=\"%s\" event=refused store=%s master=%s advice=\"only that "
                   "master may change this value; a master that is stopped lets go of its disks\"",
@@ -478,31 +483,33 @@ void owners_stop_changes(struct subvolume *sub)
 /* --- Claims; with `changes` held by the caller alone --- */
 
 /* With `about` held. Another store takes the disk from all shards. */
-static bool is_taken_over(const struct disk_owner *known, const struct owner_claim *claim)
+static bool is_taken_over(const struct disk_owner *owners, const struct owner_claim *claim)
 {
-    return known->first && claim->owner.store[0] &&
-           strcmp(known->first->owner.store, claim->owner.store) != 0;
+    return owners->first && claim->owner.store[0] &&
+           strcmp(owners->first->owner.store, claim->owner.store) != 0;
 }
 
 /* With `about` held. Why who is no owner cannot become one; ST_OK where he can. */
-static enum status refuse(const struct disk_owner *known, unsigned shard,
-                          const struct owner_claim *claim, char why[OWNERS_WHY])
+static enum status check_claim(const struct disk_owner *owners, unsigned shard,
+                               const struct owner_claim *claim, char why[OWNERS_WHY])
 {
-    bool all = is_taken_over(known, claim);
-    const struct shard_owner *own = of_shard(known, shard);
-    const struct owner *now = own ? &own->owner : all ? &known->first->owner : &nobody;
+    bool takeover = is_taken_over(owners, claim);
+    const struct shard_owner *current = find_shard(owners, shard);
+    const struct owner *now = current    ? &current->owner
+                              : takeover ? &owners->first->owner
+                                         : &nobody;
     if (strcmp(now->turn.id, claim->saw.id) != 0 || now->turn.number != claim->saw.number) {
         (void)snprintf(why, OWNERS_WHY, "it has changed meanwhile, and belongs to store %s",
-                       known->first ? known->first->owner.store : "-");
+                       owners->first ? owners->first->owner.store : "-");
         return ST_CONFLICT;
     }
     size_t others = 0;
-    for (const struct shard_owner *one = known->first; one; one = one->next) {
-        if (!all && one != own) {
+    for (const struct shard_owner *entry = owners->first; entry; entry = entry->next) {
+        if (!takeover && entry != current) {
             others++;
-        } else if (is_heard(one)) {
+        } else if (is_active(entry)) {
             (void)snprintf(why, OWNERS_WHY, "the master %s of store %s is using it",
-                           one->owner.master, one->owner.store);
+                           entry->owner.master, entry->owner.store);
             return ST_CONFLICT;
         }
     }
@@ -513,16 +520,16 @@ static enum status refuse(const struct disk_owner *known, unsigned shard,
 }
 
 /* The owners of other shards: `all`, or the silent ones. */
-static enum status forget_others(struct disk_owner *known, int root, unsigned shard, bool all)
+static enum status remove_others(struct disk_owner *owners, int root, unsigned shard, bool takeover)
 {
     enum status st = ST_OK;
-    for (struct shard_owner *one = known->first, *next; one && !st; one = next) {
-        next = one->next;
-        (void)pthread_mutex_lock(&known->about);
-        bool goes = one->shard != shard && (all || !is_heard(one));
-        (void)pthread_mutex_unlock(&known->about);
-        if (goes)
-            st = change_owner(known, root, one->shard, &nobody, true);
+    for (struct shard_owner *entry = owners->first, *next; entry && !st; entry = next) {
+        next = entry->next;
+        (void)pthread_mutex_lock(&owners->about);
+        bool remove_it = entry->shard != shard && (takeover || !is_active(entry));
+        (void)pthread_mutex_unlock(&owners->about);
+        if (remove_it)
+            st = change_owner(owners, root, entry->shard, &nobody, true);
     }
     return st;
 }
@@ -530,30 +537,30 @@ static enum status forget_others(struct disk_owner *known, int root, unsigned sh
 /* A claim may come late, or twice, and a master that lets go has made its last changes since it was
  * heard: within a turn the number never falls. Values beside another shard of the store are the
  * store's. */
-static enum status claim_disk(struct disk_owner *known, const struct owner_claim *claim, int root,
+static enum status claim_disk(struct disk_owner *owners, const struct owner_claim *claim, int root,
                               char why[OWNERS_WHY])
 {
     unsigned shard = claim->shard ? claim->shard : 1;
     struct owner next = claim->owner;
     enum status st = ST_OK;
-    (void)pthread_mutex_lock(&known->about);
-    struct shard_owner *own = of_shard(known, shard);
-    bool all = is_taken_over(known, claim);
-    bool joins = !own && known->first && !all && next.store[0];
-    if (own && own == of_turn(known, &claim->by) && !all) {
-        note_heard(own, &claim->by);
-        next.turn.number = own->owner.turn.number;
+    (void)pthread_mutex_lock(&owners->about);
+    struct shard_owner *current = find_shard(owners, shard);
+    bool takeover = is_taken_over(owners, claim);
+    bool joins = !current && owners->first && !takeover && next.store[0];
+    if (current && current == find_epoch(owners, &claim->by) && !takeover) {
+        note_seen(current, &claim->by);
+        next.turn.number = current->owner.turn.number;
     } else {
-        st = refuse(known, shard, claim, why);
+        st = check_claim(owners, shard, claim, why);
     }
-    (void)pthread_mutex_unlock(&known->about);
-    if (!st && claim->empty && !joins && has_values(root, ".", 0, false)) {
+    (void)pthread_mutex_unlock(&owners->about);
+    if (!st && claim->empty && !joins && has_objects(root, ".", 0, false)) {
         (void)snprintf(why, OWNERS_WHY, "there are values on it");
         st = ST_CONFLICT;
     }
-    if (!st && (all || !next.store[0]))
-        st = forget_others(known, root, shard, all);
-    return st ? st : change_owner(known, root, shard, &next, true);
+    if (!st && (takeover || !next.store[0]))
+        st = remove_others(owners, root, shard, takeover);
+    return st ? st : change_owner(owners, root, shard, &next, true);
 }
 
 static void leave_disk(struct subvolume *sub, int root)
@@ -578,25 +585,25 @@ static bool lock_for_claim(pthread_rwlock_t *lock)
 /* The directory of the disk, which the caller has to himself until leave_disk(); or -1 and *st. */
 static int enter_disk(struct subvolume *sub, enum status *st)
 {
-    struct disk_owner *known = subvolume_owner(sub);
+    struct disk_owner *owners = subvolume_owner(sub);
     int root = subvolume_enter(sub, SUBVOLUME_DELETE, "claim", st);
     if (root < 0)
         return -1;
-    if (!lock_for_claim(&known->changes)) {
+    if (!lock_for_claim(&owners->changes)) {
         (void)subvolume_disk(sub)->close(root);
         *st = ST_BUSY;
         return -1;
     }
-    *st = subvolume_is_at(sub, root) ? known->unread : ST_UNAVAILABLE;
+    *st = subvolume_is_at(sub, root) ? owners->unread : ST_UNAVAILABLE;
     if (*st)
         leave_disk(sub, root);
     return *st ? -1 : root;
 }
 
-enum status owners_claim(struct subvolumes *all, unsigned subvolume,
+enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
                          const struct owner_claim *claim, char why[OWNERS_WHY])
 {
-    struct subvolume *sub = subvolumes_find(all, subvolume);
+    struct subvolume *sub = subvolumes_find(disks, subvolume);
     enum status st = ST_NOT_FOUND;
     why[0] = '\0';
     int root = sub ? enter_disk(sub, &st) : -1;
@@ -613,20 +620,20 @@ enum status owners_claim(struct subvolumes *all, unsigned subvolume,
     return st;
 }
 
-enum status owners_end(struct subvolumes *all, const struct owner_claim *claim,
+enum status owners_end(struct subvolumes *disks, const struct owner_claim *claim,
                        char why[OWNERS_WHY])
 {
     enum status result = ST_OK;
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
-        struct owner_claim one = *claim;
-        one.shard = owned_by(subvolumes_find(all, i), &claim->by, &one.owner);
-        if (!one.shard)
+        struct owner_claim release = *claim;
+        release.shard = owned_by(subvolumes_find(disks, i), &claim->by, &release.owner);
+        if (!release.shard)
             continue;
         if (claim->owner.store[0])
-            (void)snprintf(one.owner.master, sizeof one.owner.master, OWNER_GONE);
+            (void)snprintf(release.owner.master, sizeof release.owner.master, OWNER_GONE);
         else
-            one.owner = nobody;
-        enum status st = owners_claim(all, i, &one, why);
+            release.owner = nobody;
+        enum status st = owners_claim(disks, i, &release, why);
         result = st ? st : result;
     }
     return result;
@@ -635,41 +642,41 @@ enum status owners_end(struct subvolumes *all, const struct owner_claim *claim,
 /* --- Shards that have left --- */
 
 /* One whose line is to become *next; 0: there is none. */
-static unsigned find_left(struct disk_owner *known, owners_left *has_left, void *arg,
-                          struct owner *next)
+static unsigned find_departed(struct disk_owner *owners, owners_left *has_left, void *arg,
+                              struct owner *next)
 {
     unsigned shard = 0;
     bool used = false;
-    (void)pthread_mutex_lock(&known->about);
-    for (const struct shard_owner *one = known->first; one && !used; one = one->next)
-        used = is_heard(one) && !has_left(arg, one->owner.store, one->shard);
-    for (const struct shard_owner *one = known->first; one && !shard; one = one->next)
-        if ((used || !owner_has_released(&one->owner)) &&
-            has_left(arg, one->owner.store, one->shard)) {
-            shard = one->shard;
-            *next = used ? nobody : one->owner;
+    (void)pthread_mutex_lock(&owners->about);
+    for (const struct shard_owner *entry = owners->first; entry && !used; entry = entry->next)
+        used = is_active(entry) && !has_left(arg, entry->owner.store, entry->shard);
+    for (const struct shard_owner *entry = owners->first; entry && !shard; entry = entry->next)
+        if ((used || !owner_has_released(&entry->owner)) &&
+            has_left(arg, entry->owner.store, entry->shard)) {
+            shard = entry->shard;
+            *next = used ? nobody : entry->owner;
             (void)snprintf(next->master, sizeof next->master, OWNER_GONE);
         }
-    (void)pthread_mutex_unlock(&known->about);
+    (void)pthread_mutex_unlock(&owners->about);
     return shard;
 }
 
 /* What fails is done by the next call. */
-void owners_dismiss(struct subvolumes *all, owners_left *has_left, void *arg)
+void owners_dismiss(struct subvolumes *disks, owners_left *has_left, void *arg)
 {
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
-        struct subvolume *sub = subvolumes_find(all, i);
+        struct subvolume *sub = subvolumes_find(disks, i);
         struct owner next;
         enum status st;
         if (!sub || subvolume_state(sub) >= SUBVOLUME_READ_ONLY)
             continue;
-        struct disk_owner *known = subvolume_owner(sub);
-        int root = find_left(known, has_left, arg, &next) ? enter_disk(sub, &st) : -1;
+        struct disk_owner *owners = subvolume_owner(sub);
+        int root = find_departed(owners, has_left, arg, &next) ? enter_disk(sub, &st) : -1;
         if (root < 0)
             continue;
         unsigned shard;
-        while ((shard = find_left(known, has_left, arg, &next)) &&
-               !change_owner(known, root, shard, &next, true))
+        while ((shard = find_departed(owners, has_left, arg, &next)) &&
+               !change_owner(owners, root, shard, &next, true))
             log_event(LOG_INFO, "owner", "subvolume=\"%s\" shard=%u event=has-left",
                       subvolume_name(sub), shard);
         leave_disk(sub, root);

@@ -23,8 +23,9 @@ struct subvolumes;
 /* A request of this turn has come, for one disk or (a health check) for all. False where another
  * owns the disk: nothing is to be done for it. A request without a turn always passes here. Never
  * blocks. */
-bool owners_hear(struct subvolumes *all, unsigned subvolume, const struct epoch *by) MUST_CHECK;
-void owners_hear_all(struct subvolumes *all, const struct epoch *by);
+bool owners_hear(struct subvolumes *disks, unsigned subvolume,
+                 const struct epoch *epoch) MUST_CHECK;
+void owners_hear_all(struct subvolumes *disks, const struct epoch *epoch);
 
 /* What is to be changed, and for whom; the strings are the caller's. */
 struct owners_change {
@@ -54,24 +55,24 @@ struct owner_claim {
 enum { OWNERS_WHY = 2 * VOLUME_NAME_MAX + 256 };
 /* ST_OK: durable, and what had begun for the owner before has ended. ST_CONFLICT: nothing has
  * changed, and `why` says so to people. Blocks. */
-enum status owners_claim(struct subvolumes *all, unsigned subvolume,
+enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
                          const struct owner_claim *claim, char why[OWNERS_WHY]) MUST_CHECK;
 
 /* The owner claim->by lets go of all disks that it has: they are the store's still, and whoever
  * knows its index may claim them at once. Where claim->owner has no store it owns them no
  * more, nor do shards that are silent. As owners_claim(); goes on behind a disk that fails. */
-enum status owners_end(struct subvolumes *all, const struct owner_claim *claim,
+enum status owners_end(struct subvolumes *disks, const struct owner_claim *claim,
                        char why[OWNERS_WHY]) MUST_CHECK;
 
 /* Ends the turns of shards that have left, and forgets them on disks that another shard uses: else
  * nothing would say whose the values are. `has_left` must not block. Blocks where there are any. */
 typedef bool owners_left(void *arg, const char *store, unsigned shard);
-void owners_dismiss(struct subvolumes *all, owners_left *has_left, void *arg);
+void owners_dismiss(struct subvolumes *disks, owners_left *has_left, void *arg);
 
 /* The shard's owner as far as it is known, and whether it was heard within the last second. False:
  * it has none; *owner is that of another shard then, or has no store. Never blocks. */
-bool owners_report(struct subvolumes *all, unsigned subvolume, unsigned shard, struct owner *owner,
-                   bool *heard);
+bool owners_report(struct subvolumes *disks, unsigned subvolume, unsigned shard,
+                   struct owner *owner, bool *active);
 
 struct shard_owner {
     struct shard_owner *next; /* by their shards */
@@ -81,11 +82,11 @@ struct shard_owner {
     uint64_t saved_ms, changed_ms, heard_ms; /* of loop_now_ms(); changed: by the owner */
 };
 /* Calls fn, which must not block, for each owner of the disk. */
-void owners_each(struct subvolumes *all, unsigned subvolume,
-                 void (*fn)(void *arg, const struct shard_owner *one, bool heard), void *arg);
+void owners_each(struct subvolumes *disks, unsigned subvolume,
+                 void (*fn)(void *arg, const struct shard_owner *entry, bool active), void *arg);
 
 /* Writes how far the owners have come to the disks: before the end. Blocks. */
-void owners_save(struct subvolumes *all);
+void owners_save(struct subvolumes *disks);
 
 /* --- For subvolume.c --- */
 
@@ -99,8 +100,8 @@ struct disk_owner {
 void disk_owner_init(struct disk_owner *owner);
 void disk_owner_destroy(struct disk_owner *owner);
 /* Reads it from the disk whose directory this is, if that has just come or could not be read. */
-void disk_owner_read(struct disk_owner *known, const char *subvolume, int root, bool come);
+void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root, bool is_new);
 /* Writes how far it has come, where that is due: every few seconds, or `now`. */
-void disk_owner_save(struct disk_owner *known, int root, bool now);
+void disk_owner_save(struct disk_owner *owners, int root, bool now);
 
 #endif

@@ -31,12 +31,12 @@
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
 
-enum { LOOK_MS = 1000 }; /* who waits looks by itself whether it still has to */
+enum { RECHECK_MS = 1000 }; /* who waits looks by itself whether it still has to */
 
 /* Those that make directories now, in any subvolume. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards what follows */
-static pthread_cond_t gone = PTHREAD_COND_INITIALIZER;   /* one has left the list */
-static struct parents *makers;
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;       /* guards what follows */
+static pthread_cond_t creator_done = PTHREAD_COND_INITIALIZER; /* one has left the list */
+static struct parents *creators;
 static uint64_t last_number;
 
 const char *parents_name(const char *path)
@@ -46,36 +46,36 @@ const char *parents_name(const char *path)
 }
 
 /* Joins the list, before the first mkdir: whoever sees the directory sees this too. */
-static void join(struct parents *p)
+static void join_creators(struct parents *p)
 {
     (void)pthread_mutex_lock(&lock);
     p->number = ++last_number;
-    p->next = makers;
-    makers = p;
+    p->next = creators;
+    creators = p;
     p->making = true;
     (void)pthread_mutex_unlock(&lock);
 }
 
 /* Everybody is woken: which of them waited for this one nobody knows. */
-static void leave(struct parents *p)
+static void leave_creators(struct parents *p)
 {
     (void)pthread_mutex_lock(&lock);
-    struct parents **at = &makers;
-    while (*at != p)
-        at = &(*at)->next;
-    *at = p->next;
+    struct parents **link = &creators;
+    while (*link != p)
+        link = &(*link)->next;
+    *link = p->next;
     p->making = false;
-    (void)pthread_cond_broadcast(&gone);
+    (void)pthread_cond_broadcast(&creator_done);
     (void)pthread_mutex_unlock(&lock);
 }
 
 /* With the lock held. Two paths can share a directory where their first components are the same.
  * Coarse: that makes some wait for a stranger's fsync, but only in the moments in which directories
  * are new. */
-static bool others_are_making(const struct parents *p, uint64_t last)
+static bool others_are_creating(const struct parents *p, uint64_t last)
 {
     size_t len = strcspn(p->path, "/");
-    for (const struct parents *other = makers; other; other = other->next)
+    for (const struct parents *other = creators; other; other = other->next)
         if (other->number <= last && other->sub == p->sub && len == strcspn(other->path, "/") &&
             !memcmp(other->path, p->path, len))
             return true;
@@ -89,24 +89,24 @@ static void wait_for_others(const struct parents *p)
 {
     (void)pthread_mutex_lock(&lock);
     uint64_t last = last_number;
-    while (others_are_making(p, last)) {
-        const struct timespec until = thread_time(LOOK_MS);
-        (void)pthread_cond_clockwait(&gone, &lock, CLOCK_MONOTONIC, &until);
+    while (others_are_creating(p, last)) {
+        const struct timespec until = thread_time(RECHECK_MS);
+        (void)pthread_cond_clockwait(&creator_done, &lock, CLOCK_MONOTONIC, &until);
     }
     (void)pthread_mutex_unlock(&lock);
 }
 
 /* Opens the first `len` bytes of the path; 0: the subvolume's directory. -1 and errno. */
-static int open_part(const struct parents *p, size_t len)
+static int open_prefix(const struct parents *p, size_t len)
 {
-    char part[PATH_LIMIT + 64];
-    if (len >= sizeof part) {
+    char prefix[PATH_LIMIT + 64];
+    if (len >= sizeof prefix) {
         errno = ENAMETOOLONG;
         return -1;
     }
-    memcpy(part, p->path, len);
-    part[len] = '\0';
-    return subvolume_disk(p->sub)->open(p->root, len ? part : ".", O_RDONLY | O_DIRECTORY, 0);
+    memcpy(prefix, p->path, len);
+    prefix[len] = '\0';
+    return subvolume_disk(p->sub)->open(p->root, len ? prefix : ".", O_RDONLY | O_DIRECTORY, 0);
 }
 
 /* What a failed open or mkdir means: nothing there, something else there, or an error. */
@@ -121,17 +121,17 @@ static enum status open_failed(struct parents *p, const char *doing, int err)
 
 /* Makes every component; `there` is where the first new one begins, without the '/' before it. One
  * that exists by now was made by somebody else, who is in the list. */
-static enum status make_all(struct parents *p)
+static enum status create_all(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
-    char part[PATH_LIMIT + 64];
+    char prefix[PATH_LIMIT + 64];
     size_t end;
     p->there = p->len;
     for (size_t from = 0; from < p->len; from = end + 1) {
         end = from + strcspn(p->path + from, "/");
-        memcpy(part, p->path, end);
-        part[end] = '\0';
-        if (disk->mkdir(p->root, part, 0755) == 0) {
+        memcpy(prefix, p->path, end);
+        prefix[end] = '\0';
+        if (disk->mkdir(p->root, prefix, 0755) == 0) {
             if (p->there == p->len)
                 p->there = from > 0 ? from - 1 : 0;
         } else if (errno != EEXIST) {
@@ -145,7 +145,7 @@ static enum status make_all(struct parents *p)
  * them with the first fsync. Whatever fails here is noted as a failure of the disk, also a want of
  * descriptors: others may have seen the directories, and learn only by that that they are not
  * durable. */
-static enum status sync_made(struct parents *p)
+static enum status sync_created(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
     size_t len = p->len;
@@ -153,7 +153,7 @@ static enum status sync_made(struct parents *p)
         do
             len--;
         while (len > p->there && p->path[len] != '/');
-        int fd = open_part(p, len);
+        int fd = open_prefix(p, len);
         if (fd < 0 && errno == ENOENT)
             continue; /* removed again, behind our back: the rename will have noticed */
         if (fd < 0)
@@ -167,7 +167,7 @@ static enum status sync_made(struct parents *p)
 }
 
 /* What it has made is durable from here on, or its disk has failed. */
-static void settle_made(struct parents *p)
+static void finish_creating(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
     if (p->fd >= 0)
@@ -176,8 +176,8 @@ static void settle_made(struct parents *p)
     if (!p->making)
         return;
     if (!p->result && !planted("skip-dir-fsync") && !p->everything && disk->sync_all)
-        p->result = sync_made(p);
-    leave(p);
+        p->result = sync_created(p);
+    leave_creators(p);
 }
 
 enum status parents_open(struct parents *p, struct subvolume *sub, int root, const char *path,
@@ -189,23 +189,23 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
     p->there = p->len;
     if (p->len >= PATH_LIMIT + 64)
         return ST_URI_TOO_LONG;
-    p->fd = open_part(p, p->len);
+    p->fd = open_prefix(p, p->len);
     if (p->fd >= 0)
         return ST_OK;
     if (errno != ENOENT || !make)
         return open_failed(p, "opendir", errno);
 
-    join(p);
-    enum status st = make_all(p);
+    join_creators(p);
+    enum status st = create_all(p);
     if (!st) {
-        p->fd = open_part(p, p->len);
+        p->fd = open_prefix(p, p->len);
         if (p->fd >= 0)
             return ST_OK;
         st = open_failed(p, "opendir", errno);
     }
     /* What was made must be durable even so: another may rely on it already. Nothing is to be
      * waited for: nothing is acknowledged, and this thread may have others open. */
-    settle_made(p);
+    finish_creating(p);
     return p->result ? p->result : st;
 }
 
@@ -214,17 +214,17 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
 static void sync_changed(struct parents *const *list, unsigned count)
 {
     struct disk_sync files[PARENTS_MANY];
-    struct parents *whose[PARENTS_MANY];
+    struct parents *owners[PARENTS_MANY];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
         if (list[i]->changed && !planted("skip-dir-fsync")) {
             files[n].fd = list[i]->fd;
-            whose[n++] = list[i];
+            owners[n++] = list[i];
         }
     if (n > 0)
-        disk_queue_sync(subvolume_queue(whose[0]->sub), subvolume_disk(whose[0]->sub), files, n);
+        disk_queue_sync(subvolume_queue(owners[0]->sub), subvolume_disk(owners[0]->sub), files, n);
     for (unsigned i = 0; i < n; i++) {
-        struct parents *p = whose[i];
+        struct parents *p = owners[i];
         p->everything = files[i].everything;
         if (files[i].err)
             p->result =
@@ -239,7 +239,7 @@ void parents_close_many(struct parents *const *list, unsigned count)
         list[i]->result = ST_OK;
     sync_changed(list, count);
     for (unsigned i = 0; i < count; i++)
-        settle_made(list[i]);
+        finish_creating(list[i]);
     for (unsigned i = 0; i < count; i++) {
         if (!list[i]->everything)
             wait_for_others(list[i]);

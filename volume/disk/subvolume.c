@@ -40,9 +40,9 @@
 #include "volume/disk/owner.h"
 
 enum {
-    LOOK_SLOW_MS = 1000,    /* a look that takes longer may be one that hangs */
+    CHECK_SLOW_MS = 1000,   /* a look that takes longer may be one that hangs */
     CHECK_STUCK_MS = 10000, /* one that takes longer does */
-    TRY_MS = 500,           /* the disk itself is read once in each look at all of its subvolumes */
+    TEST_READ_MS = 500,     /* the disk itself is read once in each look at all of its subvolumes */
     BLOCK = 4096            /* of any disk: a multiple of what O_DIRECT asks for */
 };
 
@@ -55,8 +55,8 @@ struct subvolume {
     atomic_uint_least64_t temps;        /* names given to temp files */
     pthread_mutex_t small_files;
     pthread_mutex_t check_lock; /* guards the next two members */
-    bool complained_of_it;      /* The lack of extended attributes has been logged. */
-    bool complained;            /* The last check found a problem and logged it. */
+    bool xattrs_logged;         /* The lack of extended attributes has been logged. */
+    bool problem_logged;        /* The last check found a problem and logged it. */
     pthread_mutex_t lock;       /* guards what follows */
     char id[IDENTITY_SIZE + 1]; /* that it must have; "" where it has none yet */
     bool present;               /* the last check found it */
@@ -182,8 +182,8 @@ const char *subvolume_state_text(enum subvolume_state state)
 static void evaluate(struct subvolume *sub)
 {
     enum subvolume_state state = SUBVOLUME_UP;
-    bool never_there = !sub->was_present && !sub->id[0];
-    if (!sub->present && !(never_there && sub->failed))
+    bool never_seen = !sub->was_present && !sub->id[0];
+    if (!sub->present && !(never_seen && sub->failed))
         state = SUBVOLUME_MISSING;
     else if (sub->failed || sub->mounted_read_only)
         state = SUBVOLUME_READ_ONLY;
@@ -257,16 +257,16 @@ dev_t subvolume_device(struct subvolume *sub)
  * notes on damage, directories, and the file system's own needs. */
 static uint64_t reserve_of(const struct subvolume *sub)
 {
-    const uint64_t most = 1ULL << 30;
+    const uint64_t max = 1ULL << 30;
     if (sub->home->reserve != SUBVOLUME_RESERVE_USUAL)
         return sub->home->reserve;
-    return sub->total / 20 < most ? sub->total / 20 : most;
+    return sub->total / 20 < max ? sub->total / 20 : max;
 }
 
 /* With the lock held. Full is what has no room for a usual value: less than 1/32 of the reserve
  * above it. Twice that makes it full no more, so that it does not change its mind with every value.
  */
-static bool has_no_room(const struct subvolume *sub, uint64_t free)
+static bool is_full(const struct subvolume *sub, uint64_t free)
 {
     uint64_t reserve = reserve_of(sub);
     return free < reserve || free - reserve < reserve / (sub->full ? 16 : 32);
@@ -279,7 +279,7 @@ void subvolume_note_written(struct subvolume *sub, uint64_t bytes)
     (void)pthread_mutex_lock(&sub->lock);
     sub->writes++;
     sub->free = sub->free > taken ? sub->free - taken : 0;
-    if (sub->present && has_no_room(sub, sub->free)) {
+    if (sub->present && is_full(sub, sub->free)) {
         sub->full = true;
         evaluate(sub);
     }
@@ -377,21 +377,21 @@ static const char *directory_name(const struct subvolume *sub)
 }
 
 /* One look, by the thread that has check_lock. */
-struct look {
+struct check {
     enum log_level level; /* who finds something wrong first says so to all, then only to those who
                              debug */
     enum identity_result result;
     bool refused; /* something stands there, and may not be used */
     char id[IDENTITY_SIZE + 1];
     struct stat directory;
-    struct statvfs room;
+    struct statvfs fs;
     bool no_attributes;
     bool first; /* the process has not seen this disk before; so: */
     uint64_t quarantined;
 };
 
 /* DIR itself must still be what stands at its path: another disk may be mounted over it. */
-static bool home_is_there(const struct subvolume_home *home)
+static bool home_is_unchanged(const struct subvolume_home *home)
 {
     struct stat held, there;
     return fstat(home->dir_fd, &held) == 0 && stat(home->dir, &there) == 0 &&
@@ -414,40 +414,40 @@ static const char *open_advice(int err)
  * would make it, unless it must have a disk. All else is, or a master would take the subvolume for
  * one that is only to be made, and send write after write there. A link to nowhere usually is one
  * to a disk that is not mounted. */
-static void not_opened(const struct subvolume *sub, struct look *look, int err)
+static void note_open_failure(const struct subvolume *sub, struct check *check, int err)
 {
-    struct stat is;
+    struct stat info;
     if (err == EMFILE || err == ENFILE || err == ENOMEM) {
-        look->result = IDENTITY_UNKNOWN;
+        check->result = IDENTITY_UNKNOWN;
         return;
     }
-    look->refused = err != ENOENT || (fstatat(sub->home->dir_fd, directory_name(sub), &is,
-                                              AT_SYMLINK_NOFOLLOW) == 0 &&
-                                      S_ISLNK(is.st_mode));
-    if (look->refused)
-        log_event(look->level, "subvolume",
+    check->refused = err != ENOENT || (fstatat(sub->home->dir_fd, directory_name(sub), &info,
+                                               AT_SYMLINK_NOFOLLOW) == 0 &&
+                                       S_ISLNK(info.st_mode));
+    if (check->refused)
+        log_event(check->level, "subvolume",
                   "subvolume=\"%s\" doing=\"open its directory\" error=\"%s\" advice=\"%s\"",
                   sub->name, strerror(err), open_advice(err));
     else if (sub->id[0] != '\0')
-        log_event(look->level, "subvolume",
+        log_event(check->level, "subvolume",
                   "subvolume=\"%s\" expected=%s error=\"its directory is gone\" advice=\"mount it; "
                   "to begin anew without it, stop and remove %s/.larder/subvolumes/%s\"",
                   sub->name, sub->id, sub->home->dir, sub->name);
-    look->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
+    check->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
 }
 
 /* Two calls that also tell whether the file system answers at all; then the identity. */
-static void examine(const struct subvolume *sub, struct look *look, int fd)
+static void examine(const struct subvolume *sub, struct check *check, int fd)
 {
-    if (fstat(fd, &look->directory) || fstatvfs(fd, &look->room)) {
-        log_event(look->level, "subvolume", "subvolume=\"%s\" doing=statvfs error=\"%s\"",
+    if (fstat(fd, &check->directory) || fstatvfs(fd, &check->fs)) {
+        log_event(check->level, "subvolume", "subvolume=\"%s\" doing=statvfs error=\"%s\"",
                   sub->name, strerror(errno));
-        look->result = IDENTITY_UNREADABLE;
+        check->result = IDENTITY_UNREADABLE;
         return;
     }
-    look->no_attributes =
+    check->no_attributes =
         fgetxattr(fd, "user.larder.md5", NULL, 0) < 0 && (errno == EOPNOTSUPP || errno == ENOSYS);
-    look->result = identity_check(fd, sub->home, sub->name, sub->id, look->level, look->id);
+    check->result = identity_check(fd, sub->home, sub->name, sub->id, check->level, check->id);
 }
 
 /* Of dead processes, and not of this one: a disk may come back while a PUT is on its way to it.
@@ -500,13 +500,13 @@ void subvolume_recount_quarantined(struct subvolume *sub, int root)
 
 /* What follows from a disk that is not there, may not be used, or cannot be read. A directory that
  * nobody has made is nothing to complain of: what is wrong with it later has not been said yet. */
-static void publish_absent(struct subvolume *sub, const struct look *look)
+static void publish_absent(struct subvolume *sub, const struct check *check)
 {
-    bool unreadable = look->result == IDENTITY_UNREADABLE;
+    bool unreadable = check->result == IDENTITY_UNREADABLE;
     (void)pthread_mutex_lock(&sub->lock);
     sub->present = false;
-    sub->refused = look->refused;
-    sub->complained = look->refused || sub->id[0] || sub->was_present;
+    sub->refused = check->refused;
+    sub->problem_logged = check->refused || sub->id[0] || sub->was_present;
     sub->failed = sub->failed || unreadable;
     sub->errors += unreadable;
     sub->device = 0;
@@ -519,26 +519,26 @@ static void publish_absent(struct subvolume *sub, const struct look *look)
 
 /* A look that found the right disk replaces what was known, but not `failed`: an fsync that failed
  * is not undone by a disk that looks well. */
-static void publish(struct subvolume *sub, const struct look *look)
+static void publish(struct subvolume *sub, const struct check *check)
 {
-    const struct statvfs *room = &look->room;
-    atomic_store(&sub->queue, disk_queue_of(sub->home->queues, look->directory.st_dev));
+    const struct statvfs *fs = &check->fs;
+    atomic_store(&sub->queue, disk_queue_of(sub->home->queues, check->directory.st_dev));
     (void)pthread_mutex_lock(&sub->lock);
-    memcpy(sub->id, look->id, sizeof sub->id);
+    memcpy(sub->id, check->id, sizeof sub->id);
     sub->present = sub->was_present = true;
-    sub->refused = sub->complained = false;
-    sub->device = look->directory.st_dev;
-    sub->inode = look->directory.st_ino;
+    sub->refused = sub->problem_logged = false;
+    sub->device = check->directory.st_dev;
+    sub->inode = check->directory.st_ino;
     /* f_bavail is what is left to us; f_bfree also counts what is kept for root. Some file systems
      * have no fixed number of inodes and say 0 files. */
-    sub->free = (uint64_t)room->f_bavail * room->f_frsize;
-    sub->total = (uint64_t)room->f_blocks * room->f_frsize;
-    sub->used = (uint64_t)(room->f_blocks - room->f_bfree) * room->f_frsize;
-    sub->files = room->f_files > room->f_ffree ? room->f_files - room->f_ffree : 0;
-    sub->full = (room->f_files > 0 && room->f_favail == 0) || has_no_room(sub, sub->free);
-    sub->mounted_read_only = (room->f_flag & ST_RDONLY) != 0;
-    sub->no_attributes = look->no_attributes;
-    sub->quarantined = look->first ? look->quarantined : sub->quarantined;
+    sub->free = (uint64_t)fs->f_bavail * fs->f_frsize;
+    sub->total = (uint64_t)fs->f_blocks * fs->f_frsize;
+    sub->used = (uint64_t)(fs->f_blocks - fs->f_bfree) * fs->f_frsize;
+    sub->files = fs->f_files > fs->f_ffree ? fs->f_files - fs->f_ffree : 0;
+    sub->full = (fs->f_files > 0 && fs->f_favail == 0) || is_full(sub, sub->free);
+    sub->mounted_read_only = (fs->f_flag & ST_RDONLY) != 0;
+    sub->no_attributes = check->no_attributes;
+    sub->quarantined = check->first ? check->quarantined : sub->quarantined;
     evaluate(sub);
     (void)pthread_mutex_unlock(&sub->lock);
 }
@@ -551,51 +551,52 @@ static void postpone(struct subvolume *sub, enum log_level level)
         "subvolume=\"%s\" error=\"descriptors or memory are short, so the disk was not looked "
         "at\" advice=\"raise the limit (ulimit -n), or lower --max-connections\"",
         sub->name);
-    sub->complained = true;
+    sub->problem_logged = true;
 }
 
 /* With check_lock. At first sight of a disk, what a process that was killed left in memory may be
  * visible, and found by its master, and not be on the disk yet: so it is written before anything of
  * it is published and served. */
-static void look_at_disk(struct subvolume *sub)
+static void check_disk(struct subvolume *sub)
 {
-    struct look look = {.result = IDENTITY_WRONG, .level = sub->complained ? LOG_DEBUG : LOG_ERROR};
-    bool there = home_is_there(sub->home);
+    struct check check = {.result = IDENTITY_WRONG,
+                          .level = sub->problem_logged ? LOG_DEBUG : LOG_ERROR};
+    bool there = home_is_unchanged(sub->home);
     int fd =
         there ? openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
               : -1;
     if (fd >= 0)
-        examine(sub, &look, fd);
+        examine(sub, &check, fd);
     else if (there)
-        not_opened(sub, &look, errno);
-    if (look.result == IDENTITY_RIGHT) {
-        look.first = look.directory.st_dev != sub->device || look.directory.st_ino != sub->inode;
-        if (look.first) {
+        note_open_failure(sub, &check, errno);
+    if (check.result == IDENTITY_RIGHT) {
+        check.first = check.directory.st_dev != sub->device || check.directory.st_ino != sub->inode;
+        if (check.first) {
             clear_temp(fd, sub->home->temp_prefix);
-            look.quarantined = count_quarantined(fd, 0);
+            check.quarantined = count_quarantined(fd, 0);
             if (sub->home->sync && syncfs(fd))
                 (void)subvolume_sync_error(sub, "-", "syncfs", directory_name(sub), errno);
         }
-        disk_owner_read(&sub->owner, sub->name, fd, look.first);
-        publish(sub, &look);
+        disk_owner_read(&sub->owner, sub->name, fd, check.first);
+        publish(sub, &check);
         if (subvolume_state(sub) < SUBVOLUME_READ_ONLY)
             disk_owner_save(&sub->owner, fd, false);
-    } else if (look.result == IDENTITY_UNKNOWN) {
-        postpone(sub, look.level);
+    } else if (check.result == IDENTITY_UNKNOWN) {
+        postpone(sub, check.level);
     } else {
-        look.refused = look.refused || fd >= 0;
-        publish_absent(sub, &look);
+        check.refused = check.refused || fd >= 0;
+        publish_absent(sub, &check);
     }
     if (fd >= 0)
         (void)close(fd);
 }
 
 /* Once, of the first subvolume of a disk. */
-static void complain_of_attributes(struct subvolume *sub)
+static void warn_if_no_xattrs(struct subvolume *sub)
 {
-    if (!sub->no_attributes || sub->complained_of_it)
+    if (!sub->no_attributes || sub->xattrs_logged)
         return;
-    sub->complained_of_it = true;
+    sub->xattrs_logged = true;
     log_event(LOG_WARN, "subvolume",
               "subvolume=\"%s\" error=\"its file system keeps no user attributes, so values are "
               "stored without their MD5: damage is neither found nor repaired, and readers get "
@@ -606,7 +607,7 @@ static void complain_of_attributes(struct subvolume *sub)
 /* What a look finds may all be in memory, however the disk is. This reads from the disk itself,
  * past the page cache where the file system can, and so hangs where it does. What is read, or why
  * not, does not matter: errors are met by those who need the file. */
-static void try_disk(const struct subvolume *sub)
+static void test_read(const struct subvolume *sub)
 {
     _Alignas(BLOCK) char block[BLOCK];
     char path[PATH_SUBVOLUME_NAME + sizeof "/.larder/id"];
@@ -691,20 +692,20 @@ bool subvolume_check(struct subvolume *sub, bool wait)
 {
     struct disk_queue *queue = subvolume_queue(sub);
     uint64_t since = subvolume_device(sub) ? disk_queue_looked_at(queue) : 0;
-    if (!wait && since != 0 && loop_now_ms() - since > LOOK_SLOW_MS)
+    if (!wait && since != 0 && loop_now_ms() - since > CHECK_SLOW_MS)
         return false;
     if (wait)
         (void)pthread_mutex_lock(&sub->check_lock);
     else if (pthread_mutex_trylock(&sub->check_lock))
         return false;
     set_checking(sub, queue, loop_now_ms());
-    look_at_disk(sub);
+    check_disk(sub);
     set_checking(sub, queue, 0);
     queue = subvolume_queue(sub);
-    if (!wait && subvolume_device(sub) && disk_queue_is_to_be_tried(queue, TRY_MS)) {
-        complain_of_attributes(sub);
+    if (!wait && subvolume_device(sub) && disk_queue_is_to_be_tried(queue, TEST_READ_MS)) {
+        warn_if_no_xattrs(sub);
         set_checking(sub, queue, loop_now_ms());
-        try_disk(sub);
+        test_read(sub);
         set_checking(sub, queue, 0);
     }
     (void)pthread_mutex_unlock(&sub->check_lock);
@@ -720,19 +721,19 @@ bool subvolume_check(struct subvolume *sub, bool wait)
 /* Gives a disk its identity, before the first value goes to it: on the disk first, so that a crash
  * leaves nothing that looks like a disk that went away. Under check_lock, or two first PUTs would
  * give it two. */
-static enum status claim(struct subvolume *sub, int fd, const char *request)
+static enum status ensure_identity(struct subvolume *sub, int fd, const char *request)
 {
     char id[IDENTITY_SIZE + 1];
     enum status st = ST_OK;
     (void)pthread_mutex_lock(&sub->check_lock);
-    bool claimed = sub->id[0] != '\0';
-    if (!claimed) {
+    bool has_id = sub->id[0] != '\0';
+    if (!has_id) {
         struct disk_queue *queue = subvolume_queue(sub);
         uint64_t began = disk_queue_wait_begin(queue);
         st = identity_claim(fd, sub->home, sub->name, id);
         disk_queue_wait_end(queue, began);
     }
-    if (!claimed && !st) {
+    if (!has_id && !st) {
         (void)pthread_mutex_lock(&sub->lock);
         memcpy(sub->id, id, sizeof id);
         (void)pthread_mutex_unlock(&sub->lock);
@@ -786,12 +787,12 @@ static int open_directory(struct subvolume *sub, enum subvolume_use use, const c
 }
 
 /* Whether this is the directory that the last look saw; *claimed: it has an identity. */
-static bool is_known(struct subvolume *sub, const struct stat *directory, bool *claimed)
+static bool is_known(struct subvolume *sub, const struct stat *directory, bool *has_id)
 {
     (void)pthread_mutex_lock(&sub->lock);
     bool known =
         sub->present && sub->device == directory->st_dev && sub->inode == directory->st_ino;
-    *claimed = sub->id[0] != '\0';
+    *has_id = sub->id[0] != '\0';
     (void)pthread_mutex_unlock(&sub->lock);
     return known;
 }
@@ -799,8 +800,8 @@ static bool is_known(struct subvolume *sub, const struct stat *directory, bool *
 bool subvolume_is_at(struct subvolume *sub, int root)
 {
     struct stat directory;
-    bool claimed;
-    return fstat(root, &directory) == 0 && is_known(sub, &directory, &claimed);
+    bool has_id;
+    return fstat(root, &directory) == 0 && is_known(sub, &directory, &has_id);
 }
 
 /* Checks that the open directory is the right disk. What was admitted by what was known before is
@@ -809,18 +810,18 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
                           const char *request)
 {
     struct stat directory;
-    bool claimed;
+    bool has_id;
     if (sub->home->disk->stat(fd, &directory))
         return subvolume_error(sub, request, "stat", directory_name(sub), errno);
-    if (!is_known(sub, &directory, &claimed)) {
+    if (!is_known(sub, &directory, &has_id)) {
         (void)subvolume_check(sub, true);
-        if (!is_known(sub, &directory, &claimed))
+        if (!is_known(sub, &directory, &has_id))
             return ST_UNAVAILABLE;
         enum status admitted = admit_again(sub, use);
         if (admitted)
             return admitted;
     }
-    return use == SUBVOLUME_WRITE && !claimed ? claim(sub, fd, request) : ST_OK;
+    return use == SUBVOLUME_WRITE && !has_id ? ensure_identity(sub, fd, request) : ST_OK;
 }
 
 /* The directory is opened first and compared then: a disk that is mounted or unmounted in between
@@ -839,9 +840,9 @@ int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *r
         (void)sub->home->disk->close(fd);
     } else if (*st == ST_NOT_FOUND) {
         (void)pthread_mutex_lock(&sub->lock);
-        bool must_be_there = sub->id[0] != '\0';
+        bool must_exist = sub->id[0] != '\0';
         (void)pthread_mutex_unlock(&sub->lock);
-        if (must_be_there) { /* that there is no directory is no answer for its values */
+        if (must_exist) { /* that there is no directory is no answer for its values */
             (void)subvolume_check(sub, true);
             *st = ST_UNAVAILABLE;
         }

@@ -32,7 +32,7 @@
 struct subvolumes {
     struct subvolume_home home; /* what its subvolumes are told; they point to it */
     char *dir;
-    int own_fd;  /* DIR/.larder */
+    int meta_fd; /* DIR/.larder */
     int lock_fd; /* holds the lock on DIR */
     char id[IDENTITY_SIZE + 1];
     pthread_mutex_t lock; /* taken to add one to the table */
@@ -44,11 +44,11 @@ struct subvolumes {
 PRINTF_LIKE(3, 4)
 static enum status refuse(char **error, enum status st, const char *format, ...)
 {
-    va_list values;
-    va_start(values, format);
-    if (vasprintf(error, format, values) < 0)
+    va_list args;
+    va_start(args, format);
+    if (vasprintf(error, format, args) < 0)
         *error = NULL;
-    va_end(values);
+    va_end(args);
     return st;
 }
 
@@ -63,21 +63,21 @@ static const char *reason(enum status st)
 
 /* Makes DIR, its last component only: a longer path that is missing is more likely a typing error,
  * or a disk that is not mounted. */
-static enum status open_dir(struct subvolumes *all, char **error)
+static enum status open_dir(struct subvolumes *disks, char **error)
 {
-    const char *dir = all->dir;
+    const char *dir = disks->dir;
     if (mkdir(dir, 0755) && errno != EEXIST)
         return refuse(error, status_of_errno(errno), "cannot make the directory %s: %s", dir,
                       strerror(errno));
-    all->home.dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (all->home.dir_fd < 0)
+    disks->home.dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (disks->home.dir_fd < 0)
         return refuse(error, status_of_errno(errno), "cannot open the directory %s: %s", dir,
                       strerror(errno));
-    enum status st = durable_mkdir(all->home.dir_fd, ".larder");
+    enum status st = durable_mkdir(disks->home.dir_fd, ".larder");
     if (st)
         return refuse(error, st, "cannot write to %s: making .larder in it: %s", dir, reason(st));
-    all->own_fd = openat(all->home.dir_fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (all->own_fd < 0)
+    disks->meta_fd = openat(disks->home.dir_fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (disks->meta_fd < 0)
         return refuse(error, status_of_errno(errno), "cannot open %s/.larder: %s", dir,
                       strerror(errno));
     return ST_OK;
@@ -85,36 +85,37 @@ static enum status open_dir(struct subvolumes *all, char **error)
 
 /* A subvolume's own .larder has an identity, but never a lock. Served as a volume, svXX would show
  * its values under other paths. */
-static bool is_a_subvolume(const struct subvolumes *all)
+static bool is_a_subvolume(const struct subvolumes *disks)
 {
-    return faccessat(all->own_fd, "id", F_OK, 0) == 0 &&
-           faccessat(all->own_fd, "lock", F_OK, 0) != 0;
+    return faccessat(disks->meta_fd, "id", F_OK, 0) == 0 &&
+           faccessat(disks->meta_fd, "lock", F_OK, 0) != 0;
 }
 
 /* Before anything is read that another process might be changing. */
-static enum status take_lock(struct subvolumes *all, char **error)
+static enum status take_lock(struct subvolumes *disks, char **error)
 {
     enum status st;
-    if (is_a_subvolume(all))
+    if (is_a_subvolume(disks))
         return refuse(error, ST_FOREIGN,
                       "%s is a subvolume (svXX) of another volume; give the directory above it",
-                      all->dir);
-    all->lock_fd = durable_lock(all->own_fd, "lock", &st);
+                      disks->dir);
+    disks->lock_fd = durable_lock(disks->meta_fd, "lock", &st);
     if (st == ST_LOCKED)
         return refuse(
             error, st,
             "%s is in use by another larder-volume; stop that one, or choose another --dir",
-            all->dir);
+            disks->dir);
     if (st)
-        return refuse(error, st, "cannot write to %s: locking .larder/lock: %s", all->dir,
+        return refuse(error, st, "cannot write to %s: locking .larder/lock: %s", disks->dir,
                       reason(st));
-    st = durable_mkdir(all->own_fd, "subvolumes");
+    st = durable_mkdir(disks->meta_fd, "subvolumes");
     if (st)
-        return refuse(error, st, "cannot write to %s: making .larder/subvolumes: %s", all->dir,
+        return refuse(error, st, "cannot write to %s: making .larder/subvolumes: %s", disks->dir,
                       reason(st));
-    all->home.records_fd = openat(all->own_fd, "subvolumes", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (all->home.records_fd < 0)
-        return refuse(error, ST_IO, "cannot open %s/.larder/subvolumes: %s", all->dir,
+    disks->home.records_fd =
+        openat(disks->meta_fd, "subvolumes", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (disks->home.records_fd < 0)
+        return refuse(error, ST_IO, "cannot open %s/.larder/subvolumes: %s", disks->dir,
                       strerror(errno));
     return ST_OK;
 }
@@ -122,57 +123,57 @@ static enum status take_lock(struct subvolumes *all, char **error)
 /* Reads the volume's identity, or makes it on the first start. It is not a first start where
  * subvolumes are remembered: then .larder/id was lost, or this is part of another directory, and a
  * new identity would hide that. */
-static enum status take_identity(struct subvolumes *all, char **error)
+static enum status load_identity(struct subvolumes *disks, char **error)
 {
-    enum status st = identity_read(all->own_fd, "id", all->id);
-    if (st == ST_CORRUPT || (st == ST_NOT_FOUND && identity_is_recorded(&all->home, "", NULL)))
+    enum status st = identity_read(disks->meta_fd, "id", disks->id);
+    if (st == ST_CORRUPT || (st == ST_NOT_FOUND && identity_is_recorded(&disks->home, "", NULL)))
         return refuse(error, ST_FOREIGN,
                       "%s is not the directory that it was: .larder/id is %s; "
                       "restore it, or remove .larder to begin anew with the values that are there",
-                      all->dir, st == ST_CORRUPT ? "damaged" : "gone");
+                      disks->dir, st == ST_CORRUPT ? "damaged" : "gone");
     if (st == ST_NOT_FOUND)
-        st = identity_claim(all->home.dir_fd, &all->home, "", all->id);
+        st = identity_claim(disks->home.dir_fd, &disks->home, "", disks->id);
     if (st)
-        return refuse(error, st, "cannot read or make %s/.larder/id: %s", all->dir,
+        return refuse(error, st, "cannot read or make %s/.larder/id: %s", disks->dir,
                       status_text(st));
     return ST_OK;
 }
 
 /* Tries whether a file can be made. A full disk is no reason to refuse: it can still be read. The
  * file need not last. */
-static enum status try_writing(const struct subvolumes *all, char **error)
+static enum status check_writable(const struct subvolumes *disks, char **error)
 {
-    enum status st = durable_mkdir(all->own_fd, "tmp");
+    enum status st = durable_mkdir(disks->meta_fd, "tmp");
     if (!st)
-        st = durable_write(all->own_fd, "tmp/start", "", 0);
+        st = durable_write(disks->meta_fd, "tmp/start", "", 0);
     if (st && st != ST_NO_SPACE)
-        return refuse(error, st, "cannot write to %s: %s", all->dir, reason(st));
-    (void)unlinkat(all->own_fd, "tmp/start", 0);
+        return refuse(error, st, "cannot write to %s: %s", disks->dir, reason(st));
+    (void)unlinkat(disks->meta_fd, "tmp/start", 0);
     return ST_OK;
 }
 
 /* Adds a subvolume to the table. Returns NULL if memory runs out. */
-static struct subvolume *add(struct subvolumes *all, unsigned index, const char *id)
+static struct subvolume *add(struct subvolumes *disks, unsigned index, const char *id)
 {
-    struct subvolume *sub = subvolume_new(&all->home, index, id);
-    atomic_store(&all->table[index], sub);
+    struct subvolume *sub = subvolume_new(&disks->home, index, id);
+    atomic_store(&disks->table[index], sub);
     return sub;
 }
 
 /* Puts the subvolumes in memory that DIR remembers, so that one that is away is noticed. A record
  * that cannot be read is refused: without it, a missing mount would look like an empty disk. */
-static enum status read_records(struct subvolumes *all, char **error)
+static enum status read_records(struct subvolumes *disks, char **error)
 {
     for (unsigned i = 1; i < PATH_SUBVOLUMES; i++) {
         char name[PATH_SUBVOLUME_NAME], id[IDENTITY_SIZE + 1];
         path_subvolume_name(i, name);
-        enum status st = identity_read(all->home.records_fd, name, id);
+        enum status st = identity_read(disks->home.records_fd, name, id);
         if (st == ST_NOT_FOUND)
             continue;
         if (st)
-            return refuse(error, st, "cannot read %s/.larder/subvolumes/%s: %s", all->dir, name,
+            return refuse(error, st, "cannot read %s/.larder/subvolumes/%s: %s", disks->dir, name,
                           status_text(st));
-        if (!add(all, i, id))
+        if (!add(disks, i, id))
             return ST_NO_MEMORY;
     }
     return ST_OK;
@@ -180,18 +181,18 @@ static enum status read_records(struct subvolumes *all, char **error)
 
 /* In this order: the directory, then nobody else in it, then the right one, and only then anything
  * is written but .larder itself. */
-static enum status open_all(struct subvolumes *all, char **error)
+static enum status open_all(struct subvolumes *disks, char **error)
 {
-    enum status st = open_dir(all, error);
+    enum status st = open_dir(disks, error);
     if (!st)
-        st = take_lock(all, error);
+        st = take_lock(disks, error);
     if (!st)
-        st = take_identity(all, error);
+        st = load_identity(disks, error);
     if (!st)
-        st = try_writing(all, error);
+        st = check_writable(disks, error);
     if (!st)
-        st = read_records(all, error);
-    if (!st && !add(all, 0, all->id))
+        st = read_records(disks, error);
+    if (!st && !add(disks, 0, disks->id))
         st = ST_NO_MEMORY;
     return st;
 }
@@ -210,7 +211,7 @@ static void add_advice(const char *dir, enum status st, char **error)
 }
 
 /* What was opened is -1 until it is, so subvolumes_free() can end whatever there is. */
-enum status subvolumes_open(struct subvolumes **all, const struct subvolumes_options *options,
+enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_options *options,
                             char **error)
 {
     char unique[IDENTITY_SIZE + 1];
@@ -226,7 +227,7 @@ enum status subvolumes_open(struct subvolumes **all, const struct subvolumes_opt
         .reserve = options->reserve,
         .sync = options->sync,
     };
-    new->own_fd = new->lock_fd = -1;
+    new->meta_fd = new->lock_fd = -1;
     (void)pthread_mutex_init(&new->lock, NULL);
     new->home.dir = new->dir = strdup(options->dir);
     enum status st = new->dir ? durable_new_identity(unique) : ST_NO_MEMORY;
@@ -239,68 +240,68 @@ enum status subvolumes_open(struct subvolumes **all, const struct subvolumes_opt
     if (st)
         subvolumes_free(new);
     else
-        *all = new;
+        *disks = new;
     return st;
 }
 
-void subvolumes_free(struct subvolumes *all)
+void subvolumes_free(struct subvolumes *disks)
 {
-    if (!all)
+    if (!disks)
         return;
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++)
-        subvolume_free(atomic_load(&all->table[i]));
-    int fds[] = {all->home.records_fd, all->lock_fd, all->own_fd, all->home.dir_fd};
+        subvolume_free(atomic_load(&disks->table[i]));
+    int fds[] = {disks->home.records_fd, disks->lock_fd, disks->meta_fd, disks->home.dir_fd};
     for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
         if (fds[i] >= 0)
             (void)close(fds[i]);
-    (void)pthread_mutex_destroy(&all->lock);
-    free(all->dir);
-    free(all);
+    (void)pthread_mutex_destroy(&disks->lock);
+    free(disks->dir);
+    free(disks);
 }
 
-const char *subvolumes_id(const struct subvolumes *all)
+const char *subvolumes_id(const struct subvolumes *disks)
 {
-    return all->id;
+    return disks->id;
 }
 
-int subvolumes_own_fd(const struct subvolumes *all)
+int subvolumes_own_fd(const struct subvolumes *disks)
 {
-    return all->own_fd;
+    return disks->meta_fd;
 }
 
-struct subvolume *subvolumes_find(struct subvolumes *all, unsigned index)
+struct subvolume *subvolumes_find(struct subvolumes *disks, unsigned index)
 {
-    return index < PATH_SUBVOLUMES ? atomic_load(&all->table[index]) : NULL;
+    return index < PATH_SUBVOLUMES ? atomic_load(&disks->table[index]) : NULL;
 }
 
 /* Looked for again under the lock: another may have made it meanwhile. */
-struct subvolume *subvolumes_get(struct subvolumes *all, unsigned index)
+struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index)
 {
-    struct subvolume *sub = subvolumes_find(all, index);
+    struct subvolume *sub = subvolumes_find(disks, index);
     if (sub || index >= PATH_SUBVOLUMES)
         return sub;
-    (void)pthread_mutex_lock(&all->lock);
-    sub = atomic_load(&all->table[index]);
+    (void)pthread_mutex_lock(&disks->lock);
+    sub = atomic_load(&disks->table[index]);
     if (!sub)
-        sub = add(all, index, "");
-    (void)pthread_mutex_unlock(&all->lock);
+        sub = add(disks, index, "");
+    (void)pthread_mutex_unlock(&disks->lock);
     return sub;
 }
 
 /* Finds directories that were made since the last time, by an operator or a PUT. One that cannot be
  * put in memory is looked for again at the next check. */
-static void discover(struct subvolumes *all)
+static void discover(struct subvolumes *disks)
 {
-    DIR *dir = disk_list(all->home.dir_fd, ".", 0);
+    DIR *dir = disk_list(disks->home.dir_fd, ".", 0);
     if (!dir) {
-        log_event(LOG_ERROR, "subvolume", "doing=\"list %s\" error=\"%s\"", all->dir,
+        log_event(LOG_ERROR, "subvolume", "doing=\"list %s\" error=\"%s\"", disks->dir,
                   strerror(errno));
         return;
     }
     const struct dirent *entry;
     while ((entry = readdir(dir))) {
         unsigned index = path_subvolume(entry->d_name, strlen(entry->d_name));
-        if (index != 0 && !subvolumes_get(all, index))
+        if (index != 0 && !subvolumes_get(disks, index))
             log_event(LOG_ERROR, "subvolume", "subvolume=\"%s\" error=\"out of memory\"",
                       entry->d_name);
     }
@@ -308,22 +309,22 @@ static void discover(struct subvolumes *all)
 }
 
 /* DIR first: without it no other can be found, and where it hangs it is the one to say so. */
-void subvolumes_check(struct subvolumes *all)
+void subvolumes_check(struct subvolumes *disks)
 {
-    if (subvolume_check(subvolumes_find(all, 0), false))
-        discover(all);
+    if (subvolume_check(subvolumes_find(disks, 0), false))
+        discover(disks);
     for (unsigned i = 1; i < PATH_SUBVOLUMES; i++) {
-        struct subvolume *sub = subvolumes_find(all, i);
+        struct subvolume *sub = subvolumes_find(disks, i);
         if (sub)
             (void)subvolume_check(sub, false);
     }
 }
 
-void subvolumes_each(struct subvolumes *all, void (*fn)(void *arg, struct subvolume *sub),
+void subvolumes_each(struct subvolumes *disks, void (*fn)(void *arg, struct subvolume *sub),
                      void *arg)
 {
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
-        struct subvolume *sub = subvolumes_find(all, i);
+        struct subvolume *sub = subvolumes_find(disks, i);
         if (sub)
             fn(arg, sub);
     }

@@ -16,10 +16,10 @@
 enum { BUSY_MS = 5000 };
 
 /* A stamp that is missing or makes no sense counts as 0. */
-static enum status read_stamp(int own, uint64_t *value)
+static enum status read_stamp(int meta, uint64_t *value)
 {
     struct buf text = BUF_INIT;
-    enum status st = durable_read(own, "stamp", &text);
+    enum status st = durable_read(meta, "stamp", &text);
     *value = st ? 0 : strtoull(buf_text(&text), NULL, 10);
     if (*value >= INT64_MAX / 2)
         *value = 0;
@@ -35,7 +35,7 @@ static bool is_due(const struct write_stamp *stamp, uint64_t writes)
     return writes != stamp->writes_covered && (waited || writes == stamp->writes_seen);
 }
 
-static enum status raise_stamp(struct write_stamp *stamp, struct disk_queue *queue, int own,
+static enum status raise_stamp(struct write_stamp *stamp, struct disk_queue *queue, int meta,
                                uint64_t writes)
 {
     char text[24];
@@ -44,11 +44,11 @@ static enum status raise_stamp(struct write_stamp *stamp, struct disk_queue *que
     int len = snprintf(text, sizeof text, "%" PRIu64 "\n", next);
     stamp->tried_ms = loop_now_ms();
     uint64_t began = disk_queue_wait_begin(queue);
-    enum status st = durable_write(own, "stamp", text, (size_t)len);
+    enum status st = durable_write(meta, "stamp", text, (size_t)len);
     disk_queue_wait_end(queue, began);
     if (st) {
         /* If only the sync of the directory failed, the file already has the new value. */
-        if (read_stamp(own, &value) || value == next)
+        if (read_stamp(meta, &value) || value == next)
             stamp->unsynced = next;
         return st;
     }
@@ -64,19 +64,19 @@ enum status write_stamp_update(struct write_stamp *stamp, struct disk_queue *que
                                uint64_t writes)
 {
     uint64_t value;
-    int own = openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (own < 0)
+    int meta = openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (meta < 0)
         return status_of_errno(errno);
-    enum status st = read_stamp(own, &value);
+    enum status st = read_stamp(meta, &value);
     if (!st) {
         if (value != stamp->last && !(stamp->unsynced && value == stamp->unsynced))
             *stamp = (struct write_stamp){.found = value, .last = value};
         if (is_due(stamp, writes) && disk_queue_stamp_begin(queue)) {
-            st = raise_stamp(stamp, queue, own, writes);
+            st = raise_stamp(stamp, queue, meta, writes);
             disk_queue_stamp_end(queue);
         }
         stamp->writes_seen = writes;
     }
-    (void)close(own);
+    (void)close(meta);
     return st;
 }

@@ -22,12 +22,12 @@
 #include "common/format/address.h"
 
 enum {
-    KNOWN = 64,           /* addresses of masters; each of them may have several */
-    STRANGERS = 32,       /* that are told to the log; there may be very many */
-    AGAIN_MS = 10000,     /* between two times that names are resolved */
-    LIVES_MS = 2000,      /* since a master was heard of */
-    SHARD_MASTERS = 2048, /* of all shards together */
-    SHARD_ADDRESSES = 4,  /* of one of them */
+    KNOWN_MAX = 64,           /* addresses of masters; each of them may have several */
+    REFUSED_MAX = 32,         /* that are told to the log; there may be very many */
+    RESOLVE_EVERY_MS = 10000, /* between two times that names are resolved */
+    ALIVE_MS = 2000,          /* since a master was heard of */
+    SHARD_MASTERS = 2048,     /* of all shards together */
+    SHARD_ADDRESSES = 4,      /* of one of them */
     ADDRESS_SIZE = 64
 };
 
@@ -37,7 +37,7 @@ enum {
 /* An address without port, and which of the list has it. */
 struct known {
     char address[ADDRESS_SIZE]; /* "": free */
-    size_t of;                  /* 0 where there is no list */
+    size_t index;               /* 0 where there is no list */
 };
 
 struct shard_master {
@@ -49,27 +49,28 @@ struct shard_master {
 struct access_list {
     const struct option_list *list; /* the caller's */
     int dir_fd;                     /* the caller's */
-    pthread_mutex_t keeping;        /* held while the file is written */
-    atomic_bool kept;               /* somebody is known for ever; set with `keeping` held */
+    pthread_mutex_t save_lock;      /* held while the file is written */
+    atomic_bool saved;              /* somebody is known for ever; set with `keeping` held */
     _Atomic uint64_t checked_ms;    /* see access_list_checked_ms() */
     pthread_mutex_t lock;           /* guards the rest; held for a few instructions only */
-    struct known known[KNOWN];
+    struct known known[KNOWN_MAX];
     unsigned next; /* of them, to be overwritten */
     struct shard_master *shards;
     size_t shard_count;
-    char strangers[STRANGERS][ADDRESS_SIZE];
-    unsigned stranger_count;
-    bool looking;                   /* somebody resolves the names */
-    uint64_t looked_ms;             /* loop_now_ms() when that was last done */
-    char told[ACCESS_LIST_ADDRESS]; /* where a master is that is not in the list, by its own word */
-    uint64_t told_ms;               /* when that was last heard */
-    uint64_t heard_ms[];            /* … each of the list; 0: never */
+    char refused[REFUSED_MAX][ADDRESS_SIZE];
+    unsigned refused_count;
+    bool resolving;                     /* somebody resolves the names */
+    uint64_t resolved_ms;               /* loop_now_ms() when that was last done */
+    char unlisted[ACCESS_LIST_ADDRESS]; /* where a master is that is not in the list, by its own
+                                           word */
+    uint64_t unlisted_ms;               /* when that was last heard */
+    uint64_t seen_ms[];                 /* … each of the list; 0: never */
 };
 
 /* --- addresses --- */
 
 /* Without port and brackets, as getnameinfo() writes it. False: that is no address. */
-static bool cut_address(const char *peer, char address[ADDRESS_SIZE])
+static bool peer_address(const char *peer, char address[ADDRESS_SIZE])
 {
     const char *colon = strrchr(peer, ':');
     size_t len = colon ? (size_t)(colon - peer) : 0;
@@ -103,29 +104,29 @@ static bool is_known(const struct access_list *masters, const char *address)
     for (size_t i = 0; i < masters->shard_count; i++)
         if (has_address(&masters->shards[i], address))
             return true;
-    for (size_t i = 0; i < KNOWN; i++)
+    for (size_t i = 0; i < KNOWN_MAX; i++)
         if (strcmp(masters->known[i].address, address) == 0)
             return true;
     return false;
 }
 
 /* The address is one of that master of the list. */
-static bool is_of(const struct access_list *masters, const char *address, size_t of)
+static bool belongs_to(const struct access_list *masters, const char *address, size_t index)
 {
-    for (size_t i = 0; i < KNOWN; i++)
-        if (masters->known[i].of == of && strcmp(masters->known[i].address, address) == 0)
+    for (size_t i = 0; i < KNOWN_MAX; i++)
+        if (masters->known[i].index == index && strcmp(masters->known[i].address, address) == 0)
             return true;
     return false;
 }
 
 /* In the place of the one that came longest ago. */
-static void remember(struct access_list *masters, const char *address, size_t of)
+static void remember(struct access_list *masters, const char *address, size_t index)
 {
     (void)pthread_mutex_lock(&masters->lock);
-    if (!is_of(masters, address, of)) {
-        struct known *known = &masters->known[masters->next++ % KNOWN];
+    if (!belongs_to(masters, address, index)) {
+        struct known *known = &masters->known[masters->next++ % KNOWN_MAX];
         (void)snprintf(known->address, ADDRESS_SIZE, "%s", address);
-        known->of = of;
+        known->index = index;
     }
     (void)pthread_mutex_unlock(&masters->lock);
 }
@@ -139,7 +140,7 @@ static struct shard_master *find_shard_master(const struct access_list *masters,
     return NULL;
 }
 
-static void remember_of_shard(struct access_list *masters, const char *address, const char *name)
+static void remember_for_shard(struct access_list *masters, const char *address, const char *name)
 {
     (void)pthread_mutex_lock(&masters->lock);
     struct shard_master *master = find_shard_master(masters, name);
@@ -174,14 +175,14 @@ void access_list_master(struct access_list *masters, size_t i, char address[ACCE
 
 /* All addresses that the host has. A name that cannot be resolved now is no reason not to start: it
  * is tried again when somebody comes who is not known. */
-static void resolve(struct access_list *masters, size_t of)
+static void resolve(struct access_list *masters, size_t index)
 {
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *list;
     struct address master;
     char address[ADDRESS_SIZE];
     char name[ACCESS_LIST_ADDRESS];
-    access_list_master(masters, of, name);
+    access_list_master(masters, index, name);
     if (address_parse(&master, name, strlen(name), ADDRESS_PATH) ||
         getaddrinfo(master.host, NULL, &hints, &list))
         return;
@@ -189,10 +190,10 @@ static void resolve(struct access_list *masters, size_t of)
         if (getnameinfo(at->ai_addr, at->ai_addrlen, address, sizeof address, NULL, 0,
                         NI_NUMERICHOST))
             continue;
-        if (of < masters->list->count)
-            remember(masters, address, of);
+        if (index < masters->list->count)
+            remember(masters, address, index);
         else
-            remember_of_shard(masters, address, name);
+            remember_for_shard(masters, address, name);
     }
     freeaddrinfo(list);
 }
@@ -200,8 +201,8 @@ static void resolve(struct access_list *masters, size_t of)
 /* With the lock held. */
 static bool is_due(const struct access_list *masters)
 {
-    return (masters->list->count || masters->shard_count) && !masters->looking &&
-           (!masters->looked_ms || loop_now_ms() - masters->looked_ms >= AGAIN_MS);
+    return (masters->list->count || masters->shard_count) && !masters->resolving &&
+           (!masters->resolved_ms || loop_now_ms() - masters->resolved_ms >= RESOLVE_EVERY_MS);
 }
 
 bool access_list_may_look(struct access_list *masters)
@@ -213,26 +214,26 @@ bool access_list_may_look(struct access_list *masters)
 }
 
 /* Nobody waits for a look that is another's: he is told of what is known, and may come again. */
-static void look(struct access_list *masters)
+static void resolve_all(struct access_list *masters)
 {
     (void)pthread_mutex_lock(&masters->lock);
-    bool mine = is_due(masters);
-    masters->looking = masters->looking || mine;
+    bool due = is_due(masters);
+    masters->resolving = masters->resolving || due;
     (void)pthread_mutex_unlock(&masters->lock);
-    if (!mine)
+    if (!due)
         return;
     for (size_t i = 0; i < access_list_count(masters); i++)
         resolve(masters, i);
     (void)pthread_mutex_lock(&masters->lock);
-    masters->looking = false;
-    masters->looked_ms = loop_now_ms();
+    masters->resolving = false;
+    masters->resolved_ms = loop_now_ms();
     (void)pthread_mutex_unlock(&masters->lock);
 }
 
 bool access_list_know(struct access_list *masters, const char *peer)
 {
     char address[ADDRESS_SIZE];
-    if (!cut_address(peer, address))
+    if (!peer_address(peer, address))
         return false;
     (void)pthread_mutex_lock(&masters->lock);
     bool known = is_known(masters, address);
@@ -244,39 +245,39 @@ bool access_list_look_up(struct access_list *masters, const char *peer)
 {
     if (access_list_know(masters, peer))
         return true;
-    look(masters);
+    resolve_all(masters);
     return access_list_know(masters, peer);
 }
 
 /* --- who lives --- */
 
 /* What may stand in a Location as it is. */
-static bool is_sound(const char *said)
+static bool is_safe_address(const char *advertised)
 {
-    static const char good[] =
+    static const char allowed[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_[]:";
-    return strrchr(said, ':') && strspn(said, good) == strlen(said) &&
-           strlen(said) + ADDRESS_SIZE < ACCESS_LIST_ADDRESS;
+    return strrchr(advertised, ':') && strspn(advertised, allowed) == strlen(advertised) &&
+           strlen(advertised) + ADDRESS_SIZE < ACCESS_LIST_ADDRESS;
 }
 
 /* "host:port" as it stands in the list; or one of the host's addresses, and the port. */
-static bool is_meant(const struct access_list *masters, size_t of, const char *address,
-                     const char *said)
+static bool matches_listed(const struct access_list *masters, size_t index, const char *address,
+                           const char *advertised)
 {
-    const char *item = masters->list->items[of];
+    const char *item = masters->list->items[index];
     const char *port = strrchr(item, ':');
-    return strcmp(item, said) == 0 ||
-           (port && strcmp(port, strrchr(said, ':')) == 0 && is_of(masters, address, of));
+    return strcmp(item, advertised) == 0 || (port && strcmp(port, strrchr(advertised, ':')) == 0 &&
+                                             belongs_to(masters, address, index));
 }
 
 /* The same among the masters of shards; NULL: it is none of them. */
-static const char *meant_of_shards(const struct access_list *masters, const char *address,
-                                   const char *said)
+static const char *match_shard_master(const struct access_list *masters, const char *address,
+                                      const char *advertised)
 {
     for (size_t i = 0; i < masters->shard_count; i++) {
         const struct shard_master *master = &masters->shards[i];
-        if (strcmp(master->name, said) == 0 ||
-            (strcmp(strrchr(master->name, ':'), said) == 0 && has_address(master, address)))
+        if (strcmp(master->name, advertised) == 0 ||
+            (strcmp(strrchr(master->name, ':'), advertised) == 0 && has_address(master, address)))
             return master->name;
     }
     return NULL;
@@ -287,34 +288,35 @@ uint64_t access_list_checked_ms(struct access_list *masters)
     return masters->checked_ms;
 }
 
-void access_list_heard(struct access_list *masters, const char *peer, const char *said)
+void access_list_heard(struct access_list *masters, const char *peer, const char *advertised)
 {
     char address[ADDRESS_SIZE];
     bool listed = false;
     uint64_t now = loop_now_ms();
     masters->checked_ms = now;
-    if (!cut_address(peer, address) || !is_sound(said))
+    if (!peer_address(peer, address) || !is_safe_address(advertised))
         return;
     (void)pthread_mutex_lock(&masters->lock);
     for (size_t i = 0; i < masters->list->count; i++)
-        if (is_meant(masters, i, address, said)) {
-            masters->heard_ms[i] = now;
+        if (matches_listed(masters, i, address, advertised)) {
+            masters->seen_ms[i] = now;
             listed = true;
         }
-    const char *shard = meant_of_shards(masters, address, said);
+    const char *shard = match_shard_master(masters, address, advertised);
     if (shard && !listed) {
-        (void)snprintf(masters->told, sizeof masters->told, "%s", shard);
-        masters->told_ms = now;
-    } else if (!listed && is_known(masters, address) && (said[0] != ':' || !masters->list->count)) {
+        (void)snprintf(masters->unlisted, sizeof masters->unlisted, "%s", shard);
+        masters->unlisted_ms = now;
+    } else if (!listed && is_known(masters, address) &&
+               (advertised[0] != ':' || !masters->list->count)) {
         /* The address that it comes from may be none for readers, so a list without it is better.
          */
         bool v6 = strchr(address, ':');
-        if (said[0] == ':')
-            (void)snprintf(masters->told, sizeof masters->told, "%s%s%s%s", v6 ? "[" : "", address,
-                           v6 ? "]" : "", said);
+        if (advertised[0] == ':')
+            (void)snprintf(masters->unlisted, sizeof masters->unlisted, "%s%s%s%s", v6 ? "[" : "",
+                           address, v6 ? "]" : "", advertised);
         else
-            (void)snprintf(masters->told, sizeof masters->told, "%s", said);
-        masters->told_ms = now;
+            (void)snprintf(masters->unlisted, sizeof masters->unlisted, "%s", advertised);
+        masters->unlisted_ms = now;
     }
     (void)pthread_mutex_unlock(&masters->lock);
 }
@@ -326,10 +328,10 @@ bool access_list_living(struct access_list *masters, char address[ACCESS_LIST_AD
     const char *found = NULL;
     (void)pthread_mutex_lock(&masters->lock);
     for (size_t i = 0; i < list->count && !found; i++)
-        if (masters->heard_ms[i] && now - masters->heard_ms[i] < LIVES_MS)
+        if (masters->seen_ms[i] && now - masters->seen_ms[i] < ALIVE_MS)
             found = list->items[i];
-    if (!found && masters->told[0] && (!list->count || now - masters->told_ms < LIVES_MS))
-        found = masters->told;
+    if (!found && masters->unlisted[0] && (!list->count || now - masters->unlisted_ms < ALIVE_MS))
+        found = masters->unlisted;
     if (!found && list->count)
         found = list->items[0];
     (void)snprintf(address, ACCESS_LIST_ADDRESS, "%s", found ? found : "");
@@ -340,7 +342,7 @@ bool access_list_living(struct access_list *masters, char address[ACCESS_LIST_AD
 /* --- the first one, where there is no list --- */
 
 /* The one that was the first, in an earlier life of this volume. What is no address is nobody. */
-static void read_kept(struct access_list *masters)
+static void load_first_master(struct access_list *masters)
 {
     struct buf text = BUF_INIT;
     enum status st = durable_read(masters->dir_fd, FILE_NAME, &text);
@@ -348,7 +350,7 @@ static void read_kept(struct access_list *masters)
     if (!st && len > 0 && len < ADDRESS_SIZE) {
         buf_truncate(&text, len);
         remember(masters, buf_text(&text), 0);
-        atomic_store(&masters->kept, true);
+        atomic_store(&masters->saved, true);
     } else if (st != ST_NOT_FOUND) {
         log_event(LOG_WARN, "pull", "doing=\"read .larder/%s\" error=\"%s\"", FILE_NAME,
                   status_text(st ? st : ST_CORRUPT));
@@ -357,7 +359,7 @@ static void read_kept(struct access_list *masters)
 }
 
 /* For ever. Where that cannot be written he is the first until the restart. */
-static void keep(struct access_list *masters, const char *address)
+static void save_first_master(struct access_list *masters, const char *address)
 {
     char line[ADDRESS_SIZE + 1];
     int len = snprintf(line, sizeof line, "%s\n", address);
@@ -365,46 +367,46 @@ static void keep(struct access_list *masters, const char *address)
     log_event(st ? LOG_WARN : LOG_INFO, "pull", "event=master-kept address=%s status=\"%s\"",
               address, status_text(st));
     remember(masters, address, 0);
-    atomic_store(&masters->kept, true);
+    atomic_store(&masters->saved, true);
 }
 
 void access_list_named(struct access_list *masters, const char *peer)
 {
     char address[ADDRESS_SIZE];
-    if (!cut_address(peer, address) || access_list_look_up(masters, peer) ||
+    if (!peer_address(peer, address) || access_list_look_up(masters, peer) ||
         access_list_count(masters))
         return;
-    (void)pthread_mutex_lock(&masters->keeping);
-    if (!atomic_load(&masters->kept))
-        keep(masters, address);
-    (void)pthread_mutex_unlock(&masters->keeping);
+    (void)pthread_mutex_lock(&masters->save_lock);
+    if (!atomic_load(&masters->saved))
+        save_first_master(masters, address);
+    (void)pthread_mutex_unlock(&masters->save_lock);
 }
 
 /* --- the masters of shards --- */
 
 /* Those that stay keep their addresses. */
-static enum status take_shards(struct access_list *masters, const char *text)
+static enum status parse_shards(struct access_list *masters, const char *text)
 {
-    size_t most = 1, count = 0;
-    for (const char *at = text; *at && most < SHARD_MASTERS; at++)
-        most += *at == ',';
-    struct shard_master *shards = calloc(most, sizeof *shards);
+    size_t max = 1, count = 0;
+    for (const char *at = text; *at && max < SHARD_MASTERS; at++)
+        max += *at == ',';
+    struct shard_master *shards = calloc(max, sizeof *shards);
     if (!shards)
         return ST_NO_MEMORY;
     (void)pthread_mutex_lock(&masters->lock);
-    for (size_t len; *text && count < most; text += len + (text[len] == ',')) {
+    for (size_t len; *text && count < max; text += len + (text[len] == ',')) {
         struct shard_master *master = &shards[count];
         len = strcspn(text, ",");
         (void)snprintf(master->name, sizeof master->name, "%.*s", (int)len, text);
         const struct shard_master *before = find_shard_master(masters, master->name);
         if (before)
             *master = *before;
-        count += is_sound(master->name);
+        count += is_safe_address(master->name);
     }
     free(masters->shards);
     masters->shards = shards;
     masters->shard_count = count;
-    masters->looked_ms = 0;
+    masters->resolved_ms = 0;
     (void)pthread_mutex_unlock(&masters->lock);
     return ST_OK;
 }
@@ -414,7 +416,7 @@ static void read_shards(struct access_list *masters)
     struct buf text = BUF_INIT;
     enum status st = durable_read(masters->dir_fd, SHARDS_FILE, &text);
     if (!st)
-        st = take_shards(masters, buf_text(&text));
+        st = parse_shards(masters, buf_text(&text));
     if (st && st != ST_NOT_FOUND)
         log_event(LOG_WARN, "pull", "doing=\"read .larder/%s\" error=\"%s\"", SHARDS_FILE,
                   status_text(st));
@@ -423,13 +425,13 @@ static void read_shards(struct access_list *masters)
 
 void access_list_set_shards(struct access_list *masters, const char *text)
 {
-    enum status st = take_shards(masters, text);
+    enum status st = parse_shards(masters, text);
     if (!st)
         st = durable_write(masters->dir_fd, SHARDS_FILE, text, strlen(text));
     if (st)
         log_event(LOG_WARN, "pull", "doing=\"write .larder/%s\" error=\"%s\"", SHARDS_FILE,
                   status_text(st));
-    look(masters);
+    resolve_all(masters);
 }
 
 /* --- begin and end --- */
@@ -437,18 +439,18 @@ void access_list_set_shards(struct access_list *masters, const char *text)
 struct access_list *access_list_new(const struct option_list *list, int dir_fd)
 {
     struct access_list *masters =
-        calloc(1, sizeof *masters + list->count * sizeof masters->heard_ms[0]);
+        calloc(1, sizeof *masters + list->count * sizeof masters->seen_ms[0]);
     if (!masters)
         return NULL;
     (void)pthread_mutex_init(&masters->lock, NULL);
-    (void)pthread_mutex_init(&masters->keeping, NULL);
+    (void)pthread_mutex_init(&masters->save_lock, NULL);
     masters->list = list;
     masters->dir_fd = dir_fd;
     if (!list->count)
-        read_kept(masters);
+        load_first_master(masters);
     read_shards(masters);
-    look(masters);
-    masters->looked_ms = 0; /* the first stranger is looked for at once */
+    resolve_all(masters);
+    masters->resolved_ms = 0; /* the first stranger is looked for at once */
     return masters;
 }
 
@@ -456,7 +458,7 @@ void access_list_free(struct access_list *masters)
 {
     if (!masters)
         return;
-    (void)pthread_mutex_destroy(&masters->keeping);
+    (void)pthread_mutex_destroy(&masters->save_lock);
     (void)pthread_mutex_destroy(&masters->lock);
     free(masters->shards);
     free(masters);
@@ -466,17 +468,17 @@ void access_list_free(struct access_list *masters)
 
 /* True the first time, as long as there is room to remember it: else it would be a line for every
  * copy, or for every address that somebody makes up. */
-static bool is_news(struct access_list *masters, const char *address)
+static bool should_log(struct access_list *masters, const char *address)
 {
-    bool news = true;
+    bool first = true;
     (void)pthread_mutex_lock(&masters->lock);
-    for (unsigned i = 0; i < masters->stranger_count && news; i++)
-        news = strcmp(masters->strangers[i], address) != 0;
-    news = news && masters->stranger_count < STRANGERS;
-    if (news)
-        (void)snprintf(masters->strangers[masters->stranger_count++], ADDRESS_SIZE, "%s", address);
+    for (unsigned i = 0; i < masters->refused_count && first; i++)
+        first = strcmp(masters->refused[i], address) != 0;
+    first = first && masters->refused_count < REFUSED_MAX;
+    if (first)
+        (void)snprintf(masters->refused[masters->refused_count++], ADDRESS_SIZE, "%s", address);
     (void)pthread_mutex_unlock(&masters->lock);
-    return news;
+    return first;
 }
 
 /* Three ways to be in this place, and each has its own way out. */
@@ -484,7 +486,7 @@ void access_list_refuse(struct access_list *masters, const char *peer,
                         char advice[ACCESS_LIST_ADVICE])
 {
     char address[ADDRESS_SIZE];
-    if (!cut_address(peer, address))
+    if (!peer_address(peer, address))
         (void)snprintf(address, sizeof address, "%.60s", peer);
     if (masters->list->count)
         (void)snprintf(
@@ -493,7 +495,7 @@ void access_list_refuse(struct access_list *masters, const char *peer,
             "those that its --master names; if a master's requests come from there (NAT, "
             "another interface), name %s:PORT in --master as well, behind the others",
             address, address);
-    else if (atomic_load(&masters->kept))
+    else if (atomic_load(&masters->saved))
         (void)snprintf(advice, ACCESS_LIST_ADVICE,
                        "this volume has no --master, and fetches copies only for the first that "
                        "told it its name (.larder/%s has the address), which is not %s; if the "
@@ -505,6 +507,6 @@ void access_list_refuse(struct access_list *masters, const char *peer,
                        "this volume has no --master, and none has told it its name yet, so it does "
                        "not fetch copies for %s; give --master, or add the volume to a master",
                        address);
-    if (is_news(masters, address))
+    if (should_log(masters, address))
         log_event(LOG_WARN, "pull", "peer=%s error=\"refused\" advice=\"%s\"", address, advice);
 }

@@ -53,7 +53,7 @@ bool access_list_look_up(struct access_list *masters, const char *peer) MUST_CHE
 
 /* A master has asked for the volume's health. `said`: where it listens, "host:port", or ":port"
  * where it does not know its host. Nothing is believed of one who is not known. */
-void access_list_heard(struct access_list *masters, const char *peer, const char *said);
+void access_list_heard(struct access_list *masters, const char *peer, const char *advertised);
 /* Returns loop_now_ms() of the last call of access_list_heard(), or 0 if there was none. */
 uint64_t access_list_checked_ms(struct access_list *masters);
 /* Where to send a reader: "host:port" of a master that lives, as the list has it; where none was

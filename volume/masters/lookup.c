@@ -45,60 +45,60 @@ struct lookups {
 
 struct lookups *lookups_new(struct access_list *masters)
 {
-    struct lookups *all = calloc(1, sizeof *all);
-    if (!all)
+    struct lookups *lookups = calloc(1, sizeof *lookups);
+    if (!lookups)
         return NULL;
-    (void)pthread_mutex_init(&all->lock, NULL);
-    all->masters = masters;
-    all->pool = pool_new(THREADS, THREADS);
-    if (all->pool)
-        return all;
-    lookups_free(all);
+    (void)pthread_mutex_init(&lookups->lock, NULL);
+    lookups->masters = masters;
+    lookups->pool = pool_new(THREADS, THREADS);
+    if (lookups->pool)
+        return lookups;
+    lookups_free(lookups);
     return NULL;
 }
 
-void lookups_free(struct lookups *all)
+void lookups_free(struct lookups *lookups)
 {
-    if (!all)
+    if (!lookups)
         return;
-    pool_free(all->pool);
-    while (all->idle_count)
-        http_fetcher_free(all->idle[--all->idle_count]);
-    (void)pthread_mutex_destroy(&all->lock);
-    free(all);
+    pool_free(lookups->pool);
+    while (lookups->idle_count)
+        http_fetcher_free(lookups->idle[--lookups->idle_count]);
+    (void)pthread_mutex_destroy(&lookups->lock);
+    free(lookups);
 }
 
 /* --- What is not asked again for a while --- */
 
-static void skip(struct lookups *all, uint64_t hash, unsigned ms, int status)
+static void skip(struct lookups *lookups, uint64_t hash, unsigned ms, int status)
 {
-    (void)pthread_mutex_lock(&all->lock);
-    all->skips[hash % SKIPS] = (struct skip){hash, loop_now_ms() + ms, status};
-    (void)pthread_mutex_unlock(&all->lock);
+    (void)pthread_mutex_lock(&lookups->lock);
+    lookups->skips[hash % SKIPS] = (struct skip){hash, loop_now_ms() + ms, status};
+    (void)pthread_mutex_unlock(&lookups->lock);
 }
 
-static bool is_skipped(struct lookups *all, uint64_t hash, int *status)
+static bool is_skipped(struct lookups *lookups, uint64_t hash, int *status)
 {
-    (void)pthread_mutex_lock(&all->lock);
-    struct skip entry = all->skips[hash % SKIPS];
-    (void)pthread_mutex_unlock(&all->lock);
+    (void)pthread_mutex_lock(&lookups->lock);
+    struct skip entry = lookups->skips[hash % SKIPS];
+    (void)pthread_mutex_unlock(&lookups->lock);
     *status = entry.status;
     return entry.hash == hash && loop_now_ms() < entry.until_ms;
 }
 
-static uint64_t hash_file(const struct store_value *value)
+static uint64_t hash_file(const struct store_value *object)
 {
-    const struct verified_file file = store_identify(value);
+    const struct verified_file file = store_identify(object);
     return hash_bytes(0, (const char *)&file, sizeof file);
 }
 
-bool lookup_is_needed(struct lookups *all, const struct lookup *lookup)
+bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup)
 {
     const struct store_attributes *attributes = &lookup->value->attributes;
     struct subvolume_report disk;
     int status;
     if (attributes->md5[0] || attributes->broken ||
-        is_skipped(all, hash_file(lookup->value), &status))
+        is_skipped(lookups, hash_file(lookup->value), &status))
         return false;
     subvolume_report(subvolumes_find(lookup->at->all, lookup->at->subvolume), &disk);
     return !disk.no_attributes;
@@ -106,35 +106,36 @@ bool lookup_is_needed(struct lookups *all, const struct lookup *lookup)
 
 /* --- The request --- */
 
-static struct http_fetcher *take_fetcher(struct lookups *all)
+static struct http_fetcher *take_fetcher(struct lookups *lookups)
 {
-    (void)pthread_mutex_lock(&all->lock);
-    struct http_fetcher *fetcher = all->idle_count ? all->idle[--all->idle_count] : NULL;
-    (void)pthread_mutex_unlock(&all->lock);
+    (void)pthread_mutex_lock(&lookups->lock);
+    struct http_fetcher *fetcher =
+        lookups->idle_count ? lookups->idle[--lookups->idle_count] : NULL;
+    (void)pthread_mutex_unlock(&lookups->lock);
     return fetcher ? fetcher : http_fetcher_new();
 }
 
 /* Keeps its connections open for the next lookup. */
-static void return_fetcher(struct lookups *all, struct http_fetcher *fetcher)
+static void return_fetcher(struct lookups *lookups, struct http_fetcher *fetcher)
 {
-    (void)pthread_mutex_lock(&all->lock);
-    bool kept = fetcher && all->idle_count < THREADS;
+    (void)pthread_mutex_lock(&lookups->lock);
+    bool kept = fetcher && lookups->idle_count < THREADS;
     if (kept)
-        all->idle[all->idle_count++] = fetcher;
-    (void)pthread_mutex_unlock(&all->lock);
+        lookups->idle[lookups->idle_count++] = fetcher;
+    (void)pthread_mutex_unlock(&lookups->lock);
     if (!kept)
         http_fetcher_free(fetcher);
 }
 
 /* Returns the HTTP status, or 0 if there is no response. A master that refuses the connection or
  * returns 503 is not skipped: asking it costs little, and it may be back for the next reader. */
-static int send_to(struct lookups *all, struct http_fetcher *fetcher, const char *url,
+static int send_to(struct lookups *lookups, struct http_fetcher *fetcher, const char *url,
                    const struct buf *body)
 {
-    static const char *const fields[] = {"Content-Type: application/json", NULL};
+    static const char *const headers[] = {"Content-Type: application/json", NULL};
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = url,
-                                        .fields = fields,
+                                        .fields = headers,
                                         .has_body = true,
                                         .body_length = (int64_t)body->len,
                                         .body = body->data,
@@ -143,12 +144,12 @@ static int send_to(struct lookups *all, struct http_fetcher *fetcher, const char
     size_t len = strcspn(url, "?"); /* without the ticket of a redirect */
     uint64_t hash = hash_bytes(0, url, len), began = loop_now_ms();
     int status;
-    if (is_skipped(all, hash, &status))
+    if (is_skipped(lookups, hash, &status))
         return status;
     status = http_fetch(fetcher, &spec) ? 0 : http_fetch_status(fetcher);
     bool hangs = !status && loop_now_ms() - began >= TIMEOUT_MS / 4;
     if (hangs || status == 401 || status == 403 || status == 404) {
-        skip(all, hash, SKIP_MASTER_MS, status);
+        skip(lookups, hash, SKIP_MASTER_MS, status);
         log_event(LOG_WARN, "lookup",
                   "url=%.*s status=%d error=\"files without an MD5 attribute are not verified, "
                   "because the master does not describe them\" advice=\"check that it responds, "
@@ -159,14 +160,15 @@ static int send_to(struct lookups *all, struct http_fetcher *fetcher, const char
 }
 
 /* Follows the redirects to the key's shard and to its leader. */
-static int ask(struct lookups *all, struct http_fetcher *fetcher, const struct buf *body)
+static int send_request(struct lookups *lookups, struct http_fetcher *fetcher,
+                        const struct buf *body)
 {
     char master[ACCESS_LIST_ADDRESS], url[URL_SIZE];
-    if (!access_list_living(all->masters, master))
+    if (!access_list_living(lookups->masters, master))
         return NOT_SUPPORTED;
     (void)snprintf(url, sizeof url, "%s%s/admin/replica-info", url_scheme(), master);
     for (unsigned i = 0;; i++) {
-        int status = send_to(all, fetcher, url, body);
+        int status = send_to(lookups, fetcher, url, body);
         const char *location = status == 307 ? http_fetch_header(fetcher, "Location") : NULL;
         if (!location || i == REDIRECTS)
             return status;
@@ -175,7 +177,7 @@ static int ask(struct lookups *all, struct http_fetcher *fetcher, const struct b
 }
 
 /* Attributes that the file still has take precedence. */
-static bool take_headers(struct store_value *value, const char *text)
+static bool restore_headers(struct store_value *object, const char *text)
 {
     struct buf copy = BUF_INIT, kept = BUF_INIT;
     buf_adds(&copy, text);
@@ -183,19 +185,19 @@ static bool take_headers(struct store_value *value, const char *text)
     for (const char *name, *line; at && stored_headers_next(&at, &name, &line);) {
         if (strcmp(name, "Content-Type") != 0)
             (void)stored_headers_add(&kept, name, line);
-        else if (!value->attributes.type[0] && store_is_header_value(line))
-            (void)snprintf(value->attributes.type, sizeof value->attributes.type, "%s", line);
+        else if (!object->attributes.type[0] && store_is_header_value(line))
+            (void)snprintf(object->attributes.type, sizeof object->attributes.type, "%s", line);
     }
-    if (!value->fields[0])
-        (void)snprintf(value->fields, sizeof value->fields, "%s", buf_text(&kept));
-    value->attributes.has_fields = value->fields[0];
+    if (!object->fields[0])
+        (void)snprintf(object->fields, sizeof object->fields, "%s", buf_text(&kept));
+    object->attributes.has_fields = object->fields[0];
     bool complete = buf_ok(&copy) && buf_ok(&kept);
     buf_free(&copy);
     buf_free(&kept);
     return complete;
 }
 
-static void take_response(struct lookup *lookup, const char *text, uint64_t generation)
+static void parse_response(struct lookup *lookup, const char *text, uint64_t generation)
 {
     char line[MD5_HEX + 1] = "", md5[MD5_HEX + 1];
     struct meta meta;
@@ -205,7 +207,7 @@ static void take_response(struct lookup *lookup, const char *text, uint64_t gene
     if (md5_parse(line, md5))
         return;
     if (meta_look(&meta, text + MD5_HEX + 1, generation, md5)) {
-        if (!take_headers(lookup->value, meta.fields))
+        if (!restore_headers(lookup->value, meta.fields))
             return;
         lookup->has_size = true;
         lookup->other_size = meta.size != lookup->value->size;
@@ -214,30 +216,30 @@ static void take_response(struct lookup *lookup, const char *text, uint64_t gene
     lookup->found = true;
 }
 
-void lookup_run(struct lookups *all, struct lookup *lookup)
+void lookup_run(struct lookups *lookups, struct lookup *lookup)
 {
-    const struct store_at *at = lookup->at;
+    const struct store_at *op = lookup->at;
     char disk[PATH_SUBVOLUME_NAME];
     struct buf body = BUF_INIT;
     struct key key;
     uint64_t generation;
     enum naming naming;
     size_t len;
-    if (name_parse(at->file, strlen(at->file), &key, &generation, &naming))
+    if (name_parse(op->file, strlen(op->file), &key, &generation, &naming))
         return;
-    path_subvolume_name(at->subvolume, disk);
-    buf_addf(&body, "{\"id\":\"%s\",\"place\":\"%s%s\",\"path\":", subvolumes_id(at->all),
+    path_subvolume_name(op->subvolume, disk);
+    buf_addf(&body, "{\"id\":\"%s\",\"place\":\"%s%s\",\"path\":", subvolumes_id(op->all),
              disk[0] ? "/" : "", disk);
-    json_add_string(&body, at->file, strlen(at->file));
+    json_add_string(&body, op->file, strlen(op->file));
     buf_adds(&body, "}\n");
-    struct http_fetcher *fetcher = take_fetcher(all);
-    int status = fetcher && buf_ok(&body) ? ask(all, fetcher, &body) : 0;
+    struct http_fetcher *fetcher = take_fetcher(lookups);
+    int status = fetcher && buf_ok(&body) ? send_request(lookups, fetcher, &body) : 0;
     if (status == 200)
-        take_response(lookup, http_fetch_body(fetcher, &len), generation);
+        parse_response(lookup, http_fetch_body(fetcher, &len), generation);
     else if (status == 204)
-        skip(all, hash_file(lookup->value), SKIP_FILE_MS, status);
+        skip(lookups, hash_file(lookup->value), SKIP_FILE_MS, status);
     lookup->failed = !lookup->found && status != 204 && status / 100 != 4;
-    return_fetcher(all, fetcher);
+    return_fetcher(lookups, fetcher);
     buf_free(&body);
 }
 
@@ -257,14 +259,14 @@ static void finished(void *arg)
 }
 
 /* The queue is bounded by the number of requests that the server has admitted. */
-void lookup_start(struct lookups *all, struct lookup *lookup, struct loop *loop,
+void lookup_start(struct lookups *lookups, struct lookup *lookup, struct loop *loop,
                   void (*done)(void *arg), void *arg)
 {
-    lookup->all = all;
+    lookup->all = lookups;
     lookup->queued_ms = loop_now_ms();
     lookup->done = done;
     lookup->arg = arg;
     lookup->job =
         (struct pool_job){.run = run_queued, .done = finished, .arg = lookup, .loop = loop};
-    pool_continue(all->pool, &lookup->job);
+    pool_continue(lookups->pool, &lookup->job);
 }

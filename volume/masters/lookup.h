@@ -35,14 +35,14 @@ struct lookup {
 /* `masters` must outlive the result. Returns NULL if memory or threads run out. */
 struct lookups *lookups_new(struct access_list *masters) MUST_CHECK;
 /* Waits for the lookups that were started. NULL is allowed. */
-void lookups_free(struct lookups *all);
+void lookups_free(struct lookups *lookups);
 
 /* Returns true if the file has no MD5 and a master may know it. It does not block. */
-bool lookup_is_needed(struct lookups *all, const struct lookup *lookup) MUST_CHECK;
+bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup) MUST_CHECK;
 /* Asks a master, and blocks for a few seconds at most. It does not touch the file. */
-void lookup_run(struct lookups *all, struct lookup *lookup);
+void lookup_run(struct lookups *lookups, struct lookup *lookup);
 /* Does the same on a thread that serves no disk, and then calls `done` on `loop`. */
-void lookup_start(struct lookups *all, struct lookup *lookup, struct loop *loop,
+void lookup_start(struct lookups *lookups, struct lookup *lookup, struct loop *loop,
                   void (*done)(void *arg), void *arg);
 
 #endif

@@ -29,51 +29,57 @@
 /* One master: due -> call under way -> answered -> due … Whatever the answer, there is a next time;
  * only how soon depends on it. The wait after a failure begins with FIRST_MS and is doubled up to
  * LONGEST_MS; AGAIN_MS follows a success. */
-enum { FIRST_MS = 1000, LONGEST_MS = 30000, AGAIN_MS = 60000, TIMEOUT_MS = 10000, REDIRECTS = 5 };
+enum {
+    RETRY_MIN_MS = 1000,
+    RETRY_MAX_MS = 30000,
+    RENEW_MS = 60000,
+    TIMEOUT_MS = 10000,
+    REDIRECTS = 5
+};
 
 /* A master that has stopped may come back with an empty index, and it waits only briefly for its
  * volumes (master/volumes/trust.c). So a volume that has had no health check for SILENCE_MS
  * registers at once, and tries again every SOON_MS for as long as it gets no connection. */
-enum { SILENCE_MS = 1000, SOON_MS = 250 };
+enum { CHECK_TIMEOUT_MS = 1000, POLL_MS = 250 };
 
 struct registration {
     struct registrar *registrar;
     char master[ACCESS_LIST_ADDRESS];
     struct loop_timer *timer;
     struct http_call *call; /* under way, or NULL */
-    char *elsewhere;        /* where one of several masters has pointed to, for the next try */
+    char *redirect;         /* where one of several masters has pointed to, for the next try */
     unsigned wait_ms;       /* before the next try, if this one fails */
-    uint64_t known_ms;      /* loop_now_ms() of its last 200 */
-    bool known;             /* its last answer was 200 */
+    uint64_t registered_ms; /* loop_now_ms() of its last 200 */
+    bool registered;        /* its last answer was 200 */
     char why[512];          /* the last try failed; "" where it did not */
     unsigned redirects;     /* that the try under way has followed */
 };
 
 struct registrar {
     struct http_client *client;
-    char *base;     /* the body of the request: where this volume is reached */
-    char field[64]; /* tells the identity */
+    char *base;      /* the body of the request: where this volume is reached */
+    char header[64]; /* tells the identity */
     struct access_list *masters;
     size_t shard; /* which master of the shards is asked */
     size_t count;
     struct registration list[]; /* those of --master, and one for the shards */
 };
 
-static void registration_answered(void *arg, struct http_call *call, enum status st);
+static void registration_done(void *arg, struct http_call *call, enum status st);
 
 /* The pause is that of this failure; the next one's is twice as long. */
 static void try_later(struct registration *reg)
 {
     loop_timer_set(reg->timer, reg->wait_ms);
-    reg->wait_ms = reg->wait_ms * 2 < LONGEST_MS ? reg->wait_ms * 2 : LONGEST_MS;
+    reg->wait_ms = reg->wait_ms * 2 < RETRY_MAX_MS ? reg->wait_ms * 2 : RETRY_MAX_MS;
 }
 
 /* Returns true if health checks have stopped since the last registration. */
-static bool is_abandoned(const struct registration *reg)
+static bool checks_stopped(const struct registration *reg)
 {
     uint64_t checked_ms = access_list_checked_ms(reg->registrar->masters);
-    return reg->known_ms && checked_ms + SILENCE_MS > reg->known_ms &&
-           loop_now_ms() >= checked_ms + SILENCE_MS;
+    return reg->registered_ms && checked_ms + CHECK_TIMEOUT_MS > reg->registered_ms &&
+           loop_now_ms() >= checked_ms + CHECK_TIMEOUT_MS;
 }
 
 /* False: there is none, or no need of one. The one that took it last is asked again. */
@@ -82,11 +88,11 @@ static bool choose_shard(struct registration *reg)
     struct registrar *registrar = reg->registrar;
     size_t listed = registrar->count - 1, shards = access_list_count(registrar->masters) - listed;
     for (size_t i = 0; i < listed; i++)
-        if (registrar->list[i].known)
+        if (registrar->list[i].registered)
             return false;
     if (shards == 0)
         return false;
-    registrar->shard = (registrar->shard + !reg->known) % shards;
+    registrar->shard = (registrar->shard + !reg->registered) % shards;
     access_list_master(registrar->masters, listed + registrar->shard, reg->master);
     return true;
 }
@@ -97,31 +103,31 @@ static void registration_due(void *arg)
     struct registration *reg = arg;
     char url[ACCESS_LIST_ADDRESS + 32];
     bool for_shards = reg == &reg->registrar->list[reg->registrar->count - 1];
-    if (reg->known && !reg->elsewhere && loop_now_ms() < reg->known_ms + AGAIN_MS &&
-        !is_abandoned(reg)) {
-        loop_timer_set(reg->timer, SOON_MS);
+    if (reg->registered && !reg->redirect && loop_now_ms() < reg->registered_ms + RENEW_MS &&
+        !checks_stopped(reg)) {
+        loop_timer_set(reg->timer, POLL_MS);
         return;
     }
-    if (for_shards && !reg->elsewhere && !choose_shard(reg)) {
-        loop_timer_set(reg->timer, FIRST_MS);
+    if (for_shards && !reg->redirect && !choose_shard(reg)) {
+        loop_timer_set(reg->timer, RETRY_MIN_MS);
         return;
     }
     (void)snprintf(url, sizeof url, "%s%s/admin/add-volume", url_scheme(), reg->master);
-    const char *const fields[] = {"Content-Type: text/plain", reg->registrar->field, NULL};
+    const char *const headers[] = {"Content-Type: text/plain", reg->registrar->header, NULL};
     struct http_call_spec spec = {
         .method = "POST",
-        .url = reg->elsewhere ? reg->elsewhere : url,
-        .fields = fields,
+        .url = reg->redirect ? reg->redirect : url,
+        .fields = headers,
         .has_body = true,
         .body_length = (int64_t)strlen(reg->registrar->base),
         .body = reg->registrar->base,
-        .done = registration_answered,
+        .done = registration_done,
         .arg = reg,
         .timeout_ms = TIMEOUT_MS,
     };
     reg->call = http_call_start(reg->registrar->client, &spec);
-    free(reg->elsewhere);
-    reg->elsewhere = NULL;
+    free(reg->redirect);
+    reg->redirect = NULL;
     if (!reg->call) {
         log_event(LOG_ERROR, "register", "master=%s error=\"out of memory\"", reg->master);
         try_later(reg);
@@ -137,53 +143,53 @@ static void explain(char *text, size_t size, struct http_call *call, enum status
         return;
     }
     size_t len = 0;
-    const char *said = st ? "" : http_call_body(call, &len);
+    const char *body = st ? "" : http_call_body(call, &len);
     (void)snprintf(text, size, "%s%.*s",
                    st == ST_OK             ? "the master refused: "
                    : st == ST_UNAVAILABLE  ? "no connection"
                    : st == ST_PEER_TIMEOUT ? "no answer in time"
                                            : "the connection broke off",
-                   (int)(len < size ? len : size), said);
+                   (int)(len < size ? len : size), body);
     text[strcspn(text, "\r\n")] = 0;
 }
 
-static void registration_answered(void *arg, struct http_call *call, enum status st)
+static void registration_done(void *arg, struct http_call *call, enum status st)
 {
     struct registration *reg = arg;
-    int answer = st ? 0 : http_call_status(call);
-    const char *location = answer == 307 ? http_call_header(call, "Location") : NULL;
+    int status = st ? 0 : http_call_status(call);
+    const char *location = status == 307 ? http_call_header(call, "Location") : NULL;
     reg->call = NULL;
-    if (location && reg->redirects < REDIRECTS && (reg->elsewhere = strdup(location))) {
+    if (location && reg->redirects < REDIRECTS && (reg->redirect = strdup(location))) {
         reg->redirects++;
         loop_timer_set(reg->timer, 0);
         return;
     }
     reg->redirects = 0;
-    bool known = answer == 200;
-    if (known && !reg->known)
+    bool registered = status == 200;
+    if (registered && !reg->registered)
         log_event(LOG_INFO, "register", "master=%s base=%s result=registered", reg->master,
                   reg->registrar->base);
     char why[sizeof reg->why] = "";
-    if (!known)
+    if (!registered)
         explain(why, sizeof why, call, st);
     /* Once a reason, not once a try. */
-    if (!known && strcmp(why, reg->why) != 0) {
+    if (!registered && strcmp(why, reg->why) != 0) {
         log_event(LOG_WARN, "register",
                   "master=%s base=%s status=%d error=\"%s\" advice=\"trying again%s\"", reg->master,
-                  reg->registrar->base, answer, why,
-                  answer / 100 == 4
+                  reg->registrar->base, status, why,
+                  status / 100 == 4
                       ? "" /* The master's response says what to do. */
                       : "; is the master up, and does it reach this volume under that "
                         "address?");
     }
     memcpy(reg->why, why, sizeof why);
-    reg->known = known;
-    if (known) {
-        reg->wait_ms = FIRST_MS;
-        reg->known_ms = loop_now_ms();
-        loop_timer_set(reg->timer, SOON_MS);
-    } else if (st == ST_UNAVAILABLE && is_abandoned(reg)) {
-        loop_timer_set(reg->timer, SOON_MS);
+    reg->registered = registered;
+    if (registered) {
+        reg->wait_ms = RETRY_MIN_MS;
+        reg->registered_ms = loop_now_ms();
+        loop_timer_set(reg->timer, POLL_MS);
+    } else if (st == ST_UNAVAILABLE && checks_stopped(reg)) {
+        loop_timer_set(reg->timer, POLL_MS);
     } else {
         try_later(reg);
     }
@@ -195,10 +201,10 @@ static bool add_master(struct registrar *registrar, struct loop *loop, const cha
     struct registration *reg = &registrar->list[registrar->count++];
     reg->registrar = registrar;
     (void)snprintf(reg->master, sizeof reg->master, "%s", master);
-    reg->wait_ms = FIRST_MS;
+    reg->wait_ms = RETRY_MIN_MS;
     reg->timer = loop_timer_new(loop, registration_due, reg);
     if (reg->timer)
-        loop_timer_set(reg->timer, master[0] ? 0 : FIRST_MS);
+        loop_timer_set(reg->timer, master[0] ? 0 : RETRY_MIN_MS);
     return reg->timer != NULL;
 }
 
@@ -209,7 +215,7 @@ struct registrar *registrar_new(struct loop *loop, const struct config *config,
     struct registrar *new = calloc(1, sizeof *new + (count + 1) * sizeof new->list[0]);
     if (!new)
         return NULL;
-    (void)snprintf(new->field, sizeof new->field, "Larder-Identity: %s", id);
+    (void)snprintf(new->header, sizeof new->header, "Larder-Identity: %s", id);
     new->masters = masters;
     new->base = config_base(config, port);
     new->client = http_client_new(loop, 1);
@@ -232,7 +238,7 @@ void registrar_free(struct registrar *registrar)
         if (reg->call)
             http_call_cancel(reg->call);
         loop_timer_free(reg->timer);
-        free(reg->elsewhere);
+        free(reg->redirect);
     }
     http_client_free(registrar->client);
     free(registrar->base);

@@ -15,25 +15,25 @@
 #include "volume/masters/access_list.h"
 
 struct shard_list {
-    struct subvolumes *all;
+    struct subvolumes *disks;
     struct access_list *masters;
     pthread_mutex_t writing; /* held over a change, with its files */
     pthread_mutex_t lock;    /* for what follows, and only for a moment: loops take it */
     struct buf text;
     struct owner_list list; /* points into `text` */
-    bool believed;          /* a known master has told it since the start */
+    bool trusted;           /* a known master has told it since the start */
 };
 
-struct shard_list *shard_list_new(struct subvolumes *all, struct access_list *masters)
+struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters)
 {
     struct shard_list *shards = calloc(1, sizeof *shards);
     if (!shards)
         return NULL;
-    shards->all = all;
+    shards->disks = disks;
     shards->masters = masters;
     (void)pthread_mutex_init(&shards->writing, NULL);
     (void)pthread_mutex_init(&shards->lock, NULL);
-    enum status st = durable_read(subvolumes_own_fd(all), OWNER_LIST_FILE, &shards->text);
+    enum status st = durable_read(subvolumes_own_fd(disks), OWNER_LIST_FILE, &shards->text);
     if (!st && !owner_parse_list(&shards->list, buf_text(&shards->text)))
         st = ST_CORRUPT;
     if (st && st != ST_NOT_FOUND)
@@ -58,9 +58,9 @@ bool shard_list_get(struct shard_list *shards, struct buf *out)
     (void)pthread_mutex_lock(&shards->lock);
     if (shards->list.count)
         owner_write_list(&shards->list, out);
-    bool lacks = shards->list.number && !shards->believed;
+    bool untrusted = shards->list.number && !shards->trusted;
     (void)pthread_mutex_unlock(&shards->lock);
-    return lacks;
+    return untrusted;
 }
 
 /* --- Who has left --- */
@@ -76,7 +76,7 @@ static bool has_left(void *arg, const char *store, unsigned shard)
 
 void shard_list_enforce(struct shard_list *shards)
 {
-    owners_dismiss(shards->all, has_left, shards);
+    owners_dismiss(shards->disks, has_left, shards);
 }
 
 /* Masters judge this themselves, but for those that are too old to know of shards. */
@@ -99,10 +99,10 @@ bool shard_list_admits(struct shard_list *shards, const struct owner_claim *clai
 /* --- Changes; with `writing` held --- */
 
 /* An empty list is none. A disk without any room has it until the restart. */
-static enum status replace(struct shard_list *shards, const struct owner_list *list, bool believed)
+static enum status replace(struct shard_list *shards, const struct owner_list *list, bool trusted)
 {
     struct buf text = BUF_INIT, masters = BUF_INIT;
-    int own = subvolumes_own_fd(shards->all);
+    int meta = subvolumes_own_fd(shards->disks);
     enum status st = ST_OK;
     owner_write_list(list, &text);
     buf_addc(&text, '\n');
@@ -112,19 +112,19 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
     if (!buf_ok(&text) || !buf_ok(&masters))
         st = ST_NO_MEMORY;
     else if (!list->count)
-        st = unlinkat(own, OWNER_LIST_FILE, 0) && errno != ENOENT ? status_of_errno(errno) : ST_OK;
+        st = unlinkat(meta, OWNER_LIST_FILE, 0) && errno != ENOENT ? status_of_errno(errno) : ST_OK;
     else if (strcmp(buf_text(&text), buf_text(&shards->text)) != 0)
-        st = durable_write(own, OWNER_LIST_FILE, text.data, text.len);
+        st = durable_write(meta, OWNER_LIST_FILE, text.data, text.len);
     if (!st || st == ST_NO_SPACE) {
         struct buf before = shards->text;
         (void)pthread_mutex_lock(&shards->lock);
         shards->text = text;
         (void)!owner_parse_list(&shards->list, buf_text(&shards->text));
-        shards->believed = believed;
+        shards->trusted = trusted;
         (void)pthread_mutex_unlock(&shards->lock);
         text = before;
         st = ST_OK;
-        if (believed || !list->number)
+        if (trusted || !list->number)
             access_list_set_shards(shards->masters, buf_text(&masters));
         log_event(LOG_INFO, "shards", "list=%" PRIu64 " shards=%zu", list->number, list->count);
     }
@@ -134,31 +134,31 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
 }
 
 /* What the owners of the volume's own directory say of who tells a list. */
-struct teller {
+struct sender {
     const char *store;
-    const struct epoch *by;
-    bool of_store, owns, another_heard;
+    const struct epoch *epoch;
+    bool of_store, owns, other_active;
 };
 
-static void compare_owner(void *arg, const struct shard_owner *one, bool heard)
+static void compare_owner(void *arg, const struct shard_owner *entry, bool active)
 {
-    struct teller *teller = arg;
-    bool same = teller->by && strcmp(one->owner.turn.id, teller->by->id) == 0;
-    teller->of_store = strcmp(one->owner.store, teller->store) == 0;
-    teller->owns = teller->owns || (same && !owner_has_released(&one->owner));
-    teller->another_heard = teller->another_heard || (!same && heard);
+    struct sender *sender = arg;
+    bool same = sender->epoch && strcmp(entry->owner.turn.id, sender->epoch->id) == 0;
+    sender->of_store = strcmp(entry->owner.store, sender->store) == 0;
+    sender->owns = sender->owns || (same && !owner_has_released(&entry->owner));
+    sender->other_active = sender->other_active || (!same && active);
 }
 
 /* NULL: there is none. */
 static const char *refusal(struct shard_list *shards, const struct owner_list *list,
-                           const struct epoch *by)
+                           const struct epoch *epoch)
 {
     const struct owner_list *now = &shards->list;
-    struct teller teller = {.store = list->store, .by = by};
-    owners_each(shards->all, 0, compare_owner, &teller);
-    if (!teller.of_store || (list->number && !teller.owns))
+    struct sender sender = {.store = list->store, .epoch = epoch};
+    owners_each(shards->disks, 0, compare_owner, &sender);
+    if (!sender.of_store || (list->number && !sender.owns))
         return "only an owner of this volume tells it the shards";
-    if (!list->number && teller.another_heard)
+    if (!list->number && sender.other_active)
         return "another master of the store is using this volume";
     if (strcmp(now->store, list->store) == 0 &&
         (list->last < now->last || (list->number && list->number < now->number)))
@@ -166,7 +166,7 @@ static const char *refusal(struct shard_list *shards, const struct owner_list *l
     return NULL;
 }
 
-enum status shard_list_set(struct shard_list *shards, const char *text, const struct epoch *by,
+enum status shard_list_set(struct shard_list *shards, const char *text, const struct epoch *epoch,
                            const char *peer, char why[OWNERS_WHY])
 {
     struct owner_list list;
@@ -177,7 +177,7 @@ enum status shard_list_set(struct shard_list *shards, const char *text, const st
     bool known = secret_is_set() || access_list_look_up(shards->masters, peer);
     shard_list_enforce(shards); /* the new list may give their names anew */
     (void)pthread_mutex_lock(&shards->writing);
-    const char *refused = refusal(shards, &list, by);
+    const char *refused = refusal(shards, &list, epoch);
     enum status st = refused ? ST_CONFLICT : replace(shards, &list, known);
     (void)pthread_mutex_unlock(&shards->writing);
     (void)snprintf(why, OWNERS_WHY, "%s", refused ? refused : "");
@@ -188,10 +188,10 @@ enum status shard_list_set(struct shard_list *shards, const char *text, const st
 void shard_list_follow_owner(struct shard_list *shards)
 {
     static const struct owner_list none;
-    struct teller teller = {.store = shards->list.store};
+    struct sender sender = {.store = shards->list.store};
     (void)pthread_mutex_lock(&shards->writing);
-    owners_each(shards->all, 0, compare_owner, &teller);
-    enum status st = shards->list.count && !teller.of_store ? replace(shards, &none, false) : ST_OK;
+    owners_each(shards->disks, 0, compare_owner, &sender);
+    enum status st = shards->list.count && !sender.of_store ? replace(shards, &none, false) : ST_OK;
     (void)pthread_mutex_unlock(&shards->writing);
     if (st)
         log_event(LOG_WARN, "shards", "doing=\"remove .larder/shards\" error=\"%s\"",

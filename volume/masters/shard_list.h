@@ -13,14 +13,14 @@ struct access_list;
 struct shard_list;
 
 /* Both outlive it. NULL: no memory. Blocks. */
-struct shard_list *shard_list_new(struct subvolumes *all, struct access_list *masters) MUST_CHECK;
+struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters) MUST_CHECK;
 void shard_list_free(struct shard_list *shards);
 
 /* Appends the list; nothing without one. True where the access list lacks its masters. */
 bool shard_list_get(struct shard_list *shards, struct buf *out);
 
 /* Takes the list that `by` tells from `peer`. ST_CONFLICT: `why` says it. Blocks. */
-enum status shard_list_set(struct shard_list *shards, const char *text, const struct epoch *by,
+enum status shard_list_set(struct shard_list *shards, const char *text, const struct epoch *epoch,
                            const char *peer, char why[OWNERS_WHY]) MUST_CHECK;
 
 /* False, with `why`, where the list speaks against the claim. */

@@ -19,66 +19,66 @@ struct store_name {
 };
 
 /* A line; whatever else is there is no name of ours. */
-static void read_name(struct store_name *called)
+static void read_name(struct store_name *stored)
 {
     struct buf text = BUF_INIT;
-    enum status st = durable_read(called->dir_fd, FILE_NAME, &text);
+    enum status st = durable_read(stored->dir_fd, FILE_NAME, &text);
     size_t len = text.len;
     if (!st && len && text.data[len - 1] == '\n')
         len--;
     if (!st)
-        st = placement_volume_name(buf_text(&text), len, called->name) ? ST_CORRUPT : ST_OK;
+        st = placement_volume_name(buf_text(&text), len, stored->name) ? ST_CORRUPT : ST_OK;
     if (st && st != ST_NOT_FOUND)
         log_event(LOG_WARN, "called",
                   "doing=\"read .larder/name\" error=\"%s\" advice=\"the master tells it again\"",
                   status_text(st));
     if (st)
-        called->name[0] = 0;
+        stored->name[0] = 0;
     buf_free(&text);
 }
 
 struct store_name *store_name_new(int dir_fd)
 {
-    struct store_name *called = malloc(sizeof *called);
-    if (!called)
+    struct store_name *stored = malloc(sizeof *stored);
+    if (!stored)
         return NULL;
-    *called = (struct store_name){
+    *stored = (struct store_name){
         .dir_fd = dir_fd, .writing = PTHREAD_MUTEX_INITIALIZER, .lock = PTHREAD_MUTEX_INITIALIZER};
-    read_name(called);
-    return called;
+    read_name(stored);
+    return stored;
 }
 
-void store_name_free(struct store_name *called)
+void store_name_free(struct store_name *stored)
 {
-    if (!called)
+    if (!stored)
         return;
-    (void)pthread_mutex_destroy(&called->lock);
-    (void)pthread_mutex_destroy(&called->writing);
-    free(called);
+    (void)pthread_mutex_destroy(&stored->lock);
+    (void)pthread_mutex_destroy(&stored->writing);
+    free(stored);
 }
 
-void store_name_get(struct store_name *called, char name[VOLUME_NAME_MAX + 1])
+void store_name_get(struct store_name *stored, char name[VOLUME_NAME_MAX + 1])
 {
-    (void)pthread_mutex_lock(&called->lock);
-    memcpy(name, called->name, sizeof called->name);
-    (void)pthread_mutex_unlock(&called->lock);
+    (void)pthread_mutex_lock(&stored->lock);
+    memcpy(name, stored->name, sizeof stored->name);
+    (void)pthread_mutex_unlock(&stored->lock);
 }
 
 /* The file first: what health says is what a restart would find. */
-enum status store_name_set(struct store_name *called, const char *name)
+enum status store_name_set(struct store_name *stored, const char *name)
 {
     char before[VOLUME_NAME_MAX + 1], line[VOLUME_NAME_MAX + 2];
     int len = snprintf(line, sizeof line, "%s\n", name);
-    (void)pthread_mutex_lock(&called->writing);
-    store_name_get(called, before);
+    (void)pthread_mutex_lock(&stored->writing);
+    store_name_get(stored, before);
     bool changed = strcmp(before, name) != 0;
-    enum status st = changed ? durable_write(called->dir_fd, FILE_NAME, line, (size_t)len) : ST_OK;
+    enum status st = changed ? durable_write(stored->dir_fd, FILE_NAME, line, (size_t)len) : ST_OK;
     if (!st) {
-        (void)pthread_mutex_lock(&called->lock);
-        memcpy(called->name, name, strlen(name) + 1);
-        (void)pthread_mutex_unlock(&called->lock);
+        (void)pthread_mutex_lock(&stored->lock);
+        memcpy(stored->name, name, strlen(name) + 1);
+        (void)pthread_mutex_unlock(&stored->lock);
     }
-    (void)pthread_mutex_unlock(&called->writing);
+    (void)pthread_mutex_unlock(&stored->writing);
     if (!st && changed)
         log_event(LOG_INFO, "called", "name=%s before=%s", name, before[0] ? before : "-");
     return st;

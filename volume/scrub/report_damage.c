@@ -21,13 +21,13 @@ enum {
 };
 
 /* A shard that hangs would else cost the others a timeout for each of its values. */
-static int post(struct report_damage *to, const char *url, const struct buf *body)
+static int post(struct report_damage *reporter, const char *url, const struct buf *body)
 {
-    static const char *const fields[] = {"Content-Type: application/json", NULL};
+    static const char *const headers[] = {"Content-Type: application/json", NULL};
     const struct http_call_spec spec = {
         .method = "POST",
         .url = url,
-        .fields = fields,
+        .fields = headers,
         .has_body = true,
         .body_length = (int64_t)body->len,
         .body = body->data,
@@ -35,66 +35,67 @@ static int post(struct report_damage *to, const char *url, const struct buf *bod
     };
     uint64_t hash = hash_bytes(0, url, strlen(url)), began = loop_now_ms();
     for (size_t i = 0; i < REPORT_DAMAGE_HANGING; i++)
-        if (to->hanging[i].url == hash && began < to->hanging[i].until_ms)
+        if (reporter->hanging[i].url == hash && began < reporter->hanging[i].until_ms)
             return 0;
-    if (!http_fetch(to->fetcher, &spec))
-        return http_fetch_status(to->fetcher);
-    if (loop_now_ms() - began >= TIMEOUT_MS / 4 && access_list_count(to->masters) > 1) {
-        size_t i = to->hung++ % REPORT_DAMAGE_HANGING;
-        to->hanging[i].url = hash;
-        to->hanging[i].until_ms = loop_now_ms() + HANGS_MS;
+    if (!http_fetch(reporter->fetcher, &spec))
+        return http_fetch_status(reporter->fetcher);
+    if (loop_now_ms() - began >= TIMEOUT_MS / 4 && access_list_count(reporter->masters) > 1) {
+        size_t i = reporter->hung++ % REPORT_DAMAGE_HANGING;
+        reporter->hanging[i].url = hash;
+        reporter->hanging[i].until_ms = loop_now_ms() + HANGS_MS;
     }
     return 0;
 }
 
 /* The status of the master's answer, 0 where there is none. A master points to the shard that has
  * the key, and there to the one that writes. */
-static int ask(struct report_damage *to, const char *master, const struct buf *body)
+static int send_report(struct report_damage *reporter, const char *master, const struct buf *body)
 {
     char url[URL_SIZE];
     (void)snprintf(url, sizeof url, "%s%s/admin/damaged", url_scheme(), master);
     for (unsigned i = 0;; i++) {
-        int answer = post(to, url, body);
-        to->of_shard |= answer == 307 || answer == 503;
-        const char *location = answer == 307 ? http_fetch_header(to->fetcher, "Location") : NULL;
+        int status = post(reporter, url, body);
+        reporter->of_shard |= status == 307 || status == 503;
+        const char *location =
+            status == 307 ? http_fetch_header(reporter->fetcher, "Location") : NULL;
         if (!location || i == REDIRECTS)
-            return answer;
+            return status;
         (void)snprintf(url, sizeof url, "%s", location); /* the next fetch forgets the field */
     }
 }
 
 /* larder-protocol(7), 'Damage'. One that says that this makes no sense to it (400, 422) would say
  * so tomorrow, too; another error may pass. */
-bool report_damage(struct report_damage *to, unsigned subvolume, const char *path)
+bool report_damage(struct report_damage *reporter, unsigned subvolume, const char *path)
 {
     char name[PATH_SUBVOLUME_NAME];
     struct buf body = BUF_INIT;
     bool done = false;
-    to->of_shard = false;
+    reporter->of_shard = false;
     path_subvolume_name(subvolume, name);
     buf_addf(&body, "{\"place\": \"%s%s\", \"path\": ", name[0] ? "/" : "", name);
     json_add_string(&body, path, strlen(path));
     buf_adds(&body, ", \"host\": ");
-    json_add_string(&body, to->base, strlen(to->base));
+    json_add_string(&body, reporter->base, strlen(reporter->base));
     buf_adds(&body, "}\n");
     /* A volume without --master reports to the master that checks its health. */
     char master[ACCESS_LIST_ADDRESS];
-    size_t first = to->current, listed = access_list_count(to->masters);
-    size_t count = listed ? listed : access_list_living(to->masters, master);
+    size_t first = reporter->current, listed = access_list_count(reporter->masters);
+    size_t count = listed ? listed : access_list_living(reporter->masters, master);
     for (size_t i = 0; i < count && i < MASTERS && !done && buf_ok(&body); i++) {
-        to->current = (first + i) % count;
+        reporter->current = (first + i) % count;
         if (listed)
-            access_list_master(to->masters, to->current, master);
-        int answer = ask(to, master, &body);
-        done = (answer >= 200 && answer < 300) || answer == 400 || answer == 422;
+            access_list_master(reporter->masters, reporter->current, master);
+        int status = send_report(reporter, master, &body);
+        done = (status >= 200 && status < 300) || status == 400 || status == 422;
         /* Once an outage, not once a try. */
-        if (!done && to->complained)
+        if (!done && reporter->complained)
             continue;
-        to->complained = !done;
+        reporter->complained = !done;
         log_event(
-            !done || answer >= 300 ? LOG_WARN : LOG_INFO, "scrub",
+            !done || status >= 300 ? LOG_WARN : LOG_INFO, "scrub",
             "subvolume=%u path=\"%s\" master=%s status=%d doing=\"tell of a damaged value\"%s",
-            subvolume, path, master, answer,
+            subvolume, path, master, status,
             done ? "" : " advice=\"trying again; is the master up, with the same --secret?\"");
     }
     buf_free(&body);

@@ -29,6 +29,6 @@ struct report_damage {
 };
 
 /* True where a master has taken it: it need not be told again. Blocks, a few seconds a master. */
-bool report_damage(struct report_damage *to, unsigned subvolume, const char *path) MUST_CHECK;
+bool report_damage(struct report_damage *reporter, unsigned subvolume, const char *path) MUST_CHECK;
 
 #endif
