@@ -25,48 +25,49 @@ static const char name[] = "larder-volume";
 static struct config parsed;
 static const struct option_spec specs[] = {
     {"port", 'p', OPTION_UNSIGNED, &parsed.port, 0, 65535, NULL, "PORT",
-     "port to listen on (default 3001; 0: any free one)"},
+     "port to listen on; 0 picks a free one (default: 3001)"},
     {"listen", 0, OPTION_TEXT, &parsed.listen, 0, 0, NULL, "ADDRESS",
-     "address to listen on (default 127.0.0.1)"},
+     "address to listen on (default: 127.0.0.1)"},
     {"tls-cert", 0, OPTION_TEXT, &parsed.tls.cert, 0, 0, NULL, "FILE",
-     "its certificate: it speaks TLS only, to clients and to the store"},
+     "TLS certificate; requires TLS for client and internal traffic"},
     {"tls-key", 0, OPTION_TEXT, &parsed.tls.key, 0, 0, NULL, "FILE",
-     "the key of that, unless it is in the same file"},
+     "TLS private key (default: read from the certificate file)"},
     {"tls-ca", 0, OPTION_TEXT, &parsed.tls.ca, 0, 0, NULL, "FILE",
-     "the authorities that it trusts, instead of the system's"},
+     "CA certificates to trust (default: the system's)"},
     {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",
-     "shared with the masters: it takes only what they have signed (default: all)"},
+     "cluster secret; accept only requests that are signed with it"},
     {"dir", 'd', OPTION_TEXT, &parsed.dir, 0, 0, NULL, "DIR",
-     "where values live; made where it is missing"},
+     "directory for the objects, created if necessary (required)"},
     {"master", 'm', OPTION_LIST, &parsed.masters, 0, 0, NULL, "HOST:PORT,...",
-     "masters to register with; readers of a missing object are redirected to one of them"},
+     "masters to register with, and to redirect failed reads to"},
     {"base", 'b', OPTION_TEXT, &parsed.base, 0, 0, NULL, "HOST:PORT[/PATH]",
-     "under which address masters and readers reach this volume (default: where it listens)"},
+     "address for masters and clients (default: listen address)"},
     {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
-     "none: no fsync anywhere, for comparisons only (default full)"},
+     "'none' skips fsync; use it only for benchmarks (default: full)"},
     {"threads", 0, OPTION_UNSIGNED, &parsed.threads, 1, MAX_THREADS, NULL, "N",
-     "event loops (default: one a core)"},
+     "number of event loops (default: one per core, at most 64)"},
     {"pool-threads", 0, OPTION_UNSIGNED, &parsed.pool_threads, 1, 1024, NULL, "N",
-     "threads that work on each disk (default 32)"},
+     "I/O threads per disk (default: 32)"},
     {"max-connections", 0, OPTION_UNSIGNED, &parsed.max_connections, 1, 1000000, NULL, "N",
-     "more are answered 503 (default 4096)"},
+     "maximum connections; more get 503 (default: 4096)"},
     {"upload-pause", 0, OPTION_DURATION, &parsed.upload_pause_ms, 1, CONFIG_PAUSE_MAX_MS, NULL,
-     "TIME", "a client may send nothing of its value for so long (default 10m)"},
+     "TIME", "idle timeout for uploads (default: 10m)"},
     {"download-pause", 0, OPTION_DURATION, &parsed.download_pause_ms, 1, CONFIG_PAUSE_MAX_MS, NULL,
-     "TIME", "a client may take nothing of its answer for so long (default 10m)"},
+     "TIME", "idle timeout for downloads (default: 10m)"},
     {"max-value", 0, OPTION_SIZE, &parsed.max_value, 0, 0, NULL, "SIZE",
-     "larger values are refused (default 0: no limit)"},
+     "maximum object size; larger uploads get 413 (default: no limit)"},
     {"reserve", 0, OPTION_SIZE, &parsed.reserve, 0, 0, NULL, "SIZE",
-     "new values leave so much room on each disk (default: the smaller of 1GiB and 5 %)"},
+     "space to keep free on each disk (default: 5%, at most 1GiB)"},
     {"scrub-days", 0, OPTION_UNSIGNED, &parsed.scrub_days, 0, 3650, NULL, "DAYS",
-     "days in which every object is verified once (default 30; 0: only on 'larder scrub')"},
+     "days to check all objects in; 0: only on request (default: 30)"},
     {"log-level", 0, OPTION_CHOICE, &parsed.log_level, 0, 0, "debug|info|warn|error", "LEVEL",
-     "debug, info, warn or error (default info)"},
+     "debug, info, warn or error (default: info)"},
 };
 static const struct option_program program = {
     .name = name,
-    .synopsis = "--dir DIR [OPTION]...",
-    .summary = "Keeps values as plain files below DIR, and serves them by HTTP.",
+    .synopsis = "--dir DIR [--master HOST:PORT,...] [OPTION]...",
+    .summary =
+        "Stores the objects of a larder store as files below DIR, and serves them over HTTP.",
     .options = specs,
     .count = sizeof specs / sizeof specs[0],
 };
@@ -126,7 +127,7 @@ static bool is_any_address(const char *listen)
 static bool validate(struct config *c)
 {
     if (!c->dir || !c->dir[0]) {
-        (void)fprintf(stderr, "%s: --dir DIR is required: where are the values to be kept?\n",
+        (void)fprintf(stderr, "%s: --dir DIR is required; it names the directory for the objects\n",
                       name);
         return false;
     }
@@ -146,8 +147,8 @@ static bool validate(struct config *c)
         c->base_path = slash ? slash : "";
     } else if (c->masters.count > 0 && is_any_address(c->listen)) {
         (void)fprintf(stderr,
-                      "%s: --base HOST:PORT is required with --master and --listen %s: "
-                      "under which address do others reach this volume?\n",
+                      "%s: --base HOST:PORT is required with --master and --listen %s, so that "
+                      "masters and clients can reach this volume\n",
                       name, c->listen);
         return false;
     }
@@ -166,7 +167,7 @@ enum options_result config_parse(struct config *config, int argc, char **argv)
     enum options_result result = options_parse(&program, argc, argv, &rest);
     *config = parsed;
     if (result == OPTIONS_OK && rest < argc) {
-        (void)fprintf(stderr, "%s: '%s' is no option; see --help\n", name,
+        (void)fprintf(stderr, "%s: '%s' is not an option; see --help\n", name,
                       options_redact(argv[rest]));
         result = OPTIONS_BAD;
     }

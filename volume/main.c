@@ -85,7 +85,7 @@ static int run(const struct config *config, const sigset_t *wanted)
     notify_manager("READY=1");
     int number = wait_for_stop(config, wanted);
     notify_manager("STOPPING=1");
-    log_event(LOG_INFO, "volume", "signal=%d doing=\"finish what is under way\"", number);
+    log_event(LOG_INFO, "volume", "signal=%d doing=\"finish the requests in progress\"", number);
     /* A second signal to stop ends it at once. */
     (void)signal(SIGHUP, SIG_IGN);
     (void)signal(SIGTERM, SIG_DFL);
@@ -95,7 +95,7 @@ static int run(const struct config *config, const sigset_t *wanted)
         server_free(server);
         return 0;
     }
-    log_event(LOG_WARN, "volume", "error=\"requests were still under way after %d s\"",
+    log_event(LOG_WARN, "volume", "error=\"requests were still in progress after %d s\"",
               DRAIN_MS / 1000);
     log_finish();
     _exit(0); /* their threads may be stuck in a disk: nothing can be freed */

@@ -142,7 +142,7 @@ START_TEST(test_only_masters_may_ask)
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 403);
     size_t len; /* both sides learn what is to be done about it */
     ck_assert_ptr_nonnull(
-        strstr(http_fetch_body(fetcher, &len), "name 127.0.0.1:PORT in --master"));
+        strstr(http_fetch_body(fetcher, &len), "add 127.0.0.1:PORT to the end of --master"));
     teardown();
 }
 END_TEST

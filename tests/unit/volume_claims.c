@@ -192,7 +192,7 @@ START_TEST(only_if_it_is_empty)
     empty.empty = true;
     ck_assert_int_eq(put_by("aa/bb/loose", &nobody), ST_OK);
     ck_assert_int_eq(owners_claim(all, 1, &empty, why), ST_CONFLICT);
-    ck_assert_ptr_nonnull(strstr(why, "values"));
+    ck_assert_ptr_nonnull(strstr(why, "holds objects"));
     ck_assert_str_eq(owner_on_disk("sv00").store, "");
     ck_assert_int_eq(delete_by("aa/bb/loose", &nobody), ST_OK);
     ck_assert_int_eq(owners_claim(all, 1, &empty, why), ST_OK);

@@ -273,7 +273,7 @@ START_TEST(test_strangers_are_told_what_to_do)
     int kept_stderr = dup(STDERR_FILENO);
     ck_assert(captured && kept_stderr >= 0);
     access_list_refuse(masters, "10.0.0.1:4000", advice);
-    ck_assert_ptr_nonnull(strstr(advice, "none has told it its name"));
+    ck_assert_ptr_nonnull(strstr(advice, "not part of a store yet"));
     access_list_named(masters, "10.0.0.2:4000");
     access_list_refuse(masters, "10.0.0.1:4000", advice);
     ck_assert_ptr_nonnull(strstr(advice, ".larder/master"));
@@ -283,7 +283,7 @@ START_TEST(test_strangers_are_told_what_to_do)
     log_set_level(LOG_WARN);
     for (int i = 0; i < 3; i++)
         access_list_refuse(masters, "10.0.0.1:4000", advice);
-    ck_assert_ptr_nonnull(strstr(advice, "name 10.0.0.1:PORT in --master"));
+    ck_assert_ptr_nonnull(strstr(advice, "add 10.0.0.1:PORT to the end of --master"));
     ck_assert_uint_eq(lines_with(captured, "peer=10.0.0.1 "), 1);
     for (int i = 0; i < 200; i++) {
         (void)snprintf(peer, sizeof peer, "10.0.1.%d:4000", i);

@@ -82,9 +82,9 @@ START_TEST(test_identity_that_is_gone)
     ck_assert_int_eq(put("x", "x"), ST_OK);
     dir_close();
     ck_assert_int_eq(unlink(full(".larder/id")), 0);
-    check_refused(ST_FOREIGN, "not the directory that it was");
+    check_refused(ST_FOREIGN, "has lost its identity");
     write_file(".larder/id", "rubbish\n");
-    check_refused(ST_FOREIGN, "damaged");
+    check_refused(ST_FOREIGN, "corrupt");
 }
 END_TEST
 
@@ -255,19 +255,19 @@ START_TEST(test_directories_that_cannot_be_entered)
     log_set_level(LOG_ERROR);
 
     write_file("sv07", "no directory");
-    check_cannot_enter(captured, "move away what stands there");
+    check_cannot_enter(captured, "move this file away");
     check_can_be_made(sv07);
     ck_assert_int_eq(symlink("sv07", sv07), 0);
-    check_cannot_enter(captured, "move away what stands there");
+    check_cannot_enter(captured, "move this file away");
     check_can_be_made(sv07);
     ck_assert_int_eq(symlink("not-mounted", sv07), 0);
-    check_cannot_enter(captured, "a link to nowhere");
+    check_cannot_enter(captured, "a dangling link");
     check_can_be_made(sv07);
     ck_assert_int_eq(chmod(dir, 0755), 0);
     ck_assert_int_eq(mkdir(sv07, 0), 0);
     if (own == 0) /* root may enter anything */
         ck_assert_int_eq(seteuid(65534), 0);
-    check_cannot_enter(captured, "see to owner and mode");
+    check_cannot_enter(captured, "check its owner and mode");
     ck_assert_int_eq(seteuid(own), 0);
     check_can_be_made(sv07);
 

@@ -72,13 +72,13 @@ static bool adopt(const struct subvolume_home *home, const char *name, const cha
     if (identity_is_recorded(home, name, id)) {
         log_event(level, "subvolume",
                   "subvolume=\"%s\" id=%s error=\"another subvolume has this identity\" "
-                  "advice=\"a disk that is mounted twice, or was copied: unmount one of them\"",
+                  "advice=\"the disk is mounted twice, or is a copy; unmount one of them\"",
                   name, id);
         return false;
     }
     enum status st = write_id(home->records_fd, name, id);
     log_event(st ? level : LOG_INFO, "subvolume",
-              "subvolume=\"%s\" id=%s doing=\"remember the identity\" result=\"%s\"", name, id,
+              "subvolume=\"%s\" id=%s doing=\"record the identity\" result=\"%s\"", name, id,
               status_text(st));
     return st == ST_OK;
 }
@@ -97,21 +97,21 @@ enum identity_result identity_check(int fd, const struct subvolume_home *home, c
     if (st == ST_BUSY || st == ST_NO_MEMORY)
         return IDENTITY_UNKNOWN;
     if (st && st != ST_NOT_FOUND) {
-        log_event(
-            level, "subvolume", "subvolume=\"%s\" doing=\"read .larder/id\" error=\"%s\"", name,
-            denied ? "this process may not read it; see to its owner and mode" : status_text(st));
+        log_event(level, "subvolume", "subvolume=\"%s\" doing=\"read .larder/id\" error=\"%s\"",
+                  name, denied ? "permission denied; check its owner and mode" : status_text(st));
         return st == ST_IO && !denied ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
     }
     if (!strcmp(id, expected))
         return IDENTITY_RIGHT;
     if (expected[0] == '\0')
         return adopt(home, name, id, level) ? IDENTITY_RIGHT : IDENTITY_WRONG;
-    log_event(
-        level, "subvolume",
-        "subvolume=\"%s\" expected=%s found=\"%s\" error=\"the disk is away, or another one\" "
-        "advice=\"mount it; to begin anew with this one, stop and remove %s/.larder/"
-        "subvolumes/%s\"",
-        name, expected, id, home->dir, name);
+    log_event(level, "subvolume",
+              "subvolume=\"%s\" expected=%s found=\"%s\" error=\"the disk is not mounted, or is "
+              "the wrong one\" "
+              "advice=\"mount the right disk; to use this one instead, stop the volume and delete "
+              "%s/.larder/"
+              "subvolumes/%s\"",
+              name, expected, id, home->dir, name);
     return IDENTITY_WRONG;
 }
 

@@ -128,8 +128,9 @@ static enum status read_file(int meta, const char *name, const char *subvolume,
     if (!st && owner_parse(&owner, buf_text(&text)))
         st = set_owner(first, owner_of_file(name), &owner);
     else if (!st)
-        log_event(LOG_ERROR, "owner", "subvolume=\"%s\" error=\"its .larder/%s says nothing\"",
-                  subvolume, name);
+        log_event(LOG_ERROR, "owner",
+                  "subvolume=\"%s\" error=\".larder/%s is malformed and is ignored\"", subvolume,
+                  name);
     buf_free(&text);
     return st == ST_NOT_FOUND || st == ST_CORRUPT ? ST_OK : st;
 }
@@ -464,7 +465,7 @@ enum status owners_begin_change(const struct owners_change *change)
         (void)owners_report(change->all, change->subvolume, 1, &owner, &active);
         log_event(LOG_WARN, "owner",
                   "request=%s path=\"%s\" event=refused store=%s master=%s advice=\"only that "
-                  "master may change this value; a master that is stopped lets go of its disks\"",
+                  "master may change this object; stop it to release its disks\"",
                   change->request, change->file, owner.store, owner.master);
     }
     return st;
@@ -499,7 +500,7 @@ static enum status check_claim(const struct disk_owner *owners, unsigned shard,
                               : takeover ? &owners->first->owner
                                          : &nobody;
     if (strcmp(now->turn.id, claim->saw.id) != 0 || now->turn.number != claim->saw.number) {
-        (void)snprintf(why, OWNERS_WHY, "it has changed meanwhile, and belongs to store %s",
+        (void)snprintf(why, OWNERS_WHY, "its owner has changed meanwhile; it belongs to store %s",
                        owners->first ? owners->first->owner.store : "-");
         return ST_CONFLICT;
     }
@@ -515,7 +516,7 @@ static enum status check_claim(const struct disk_owner *owners, unsigned shard,
     }
     if (others < OWNER_SHARDS_MAX)
         return ST_OK;
-    (void)snprintf(why, OWNERS_WHY, "%zu shards own it already", others);
+    (void)snprintf(why, OWNERS_WHY, "it is already owned by %zu shards", others);
     return ST_CONFLICT;
 }
 
@@ -555,7 +556,7 @@ static enum status claim_disk(struct disk_owner *owners, const struct owner_clai
     }
     (void)pthread_mutex_unlock(&owners->about);
     if (!st && claim->empty && !joins && has_objects(root, ".", 0, false)) {
-        (void)snprintf(why, OWNERS_WHY, "there are values on it");
+        (void)snprintf(why, OWNERS_WHY, "it already holds objects");
         st = ST_CONFLICT;
     }
     if (!st && (takeover || !next.store[0]))

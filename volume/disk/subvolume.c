@@ -339,7 +339,7 @@ static void note_error(struct subvolume *sub, const char *request, const char *d
     log_event(failed ? LOG_ERROR : LOG_WARN, "subvolume",
               "request=%s subvolume=\"%s\" doing=\"%s\" path=\"%s\" error=\"%s\"%s", request,
               sub->name, doing, path, strerror(err),
-              failed ? " advice=\"no more writes to this disk until a restart: check it\"" : "");
+              failed ? " advice=\"check the disk; it is read-only until a restart\"" : "");
     (void)pthread_mutex_lock(&sub->lock);
     sub->failed = sub->failed || failed;
     sub->full = sub->full || no_space;
@@ -402,12 +402,12 @@ static bool home_is_unchanged(const struct subvolume_home *home)
 static const char *open_advice(int err)
 {
     if (err == EACCES || err == EPERM)
-        return "see to owner and mode of it, and of what it is a link to";
+        return "check its owner and mode, and those of a link's target";
     if (err == ENOTDIR || err == ELOOP)
-        return "a subvolume must be a directory, or a link to one: move away what stands there";
+        return "a subvolume must be a directory or a link to one; move this file away";
     if (err == ENOENT)
-        return "a link to nowhere: mount the disk that it is to lead to, or remove it";
-    return "see to the disk and how it is mounted";
+        return "it is a dangling link; mount the disk that it points to, or remove it";
+    return "check the disk and its mount options";
 }
 
 /* The directory did not open, with errno `err`. Where there is none nothing was refused: a write
@@ -430,8 +430,8 @@ static void note_open_failure(const struct subvolume *sub, struct check *check, 
                   sub->name, strerror(err), open_advice(err));
     else if (sub->id[0] != '\0')
         log_event(check->level, "subvolume",
-                  "subvolume=\"%s\" expected=%s error=\"its directory is gone\" advice=\"mount it; "
-                  "to begin anew without it, stop and remove %s/.larder/subvolumes/%s\"",
+                  "subvolume=\"%s\" expected=%s error=\"its directory is gone\" advice=\"mount the "
+                  "disk; to do without it, stop the volume and delete %s/.larder/subvolumes/%s\"",
                   sub->name, sub->id, sub->home->dir, sub->name);
     check->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
 }
@@ -546,11 +546,10 @@ static void publish(struct subvolume *sub, const struct check *check)
 /* A look that could not be made says nothing of the disk: what was known of it stays. */
 static void postpone(struct subvolume *sub, enum log_level level)
 {
-    log_event(
-        level, "subvolume",
-        "subvolume=\"%s\" error=\"descriptors or memory are short, so the disk was not looked "
-        "at\" advice=\"raise the limit (ulimit -n), or lower --max-connections\"",
-        sub->name);
+    log_event(level, "subvolume",
+              "subvolume=\"%s\" error=\"the disk was not checked: out of file descriptors or "
+              "memory\" advice=\"raise the limit (ulimit -n), or lower --max-connections\"",
+              sub->name);
     sub->problem_logged = true;
 }
 
@@ -598,9 +597,9 @@ static void warn_if_no_xattrs(struct subvolume *sub)
         return;
     sub->xattrs_logged = true;
     log_event(LOG_WARN, "subvolume",
-              "subvolume=\"%s\" error=\"its file system keeps no user attributes, so values are "
-              "stored without their MD5: damage is neither found nor repaired, and readers get "
-              "it\" advice=\"use ext4 or XFS; NFS only from version 4.2 on\"",
+              "subvolume=\"%s\" error=\"its file system has no extended attributes, so objects are "
+              "stored without their MD5 and corruption is neither detected nor repaired\" "
+              "advice=\"use ext4, XFS, or NFS 4.2 or later\"",
               sub->name);
 }
 
@@ -682,8 +681,8 @@ static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64
     disk_queue_look(queue, since);
     if (took > CHECK_STUCK_MS)
         log_event(LOG_WARN, "subvolume",
-                  "subvolume=\"%s\" event=hung seconds=%llu advice=\"the disk answers again; see "
-                  "its load, and the kernel's log\"",
+                  "subvolume=\"%s\" event=hung seconds=%llu advice=\"the disk responds again; "
+                  "check its load and the kernel log\"",
                   sub->name, (unsigned long long)took / 1000);
 }
 
@@ -742,7 +741,7 @@ static enum status ensure_identity(struct subvolume *sub, int fd, const char *re
     (void)pthread_mutex_unlock(&sub->check_lock);
     if (st)
         log_event(LOG_ERROR, "subvolume",
-                  "request=%s subvolume=\"%s\" doing=\"give it an identity\" error=\"%s\"", request,
+                  "request=%s subvolume=\"%s\" doing=\"assign an identity\" error=\"%s\"", request,
                   sub->name, status_text(st));
     return st;
 }

@@ -67,7 +67,7 @@ static enum status open_dir(struct subvolumes *disks, char **error)
 {
     const char *dir = disks->dir;
     if (mkdir(dir, 0755) && errno != EEXIST)
-        return refuse(error, status_of_errno(errno), "cannot make the directory %s: %s", dir,
+        return refuse(error, status_of_errno(errno), "cannot create the directory %s: %s", dir,
                       strerror(errno));
     disks->home.dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (disks->home.dir_fd < 0)
@@ -75,7 +75,7 @@ static enum status open_dir(struct subvolumes *disks, char **error)
                       strerror(errno));
     enum status st = durable_mkdir(disks->home.dir_fd, ".larder");
     if (st)
-        return refuse(error, st, "cannot write to %s: making .larder in it: %s", dir, reason(st));
+        return refuse(error, st, "cannot write to %s: creating .larder: %s", dir, reason(st));
     disks->meta_fd = openat(disks->home.dir_fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (disks->meta_fd < 0)
         return refuse(error, status_of_errno(errno), "cannot open %s/.larder: %s", dir,
@@ -96,9 +96,10 @@ static enum status take_lock(struct subvolumes *disks, char **error)
 {
     enum status st;
     if (is_a_subvolume(disks))
-        return refuse(error, ST_FOREIGN,
-                      "%s is a subvolume (svXX) of another volume; give the directory above it",
-                      disks->dir);
+        return refuse(
+            error, ST_FOREIGN,
+            "%s is a subvolume (svXX) of another volume; use its parent directory as --dir",
+            disks->dir);
     disks->lock_fd = durable_lock(disks->meta_fd, "lock", &st);
     if (st == ST_LOCKED)
         return refuse(
@@ -110,7 +111,7 @@ static enum status take_lock(struct subvolumes *disks, char **error)
                       reason(st));
     st = durable_mkdir(disks->meta_fd, "subvolumes");
     if (st)
-        return refuse(error, st, "cannot write to %s: making .larder/subvolumes: %s", disks->dir,
+        return refuse(error, st, "cannot write to %s: creating .larder/subvolumes: %s", disks->dir,
                       reason(st));
     disks->home.records_fd =
         openat(disks->meta_fd, "subvolumes", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -128,13 +129,13 @@ static enum status load_identity(struct subvolumes *disks, char **error)
     enum status st = identity_read(disks->meta_fd, "id", disks->id);
     if (st == ST_CORRUPT || (st == ST_NOT_FOUND && identity_is_recorded(&disks->home, "", NULL)))
         return refuse(error, ST_FOREIGN,
-                      "%s is not the directory that it was: .larder/id is %s; "
-                      "restore it, or remove .larder to begin anew with the values that are there",
-                      disks->dir, st == ST_CORRUPT ? "damaged" : "gone");
+                      "%s has lost its identity: .larder/id is %s; restore that file, or delete "
+                      ".larder to start as a new volume with the existing objects",
+                      disks->dir, st == ST_CORRUPT ? "corrupt" : "missing");
     if (st == ST_NOT_FOUND)
         st = identity_claim(disks->home.dir_fd, &disks->home, "", disks->id);
     if (st)
-        return refuse(error, st, "cannot read or make %s/.larder/id: %s", disks->dir,
+        return refuse(error, st, "cannot read or create %s/.larder/id: %s", disks->dir,
                       status_text(st));
     return ST_OK;
 }

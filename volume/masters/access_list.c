@@ -489,23 +489,21 @@ void access_list_refuse(struct access_list *masters, const char *peer,
     if (!peer_address(peer, address))
         (void)snprintf(address, sizeof address, "%.60s", peer);
     if (masters->list->count)
-        (void)snprintf(
-            advice, ACCESS_LIST_ADVICE,
-            "this volume fetches copies for its masters only, and %s is no address of "
-            "those that its --master names; if a master's requests come from there (NAT, "
-            "another interface), name %s:PORT in --master as well, behind the others",
-            address, address);
+        (void)snprintf(advice, ACCESS_LIST_ADVICE,
+                       "this volume copies replicas only for its masters, and %s matches no entry "
+                       "of --master; if a master's requests come from that address (NAT, a second "
+                       "interface), add %s:PORT to the end of --master",
+                       address, address);
     else if (atomic_load(&masters->saved))
         (void)snprintf(advice, ACCESS_LIST_ADVICE,
-                       "this volume has no --master, and fetches copies only for the first that "
-                       "told it its name (.larder/%s has the address), which is not %s; if the "
-                       "master is there now, give --master, or remove that file, and restart the "
-                       "volume",
+                       "this volume has no --master, so it copies replicas only for the master "
+                       "recorded in .larder/%s, not for %s; if the master has moved there, set "
+                       "--master or delete that file, and restart the volume",
                        FILE_NAME, address);
     else
         (void)snprintf(advice, ACCESS_LIST_ADVICE,
-                       "this volume has no --master, and none has told it its name yet, so it does "
-                       "not fetch copies for %s; give --master, or add the volume to a master",
+                       "this volume has no --master and is not part of a store yet, so it does not "
+                       "copy replicas for %s; set --master, or run 'larder add-volume'",
                        address);
     if (should_log(masters, address))
         log_event(LOG_WARN, "pull", "peer=%s error=\"refused\" advice=\"%s\"", address, advice);

@@ -147,8 +147,8 @@ static void explain(char *text, size_t size, struct http_call *call, enum status
     (void)snprintf(text, size, "%s%.*s",
                    st == ST_OK             ? "the master refused: "
                    : st == ST_UNAVAILABLE  ? "no connection"
-                   : st == ST_PEER_TIMEOUT ? "no answer in time"
-                                           : "the connection broke off",
+                   : st == ST_PEER_TIMEOUT ? "timed out"
+                                           : "the connection was lost",
                    (int)(len < size ? len : size), body);
     text[strcspn(text, "\r\n")] = 0;
 }
@@ -177,10 +177,8 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
         log_event(LOG_WARN, "register",
                   "master=%s base=%s status=%d error=\"%s\" advice=\"trying again%s\"", reg->master,
                   reg->registrar->base, status, why,
-                  status / 100 == 4
-                      ? "" /* The master's response says what to do. */
-                      : "; is the master up, and does it reach this volume under that "
-                        "address?");
+                  status / 100 == 4 ? "" /* The master's response says what to do. */
+                                    : "; check that the master is up and can reach this address");
     }
     memcpy(reg->why, why, sizeof why);
     reg->registered = registered;

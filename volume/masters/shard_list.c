@@ -38,7 +38,8 @@ struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *
         st = ST_CORRUPT;
     if (st && st != ST_NOT_FOUND)
         log_event(LOG_WARN, "shards",
-                  "doing=\"read .larder/shards\" error=\"%s\" advice=\"a master tells it again\"",
+                  "doing=\"read .larder/shards\" error=\"%s\" advice=\"none needed; a master will "
+                  "resend it\"",
                   status_text(st));
     return shards;
 }
@@ -157,12 +158,12 @@ static const char *refusal(struct shard_list *shards, const struct owner_list *l
     struct sender sender = {.store = list->store, .epoch = epoch};
     owners_each(shards->disks, 0, compare_owner, &sender);
     if (!sender.of_store || (list->number && !sender.owns))
-        return "only an owner of this volume tells it the shards";
+        return "only an owner of this volume can set its shard list";
     if (!list->number && sender.other_active)
         return "another master of the store is using this volume";
     if (strcmp(now->store, list->store) == 0 &&
         (list->last < now->last || (list->number && list->number < now->number)))
-        return "this volume has a later list";
+        return "this volume has a newer shard list";
     return NULL;
 }
 

@@ -30,7 +30,8 @@ static void read_name(struct store_name *stored)
         st = placement_volume_name(buf_text(&text), len, stored->name) ? ST_CORRUPT : ST_OK;
     if (st && st != ST_NOT_FOUND)
         log_event(LOG_WARN, "called",
-                  "doing=\"read .larder/name\" error=\"%s\" advice=\"the master tells it again\"",
+                  "doing=\"read .larder/name\" error=\"%s\" advice=\"none needed; a master will "
+                  "resend it\"",
                   status_text(st));
     if (st)
         stored->name[0] = 0;

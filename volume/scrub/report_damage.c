@@ -94,9 +94,11 @@ bool report_damage(struct report_damage *reporter, unsigned subvolume, const cha
         reporter->complained = !done;
         log_event(
             !done || status >= 300 ? LOG_WARN : LOG_INFO, "scrub",
-            "subvolume=%u path=\"%s\" master=%s status=%d doing=\"tell of a damaged value\"%s",
+            "subvolume=%u path=\"%s\" master=%s status=%d doing=\"report a corrupt replica\"%s",
             subvolume, path, master, status,
-            done ? "" : " advice=\"trying again; is the master up, with the same --secret?\"");
+            done ? ""
+                 : " advice=\"trying again; check that the master is up and has the same "
+                   "--secret\"");
     }
     buf_free(&body);
     return done;
