@@ -1,7 +1,9 @@
 /*
- * The options of larder-volume: one table for the command line, the config file and --help
- * (common/base/options.h), then what no table can say: what is required, and which options need
- * each other. Everything is checked here, so that the rest of the program can rely on it.
+ * Parses and validates the options of larder-volume.
+ *
+ * The table below gives each option's name, range and help text. common/base/options.c uses the
+ * table to parse and check single options. The rest of this file normalizes addresses and checks
+ * combinations of options.
  */
 #include "volume/config.h"
 
@@ -15,7 +17,7 @@
 #include "common/base/log.h"
 #include "common/format/address.h"
 
-/* MAX_THREADS is for machines with very many cores, as for a slip of the finger. */
+/* MAX_THREADS limits both the default on very large machines and a mistyped --threads. */
 enum { MAX_THREADS = 64 };
 
 static const char name[] = "larder-volume";
@@ -39,7 +41,7 @@ static const struct option_spec specs[] = {
     {"dir", 'd', OPTION_TEXT, &parsed.dir, 0, 0, NULL, "DIR",
      "directory for the objects, created if necessary (required)"},
     {"master", 'm', OPTION_LIST, &parsed.masters, 0, 0, NULL, "HOST:PORT,...",
-     "masters to register with, and to redirect failed reads to"},
+     "masters to register with, and to redirect readers to"},
     {"base", 'b', OPTION_TEXT, &parsed.base, 0, 0, NULL, "HOST:PORT[/PATH]",
      "address for masters and clients (default: listen address)"},
     {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
@@ -59,7 +61,7 @@ static const struct option_spec specs[] = {
     {"reserve", 0, OPTION_SIZE, &parsed.reserve, 0, 0, NULL, "SIZE",
      "space to keep free on each disk (default: 5%, at most 1GiB)"},
     {"scrub-days", 0, OPTION_UNSIGNED, &parsed.scrub_days, 0, 3650, NULL, "DAYS",
-     "days to check all objects in; 0: only on request (default: 30)"},
+     "interval for checking every object; 0: on request only (default: 30)"},
     {"log-level", 0, OPTION_CHOICE, &parsed.log_level, 0, 0, "debug|info|warn|error", "LEVEL",
      "debug, info, warn or error (default: info)"},
 };
@@ -72,8 +74,8 @@ static const struct option_program program = {
     .count = sizeof specs / sizeof specs[0],
 };
 
-/* 32 threads: so many that fsync reached about four times the files a second of one (the journal
- * groups them). */
+/* Returns false if memory runs out. With 32 threads per disk, about four times as many files are
+ * synced per second as with one, because the file system's journal combines their syncs. */
 static bool set_defaults(struct config *c)
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
@@ -96,8 +98,8 @@ static bool set_defaults(struct config *c)
     return c->listen != NULL;
 }
 
-/* Replaces what the operator wrote by the name without scheme and trailing '/': masters compare the
- * base with the names that they know, byte by byte. */
+/* Removes the scheme and a trailing '/' from the address in *text, because masters compare volume
+ * names byte by byte. Prints an error and returns false on failure. */
 static bool normalize(const char *option, char **text)
 {
     char host[VOLUME_NAME_MAX + 1];
@@ -117,13 +119,14 @@ static bool normalize(const char *option, char **text)
     return true;
 }
 
-/* Nobody can reach a volume under the address that means 'all of mine'. */
+/* Returns true for a wildcard address, which other machines cannot connect to. */
 static bool is_any_address(const char *listen)
 {
     return !strcmp(listen, "0.0.0.0") || !strcmp(listen, "::") || !strcmp(listen, "*");
 }
 
-/* False: said what is wrong, and what is asked for. */
+/* Checks the options, and loads the cluster secret and the TLS files. Prints an error and returns
+ * false on failure. */
 static bool validate(struct config *c)
 {
     if (!c->dir || !c->dir[0]) {
@@ -155,8 +158,8 @@ static bool validate(struct config *c)
     return true;
 }
 
-/* The defaults are in place before the parsing, which replaces them. Texts among them are
- * malloc'ed, as options.h wants, so that config_free() frees whatever is there. */
+/* The default strings are allocated, as options.h requires, so config_free() can free a string
+ * whether or not its option was given. */
 enum options_result config_parse(struct config *config, int argc, char **argv)
 {
     int rest = argc;

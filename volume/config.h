@@ -1,6 +1,6 @@
 /*
- * What was asked for on the command line and in the config file. Filled before any thread is
- * started, and not changed from then on, so every thread may read it.
+ * The options of larder-volume, from the command line and the configuration file. They are set
+ * before any thread starts and never change, so any thread may read them.
  */
 #ifndef LARDER_VOLUME_CONFIG_H
 #define LARDER_VOLUME_CONFIG_H
@@ -14,40 +14,39 @@
 #include "common/http/http_tls.h"
 
 enum config_sync { CONFIG_SYNC_FULL, CONFIG_SYNC_NONE };
-/* The longest pause that clients of masters can be allowed, and so masters here: they end the
- * request earlier where their client's time is over. */
+/* The highest idle timeout that a master or a volume server accepts. Uploads from a master get this
+ * timeout, because the master enforces its own. */
 enum { CONFIG_PAUSE_MAX_MS = 24 * 3600 * 1000 };
 
 struct config {
-    unsigned port; /* 0: any free one */
+    unsigned port; /* 0 picks a free port */
     char *listen;
-    char *dir;                  /* as it was written; never NULL or empty after config_parse() */
+    char *dir;                  /* as given; never NULL or empty after config_parse() */
     struct option_list masters; /* "host:port", without a scheme */
-    char *base;                 /* "host:port[/path]"; NULL: none was given */
-    const char *base_path;      /* "/path", into `base`; "" without one */
+    char *base;                 /* "host:port[/path]", or NULL if --base was not given */
+    const char *base_path;      /* the "/path" within `base`, or "" if there is none */
     unsigned sync;              /* enum config_sync */
-    unsigned threads;           /* event loops */
-    unsigned pool_threads;      /* threads for what blocks */
+    unsigned threads;           /* number of event loops */
+    unsigned pool_threads;      /* number of I/O threads per disk */
     unsigned log_level;         /* enum log_level */
     struct http_tls_files tls;
-    char *secret; /* a file, or NULL */
+    char *secret; /* path of the cluster secret's file, or NULL */
     unsigned max_connections;
-    unsigned upload_pause_ms;     /* an upload may stand still for so long */
-    unsigned download_pause_ms;   /* a reader may take nothing for so long */
-    unsigned long long max_value; /* bytes; 0: no limit */
-    unsigned long long reserve;   /* bytes that new values leave free; ULLONG_MAX: as usual */
-    unsigned scrub_days;          /* in which all values are read once; 0: never */
+    unsigned upload_pause_ms;     /* idle timeout for uploads */
+    unsigned download_pause_ms;   /* idle timeout for downloads */
+    unsigned long long max_value; /* maximum object size in bytes; 0 for no limit */
+    unsigned long long reserve;   /* bytes to keep free per disk; ULLONG_MAX for the default */
+    unsigned scrub_days;          /* days per scrub pass; 0 to scrub only on request */
 };
 
-/* Parses and checks. On OPTIONS_OK the caller frees it with config_free(); on anything else there
- * is nothing to free, and what was to be said has been printed. */
+/* Parses and validates the options. After OPTIONS_OK, the caller frees `config` with config_free().
+ * After any other result, the help text or an error has been printed, and there is nothing to free.
+ * Neither function is thread-safe. */
 enum options_result config_parse(struct config *config, int argc, char **argv) MUST_CHECK;
 void config_free(struct config *config);
 
-/*
- * The base URL that masters are told: `base`, or listen:port, where `port` is the one that the
- * server really has. The caller frees it; NULL: no memory.
- */
+/* Returns the address that is registered with the masters: --base if it was given, otherwise the
+ * listening address with `port`. The caller frees the string. Returns NULL if memory runs out. */
 char *config_base(const struct config *config, uint16_t port) MUST_CHECK;
 
 #endif

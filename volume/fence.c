@@ -1,6 +1,10 @@
-/* Two atomics instead of a lock, since every request of a master looks here. Between them a reader
- * may see a term with the time of the one before: both were heard of within the same moment, and a
- * minute is long beside that. */
+/*
+ * Implements the check of leader terms (see fence.h).
+ *
+ * Every request from a master passes through here, so the state is two atomics instead of a lock. A
+ * reader may therefore see a term together with the timestamp of a different request. That is
+ * harmless, because the two requests arrived at almost the same time, and the expiry is a minute.
+ */
 #include "volume/fence.h"
 
 #include "common/base/text.h"
@@ -10,7 +14,7 @@ uint64_t fence_parse(const char *header)
     uint64_t term;
     return decimal_parse(header, &term) && term <= INT64_MAX
                ? term
-               : 0; /* a revision of etcd's is never larger */
+               : 0; /* a term is an etcd revision, which is an int64 */
 }
 
 bool fence_holds(const struct fence *fence, uint64_t term, uint64_t now_ms)
@@ -28,7 +32,7 @@ bool fence_hear(struct fence *fence, uint64_t term, uint64_t now_ms)
     do {
         if (term < highest && now_ms <= atomic_load(&fence->heard_ms) + FENCE_FORGETS_MS)
             return false;
-        if (term >= highest) /* first: a term without its time would be taken for a forgotten one */
+        if (term >= highest) /* store the time first, or the new term could seem expired */
             atomic_store(&fence->heard_ms, now_ms);
     } while (!atomic_compare_exchange_weak(&fence->term, &highest, term));
     atomic_store(&fence->heard_ms, now_ms);

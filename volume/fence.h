@@ -1,7 +1,12 @@
 /*
- * Several masters: requests of one that wrote before do nothing any more once the volume has heard
- * of the next. A master's request names the term in which it writes (`Larder-Term`); one of an
- * older term is refused, also if it had begun before: it may have been on its way for long.
+ * Stops a former leader of a master cluster from changing this volume.
+ *
+ * A term is the period during which one master is the leader. Each request from the leader carries
+ * its term in the `Larder-Term` header. Once the volume has seen a newer term, it refuses changes
+ * from older ones. That includes requests that are already in progress, because a request can be
+ * delayed for a long time.
+ *
+ * disk/owner.h makes a similar check with epochs. Released masters rely on both.
  */
 #ifndef LARDER_VOLUME_FENCE_H
 #define LARDER_VOLUME_FENCE_H
@@ -12,22 +17,26 @@
 
 #include "common/base/attr.h"
 
-/* In memory only: no request outlives the process. Zeroed is empty. Any thread. */
+/* The state is kept only in memory, because no request outlives the process. A zeroed struct is the
+ * initial state. Any thread may use it. */
 struct fence {
-    _Atomic uint64_t term;     /* the highest that was heard of */
-    _Atomic uint64_t heard_ms; /* when it was heard of last, of loop_now_ms() */
+    _Atomic uint64_t term;     /* the highest term that was seen */
+    _Atomic uint64_t heard_ms; /* loop_now_ms() when that term was last seen */
 };
 
-/* After so long without a word of the highest term lower ones count again: health checks come twice
- * a second, so that term is over, and the masters may have another etcd, which counts anew. */
+/* Lower terms are accepted again if the highest one has not been seen for this long. Health checks
+ * come twice a second, so that term must have ended, and the masters may now be using a new etcd
+ * cluster whose terms start low. */
 enum { FENCE_FORGETS_MS = 60000 };
 
-/* What `Larder-Term` says; NULL and whatever is no number: 0, of one that is the only master. */
+/* Parses the value of `Larder-Term`. Returns 0 if it is NULL or not a valid term. A master that is
+ * not part of a cluster sends no term. */
 uint64_t fence_parse(const char *header);
-/* A request of this term has come at `now_ms`. False where it is over: nothing may be changed for
- * it. 0 always passes. */
+/* Notes that a request of this term arrived at `now_ms`. Returns false if the term has ended, and
+ * the request must then change nothing. Term 0 always passes. */
 bool fence_hear(struct fence *fence, uint64_t term, uint64_t now_ms) MUST_CHECK;
-/* Whether a change of this term may take place at `now_ms`: the last question before it does. */
+/* Returns true if a request of this term may still make its change at `now_ms`. Call it just before
+ * the change. */
 bool fence_holds(const struct fence *fence, uint64_t term, uint64_t now_ms) MUST_CHECK;
 
 #endif

@@ -1,9 +1,9 @@
 /*
- * larder-volume: options, start, stop.
+ * The entry point of larder-volume. It parses the options, starts the server, and stops it on a
+ * signal.
  *
- * The main thread only waits for signals; loops, pool, scrub and the rest have threads of their
- * own, which server.c starts. Signals are blocked before the first of them is made, and so in all
- * of them.
+ * The main thread only waits for signals. server.c starts the threads that do the work. The signals
+ * are blocked before the first of those threads is created, so all of them inherit that mask.
  */
 #include <errno.h>
 #include <pthread.h>
@@ -23,13 +23,12 @@
 #include "volume/disk/disk.h"
 #include "volume/server.h"
 
-/* DRAIN_MS: what is under way at a stop may take so long. */
+/* At shutdown, requests in progress get DRAIN_MS to finish. */
 enum { DRAIN_MS = 10000, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
-/* A connection may have three descriptors: itself, and of a small value that is written with others
- * its file and a directory. A job of the pool that is for one alone has up to four. As many
- * as are allowed are taken; fewer than all connections might need are said and served with, since
- * they are not needed at once. */
+/* Raises the limit on open files to the hard limit. A connection can need three descriptors: its
+ * socket, and a file and a directory for a batched write. A job that is not batched needs up to
+ * four. A limit below the worst case only causes a warning, because that case is rare. */
 static void raise_limits(const struct config *config)
 {
     struct rlimit files;
@@ -44,8 +43,9 @@ static void raise_limits(const struct config *config)
                   (unsigned long long)files.rlim_cur, (unsigned long long)wanted);
 }
 
-/* A peer that goes away (SIGPIPE: sendfile raises it) and a limit on the size of files are errors
- * of calls, not ends of the process. SIGTERM, SIGINT and SIGHUP are waited for below. */
+/* Blocks the signals that wait_for_stop() handles, and stores them in `wanted`. SIGPIPE (which
+ * sendfile raises) and SIGXFSZ are ignored, so that a closed connection or a file size limit only
+ * fails a system call. */
 static void prepare_signals(sigset_t *wanted)
 {
     (void)signal(SIGPIPE, SIG_IGN);
@@ -57,7 +57,8 @@ static void prepare_signals(sigset_t *wanted)
     (void)pthread_sigmask(SIG_BLOCK, wanted, NULL);
 }
 
-/* Until it is asked to end. SIGHUP (logrotate; a terminal that closes) is no reason to. */
+/* Waits for SIGTERM or SIGINT, and returns the signal. On SIGHUP it reopens the log, reloads the
+ * TLS files and keeps waiting. */
 static int wait_for_stop(const struct config *config, const sigset_t *wanted)
 {
     siginfo_t info;
@@ -74,8 +75,8 @@ static int wait_for_stop(const struct config *config, const sigset_t *wanted)
     return number;
 }
 
-/* From the start to a signal. 0 also where requests had to be cut: what was acknowledged is on the
- * disk, and a restart finds it. */
+/* Runs the server until a signal stops it, and returns the exit status. The status is 0 even if
+ * requests had to be aborted, because every acknowledged write is already durable. */
 static int run(const struct config *config, const sigset_t *wanted)
 {
     struct server *server;
@@ -86,7 +87,7 @@ static int run(const struct config *config, const sigset_t *wanted)
     int number = wait_for_stop(config, wanted);
     notify_manager("STOPPING=1");
     log_event(LOG_INFO, "volume", "signal=%d doing=\"finish the requests in progress\"", number);
-    /* A second signal to stop ends it at once. */
+    /* A second SIGTERM or SIGINT ends the process immediately. */
     (void)signal(SIGHUP, SIG_IGN);
     (void)signal(SIGTERM, SIG_DFL);
     (void)signal(SIGINT, SIG_DFL);
@@ -98,7 +99,7 @@ static int run(const struct config *config, const sigset_t *wanted)
     log_event(LOG_WARN, "volume", "error=\"requests were still in progress after %d s\"",
               DRAIN_MS / 1000);
     log_finish();
-    _exit(0); /* their threads may be stuck in a disk: nothing can be freed */
+    _exit(0); /* threads may be stuck in disk I/O, so nothing can be freed */
 }
 
 int main(int argc, char **argv)
@@ -109,7 +110,7 @@ int main(int argc, char **argv)
     if (result != OPTIONS_OK)
         return result == OPTIONS_EXIT ? 0 : EXIT_USAGE;
     log_set_level((enum log_level)config.log_level);
-    /* Values are to be readable for nginx, or whatever else is to serve them one day. */
+    /* Keep object files readable for other servers, such as nginx. */
     (void)umask(022);
     prepare_signals(&wanted);
     log_start();

@@ -1,11 +1,18 @@
 /*
- * The parts of a volume: directory and subvolumes → a queue for each disk → what reading needs →
- * the loops (lanes), each with its own HTTP server on the one port → scrub → registrar and checks
- * on lane 0 → threads. server_free() goes backwards.
+ * Starts and stops the parts of a volume server.
  *
- * Stopping is apart from freeing. server_stop() lets requests end within a time; where some do not,
- * or a thread of the scrub hangs on its disk, false says that memory may still be in use, and the
- * process ends without freeing anything.
+ * A lane is an event loop with its own thread and HTTP server. All lanes listen on the same port.
+ * The parts are started in this order:
+ *
+ * 1. The disk queues, and the volume's directory with its subvolumes.
+ * 2. The state that requests share (service.h).
+ * 3. The lanes.
+ * 4. The scrub.
+ * 5. The periodic disk checks and the registration with masters, both on lane 0.
+ * 6. The lanes' threads.
+ *
+ * Stopping is separate from freeing. If a request or a thread is still stuck when server_stop()
+ * gives up, memory may be in use, and the process must exit without calling server_free().
  */
 #include "volume/server.h"
 
@@ -42,61 +49,62 @@
 enum {
     DRAIN_POLL_MS = 10,
     SCRUB_STOP_MS = 3000,   /* longer than a request to a master for an MD5 */
-    STAMP_STOP_MS = 3000,   /* extra time for a check that is syncing a stamp */
-    CHECKS = 64,            /* at once: more disks than that may not hang */
-    CHECK_EVERY_MS = 1000,  /* the next one begins, unless the last has begun */
-    CHECK_SLOW_MS = 2000,   /* less than this ago */
-    CHECK_FIRST_MS = 10000, /* the start waits so long for a disk */
+    STAMP_STOP_MS = 3000,   /* extra time for a check that is syncing a write stamp */
+    CHECKS = 64,            /* limit on concurrent checks; each hung disk occupies one */
+    CHECK_EVERY_MS = 1000,  /* interval between checks */
+    CHECK_SLOW_MS = 2000,   /* a check that runs this long no longer delays the next one */
+    CHECK_FIRST_MS = 10000, /* how long startup waits for a hung disk */
     CHECK_STOP_MS = 2000,
     ADMIN_RESERVE = 16,
-    JOBS_PER_THREAD = 64, /* that wait for a disk */
+    JOBS_PER_THREAD = 64, /* limit on a disk's waiting jobs, per I/O thread */
     MEMORY_BUDGET_BYTES = 64 * 1024 * 1024
 };
 
-/* One event loop and what belongs to it. */
+/* An event loop with its thread and HTTP server. */
 struct lane {
     struct server *server;
-    struct service_lane shared; /* what requests reach of it */
+    struct service_lane shared; /* the part that requests can access */
     pthread_t thread;
     bool running;
     struct loop_message drain;     /* posted by server_stop() */
-    struct loop_timer *idle_timer; /* whether the loop is idle yet */
-    bool idle;                     /* its last request was answered in time; read after the join */
+    struct loop_timer *idle_timer; /* polls for the end of the last request at shutdown */
+    bool idle; /* all requests finished in time; read after the thread is joined */
 };
 
-/* A look at all disks, on a thread that may hang in one of them: then another look goes on with the
- * rest. */
+/* One check of all disks. If its thread hangs on a disk, a later check skips that disk and covers
+ * the rest. */
 struct check {
     struct server *server;
     struct pool_job job;
-    atomic_uint_least64_t since; /* loop_now_ms(); 0: it is not under way */
+    atomic_uint_least64_t since; /* loop_now_ms() when it began; 0 if it is not in progress */
 };
 
 struct server {
-    struct service service;         /* what requests reach */
-    struct registrar *registrar;    /* on lane 0; NULL without masters */
-    struct loop_timer *check_timer; /* on lane 0 */
+    struct service service;         /* the part that requests can access */
+    struct registrar *registrar;    /* runs on lane 0; NULL without --master */
+    struct loop_timer *check_timer; /* runs on lane 0 */
     struct pool *check_pool;
     struct check checks[CHECKS];
-    uint64_t drain_until; /* loop_now_ms() at which the loops stop anyway */
+    uint64_t drain_until; /* loop_now_ms() at which the loops stop even if they are busy */
     unsigned lanes;
     struct lane lane[];
 };
 
-/* --- What is done every second --- */
+/* --- Periodic checks --- */
 
 static void check_disks(void *arg)
 {
     struct check *check = arg;
     struct server *server = check->server;
-    buffer_pool_shrink(server->service.chunks); /* waits for no disk */
+    buffer_pool_shrink(server->service.chunks); /* first, because the calls below can hang */
     subvolumes_check(server->service.all);
     scrub_look(server->service.scrub);
     shard_list_enforce(server->service.shards);
     atomic_store(&check->since, 0);
 }
 
-/* Where all of them hang there is nothing to be done but to wait. */
+/* Starts a check, unless a recent one is still in progress or all slots are occupied by hung
+ * checks. */
 static void start_check(void *arg)
 {
     struct server *server = arg;
@@ -117,7 +125,7 @@ static void start_check(void *arg)
     pool_continue(server->check_pool, &next->job);
 }
 
-/* Whether none is under way any more. */
+/* Waits for the checks in progress. Returns false if they do not all end within `timeout_ms`. */
 static bool wait_for_checks(struct server *server, unsigned timeout_ms)
 {
     const struct timespec moment = {.tv_nsec = 1000000};
@@ -145,8 +153,8 @@ static void note_response(struct http_request *req, void *arg)
     metrics_note_answer(&lane->server->service, lane->shared.latency, req);
 }
 
-/* The first lane binds the port for itself, so a second process on it is refused; connections are
- * divided evenly, rounded up. */
+/* Starts a lane's HTTP server. The first lane binds the port exclusively, so that a second process
+ * cannot share it. --max-connections is divided evenly among the lanes, rounding up. */
 static enum status start_lane(struct server *server, unsigned i, uint16_t port)
 {
     const struct config *config = server->service.config;
@@ -185,7 +193,7 @@ static enum status make_lanes(struct server *server)
         lane->idle_timer = loop_timer_new(lane->shared.loop, stop_if_idle, lane);
         if (!lane->idle_timer)
             return ST_NO_MEMORY;
-        /* All of them on the port that the first one got. */
+        /* With --port 0, the other lanes must use the port that the first one got. */
         enum status st =
             start_lane(server, i, i ? server_port(server) : (uint16_t)server->service.config->port);
         if (st)
@@ -229,7 +237,7 @@ static enum status start_scrub(struct server *server)
     return server->service.scrub ? ST_OK : ST_NO_MEMORY;
 }
 
-/* What runs beside requests; the registrar on lane 0. */
+/* Checks the disks for the first time, and starts the periodic checks and the registration. */
 static enum status start_services(struct server *server)
 {
     struct loop *loop = server->lane[0].shared.loop;
@@ -237,7 +245,7 @@ static enum status start_services(struct server *server)
     server->check_timer = loop_timer_new(loop, start_check, server);
     if (!server->check_pool || !server->check_timer)
         return ST_NO_MEMORY;
-    /* The loop, and so its timer, does not run yet. */
+    /* The event loop is not running yet, so the checks are started directly. */
     uint64_t until = loop_now_ms() + CHECK_FIRST_MS;
     do
         start_check(server);
@@ -271,7 +279,7 @@ static enum status open_directory(struct server *server, const struct disk *disk
     return st;
 }
 
-/* What reads files of DIR/.larder, and who may ask for what. */
+/* Creates the state that requests share. The volume's directory must be open. */
 static enum status make_service(struct service *service)
 {
     int meta_fd = subvolumes_own_fd(service->all);
@@ -290,7 +298,7 @@ static enum status make_service(struct service *service)
     return ok ? ST_OK : ST_NO_MEMORY;
 }
 
-/* Prints what has not been printed yet. */
+/* Starts all parts. After a failure, exactly one error has been printed. */
 static enum status start_all(struct server *server, const struct disk *disk)
 {
     enum status st = open_directory(server, disk);
@@ -300,7 +308,7 @@ static enum status start_all(struct server *server, const struct disk *disk)
     if (!st)
         st = make_lanes(server);
     if (st == ST_IO)
-        return st; /* the HTTP server has said why */
+        return st; /* the HTTP server has printed the error */
     if (!st)
         st = start_scrub(server);
     if (!st)
@@ -349,7 +357,8 @@ static void stop_if_idle(void *arg)
         loop_timer_set(lane->idle_timer, DRAIN_POLL_MS);
 }
 
-/* What sends requests of its own ends first; then those of clients are waited for. */
+/* Begins the shutdown of a lane. It stops registering, stops accepting connections, and waits for
+ * the requests in progress. */
 static void drain_lane(void *arg)
 {
     struct lane *lane = arg;
@@ -394,7 +403,8 @@ void server_free(struct server *server)
 {
     if (!server)
         return;
-    /* Jobs first: what they post to the loops is delivered when those are freed. */
+    /* Free the thread pools first. Their jobs post messages to the event loops, and loop_free()
+     * delivers those. */
     pool_free(server->check_pool);
     pulls_free(server->service.pulls);
     lookups_free(server->service.lookups);

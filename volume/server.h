@@ -1,5 +1,6 @@
 /*
- * A running volume: its loops, its pool, its disks. What of it a request can reach: service.h.
+ * Starts and stops a volume server, with its event loops, thread pools and disks. service.h has the
+ * part of it that requests can access.
  */
 #ifndef LARDER_VOLUME_SERVER_H
 #define LARDER_VOLUME_SERVER_H
@@ -14,16 +15,15 @@ struct config;
 struct disk;
 struct server;
 
-/* Opens the directory, starts the threads, listens, registers at the masters. `config` and `disk`
- * must outlive it. On failure the reason has been printed to standard error. */
+/* Opens the directory, starts listening and starts all threads. `config` and `disk` must outlive
+ * the server. After a failure, the reason has been printed to standard error. */
 enum status server_start(struct server **server, const struct config *config,
                          const struct disk *disk) MUST_CHECK;
 
-/*
- * No new connections; waits at most `timeout_ms` until the requests under way have been answered,
- * and ends the loops. True: they have, and server_free() may be called. False: some have not; their
- * threads may be stuck in a disk, so the process had better end without freeing anything.
- */
+/* Stops accepting connections, waits up to `timeout_ms` for the requests in progress, and stops the
+ * event loops. Returns true if everything has finished, and server_free() may then be called.
+ * Otherwise, threads may be stuck in disk I/O, and the process should exit without freeing
+ * anything. */
 bool server_stop(struct server *server, unsigned timeout_ms) MUST_CHECK;
 void server_free(struct server *server);
 

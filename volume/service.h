@@ -1,7 +1,7 @@
 /*
- * What a running volume serves its requests with. The server makes it, and it outlives all of them;
- * routes and flows reach no further up. It is complete before the first loop runs, and does not
- * change from then on, but for the counters.
+ * The state that all requests of a volume server share. server.c creates it before the first event
+ * loop runs, and it outlives every request. Only the counters and the fence change afterwards.
+ * Request handlers use this struct instead of including server.h.
  */
 #ifndef LARDER_VOLUME_SERVICE_H
 #define LARDER_VOLUME_SERVICE_H
@@ -11,45 +11,45 @@
 
 #include "volume/fence.h"
 
-/* What requests count, for /admin/metrics, and for the scrub, which gives way where they go up. Any
- * thread, by atomics. */
+/* Atomic counters for /admin/metrics. The scrub also reads them, and slows down while requests are
+ * arriving. */
 struct service_counters {
-    atomic_uint_least64_t puts, gets, deletes, unlinks, lists; /* that began */
+    atomic_uint_least64_t puts, gets, deletes, unlinks, lists; /* requests that were started */
     atomic_uint_least64_t batches, batched_requests; /* batches accepted, and requests in them */
-    atomic_uint_least64_t bytes_written;             /* of values that were acknowledged */
-    atomic_uint_least64_t holes;                     /* readers sent back to a master */
+    atomic_uint_least64_t bytes_written;             /* bytes of acknowledged objects */
+    atomic_uint_least64_t holes;                     /* reads that were redirected to a master */
     atomic_uint_least64_t reads_verified; /* reads compared with an MD5 or block checksums */
     atomic_uint_least64_t lookups_failed; /* reads for which no master supplied the MD5 in time */
-    atomic_uint_least64_t reads_damaged;  /* that were not what they should be, or unreadable */
+    atomic_uint_least64_t reads_damaged;  /* reads of a corrupt or unreadable replica */
 };
 
-/* A loop and the HTTP server on it, to be touched on its thread. */
+/* An event loop and its HTTP server. Use them only on the loop's thread. */
 struct service_lane {
     struct loop *loop;
     struct http_server *http;
     struct http_latency *latency;
-    const struct service_lane *next; /* NULL after the last */
+    const struct service_lane *next; /* NULL for the last lane */
 };
 
-/* All of it is the server's. */
+/* server.c owns everything that this struct points to, except `config`. */
 struct service {
     const struct config *config;
     struct subvolumes *all;
-    struct store_name *called;   /* the name that the volume has in the store */
-    struct disk_queues *queues;  /* the threads that work on disks */
-    struct pulls *pulls;         /* copies that are fetched from other volumes */
-    struct access_list *masters; /* who may ask for these */
-    struct lookups *lookups;     /* asks them about files without an MD5 attribute */
+    struct store_name *called;   /* the volume's name in the store */
+    struct disk_queues *queues;  /* the disks' thread pools */
+    struct pulls *pulls;         /* replicas that are being copied from other volumes */
+    struct access_list *masters; /* the masters' addresses */
+    struct lookups *lookups;     /* asks masters about files without an MD5 attribute */
     struct shard_list *shards;
     struct scrub *scrub;
-    struct verified_cache *trusted;   /* values that were verified lately: verified_cache.h */
-    struct backfills *backfills;      /* block checksums that are being computed for readers */
-    struct memory_budget *room;       /* memory for answers that do not come from the page cache */
-    struct buffer_pool *chunks;       /* for values that pass by the page cache */
-    const struct service_lane *lanes; /* the first */
+    struct verified_cache *trusted; /* objects that were verified recently */
+    struct backfills *backfills;    /* block checksums that are being computed for readers */
+    struct memory_budget *room;     /* limits memory for responses that are not in the page cache */
+    struct buffer_pool *chunks;     /* buffers for uploads */
+    const struct service_lane *lanes; /* the first lane of the list */
     struct service_counters counters;
-    struct fence fence;  /* between a master that wrote before, and who writes now */
-    uint64_t started_ms; /* unix time */
+    struct fence fence;  /* refuses changes from former leaders */
+    uint64_t started_ms; /* Unix time in milliseconds */
 };
 
 #endif

@@ -1,8 +1,10 @@
 /*
- * The last that came back is the next to leave: it is the one that the processor's caches still
- * have. What nobody needs is at the other end.
+ * Implements the pool of upload buffers (see buffer_pool.h).
  *
- * Invariant: where any are kept, used + count <= most.
+ * Returned buffers are cached on a stack. The most recently returned one is reused first, because
+ * it is the most likely to be in the CPU's caches. Unneeded buffers collect at the bottom.
+ *
+ * Invariant: idle <= count.
  */
 #include "volume/disk/buffer_pool.h"
 
@@ -14,11 +16,11 @@
 struct buffer_pool {
     size_t buffer_size, alignment;
     unsigned max_cached;
-    pthread_mutex_t lock; /* guards what follows */
-    size_t available;     /* bytes that may still be taken */
-    unsigned used;        /* pieces of `bytes` taken, and not given back yet */
+    pthread_mutex_t lock; /* guards the members below */
+    size_t available;     /* bytes that can still be handed out */
+    unsigned used;        /* number of buffers of `buffer_size` that are in use */
     unsigned count;
-    unsigned idle; /* the least that `count` was since the last look */
+    unsigned idle; /* the lowest `count` since the last buffer_pool_shrink() */
     void *cached[BUFFER_POOL_MOST];
 };
 
@@ -46,7 +48,8 @@ void buffer_pool_free(struct buffer_pool *pool)
     free(pool);
 }
 
-/* With the lock held. */
+/* Counts one more buffer as in use. Returns a cached buffer, or NULL if there is none. The caller
+ * holds the lock. */
 static void *take_cached(struct buffer_pool *pool)
 {
     void *buffer = pool->count > 0 ? pool->cached[--pool->count] : NULL;

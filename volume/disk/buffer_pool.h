@@ -1,10 +1,11 @@
 /*
- * Memory for the chunks of values that arrive. There is so much for all of them together: a client
- * fills a chunk as slowly as he likes, and many would else have all memory there is.
+ * A pool of memory for the chunks of uploads. All functions may be called on any thread.
  *
- * What large values used is kept for the next ones: pages that are fresh from the kernel must be
- * faulted in and cleared, one by one, which was a sixth of all the CPU that PUTs of 1 MiB took. Any
- * thread.
+ * The pool limits the total memory in use. A client can fill a chunk as slowly as it likes, so
+ * without a limit, many slow clients could exhaust the machine's memory.
+ *
+ * The pool also caches the buffers of large uploads for reuse. New pages from the kernel must be
+ * faulted in and cleared, which would take a sixth of the CPU time of a 1 MiB PUT.
  */
 #ifndef LARDER_VOLUME_BUFFER_POOL_H
 #define LARDER_VOLUME_BUFFER_POOL_H
@@ -15,23 +16,30 @@
 
 struct buffer_pool;
 
-/* `room` bytes may be in use. Pieces of `bytes`, which is a multiple of `alignment`, a power of
- * two, are kept, but none while `most` of them (BUFFER_POOL_MOST at most) are kept or in use: then
- * all get fresh ones. For all pages of one that was used are there, so slow clients, who take many
- * and fill none, would hold more memory with those. NULL: no memory. */
+/*
+ * Creates a pool that hands out at most `limit` bytes at a time. Returns NULL if memory runs out.
+ *
+ * Only buffers of `buffer_size` bytes are aligned and cached. That size must be a multiple of
+ * `alignment`, which must be a power of two.
+ *
+ * A returned buffer is freed if `max_cached` buffers (BUFFER_POOL_MOST at most) are already cached
+ * or in use. The reason is that a reused buffer is fully resident, whereas a new one that a slow
+ * client has barely filled takes little memory.
+ */
 enum { BUFFER_POOL_MOST = 64 };
 struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,
                                     size_t limit) MUST_CHECK;
-/* With all that has been given back. NULL is fine. */
+/* Frees the pool. All buffers must have been returned. NULL is allowed. */
 void buffer_pool_free(struct buffer_pool *pool);
 
-/* `size` bytes with anything in them, for buffer_pool_give(). NULL: too much is in use, or there is
- * no memory. Does not wait. */
+/* Returns an uninitialized buffer of `size` bytes, which the caller releases with
+ * buffer_pool_give(). Returns NULL, without waiting, if the limit is reached or memory runs out. */
 void *buffer_pool_take(struct buffer_pool *pool, size_t size) MUST_CHECK;
-/* With the size that was asked for. NULL is fine. */
+/* Releases a buffer. `size` must be the size that was requested. NULL is allowed. */
 void buffer_pool_give(struct buffer_pool *pool, void *buffer, size_t size);
 
-/* Frees what nobody has needed since the last call: to be called now and then. */
+/* Frees the cached buffers that have not been needed since the previous call. Call it
+ * periodically. */
 void buffer_pool_shrink(struct buffer_pool *pool);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * The table as the kernel has it, and the same without syncs. Thin on purpose: what a failure means
- * is for the callers, who know what they were doing.
+ * Implements the two tables of disk.h: one with the real system calls, and one that skips syncs.
+ * The functions do not interpret errors, because only the caller has the context for that.
  */
 #include "volume/disk/disk.h"
 
@@ -40,7 +40,8 @@ static ssize_t real_read_cached(int fd, void *to, size_t len, uint64_t offset)
     return preadv2(fd, &iov, 1, (off_t)offset, RWF_NOWAIT);
 }
 
-/* O_DIRECT (open(2)). A file system that cannot do it says EINVAL, here or only at the read. */
+/* Turns O_DIRECT on or off. A file system without direct I/O returns EINVAL, either here or at the
+ * next read. */
 static int real_set_direct(int fd, bool on)
 {
     int flags = fcntl(fd, F_GETFL);
@@ -49,20 +50,22 @@ static int real_set_direct(int fd, bool on)
     return fcntl(fd, F_SETFL, on ? flags | O_DIRECT : flags & ~O_DIRECT);
 }
 
-/* With len 0 to the end of the file. Pages that are dirty, mapped or in use stay. */
+/* A `len` of 0 means up to the end of the file. The kernel keeps pages that are dirty, mapped or in
+ * use. */
 static void real_drop_cache(int fd, uint64_t offset, uint64_t len)
 {
     (void)posix_fadvise(fd, (off_t)offset, (off_t)len, POSIX_FADV_DONTNEED);
 }
 
-/* cachestat(2), Linux 6.5; the C library of Debian 12 does not know it. Its layout is that of
- * linux/mman.h. */
+/* cachestat(2) was added in Linux 6.5, and the C library of Debian 12 does not define it. The
+ * structs in real_cached() follow linux/mman.h. */
 #ifndef SYS_cachestat
 #define SYS_cachestat 451
 #endif
 
-/* The slower way, for kernels without cachestat(2). Mapping a file reads nothing from it. The
- * kernel reports the truth only to a file's owner or to a process that may write to it. */
+/* Does the work of real_cached() more slowly, for kernels without cachestat(2). Mapping a file does
+ * not read it. mincore(2) is accurate only for the file's owner or for a process that may write to
+ * the file. */
 static int cached_by_mincore(int fd, uint64_t offset, uint64_t len)
 {
     unsigned char pages[256];
@@ -98,17 +101,21 @@ static int real_cached(int fd, uint64_t offset, uint64_t len)
     return pages.cached >= (offset + len - 1) / page - offset / page + 1;
 }
 
-/* Only begins to write: it says nothing of the file's size or place, and no flush goes to the disk,
- * so an fsync must follow all the same (sync_file_range(2) warns of that). */
+/* Only starts writing the data. This neither writes the file's metadata nor flushes the disk's
+ * cache, so an fsync must still follow (see the warning in sync_file_range(2)). */
 static int real_start_writeback(int fd, uint64_t offset, uint64_t len)
 {
     return sync_file_range(fd, (off_t)offset, (off_t)len, SYNC_FILE_RANGE_WRITE);
 }
 
-/* Since Linux 5.17 syncfs returns what the file system's own sync_fs returns (vfs: make
- * sync_filesystem return errors from ->sync_fs). XFS's fsyncs by several threads share writes of
- * its log, which is faster than a syncfs for all of them. Of others is not known that their syncfs
- * makes every file durable: FUSE's, by default, does not even ask the server. */
+/*
+ * syncfs is used only on ext4 and XFS, and only since Linux 5.17, which is the first version to
+ * report the file system's errors ("vfs: make sync_filesystem return errors from ->sync_fs").
+ *
+ * On XFS, fsyncs from several threads share log writes, which is faster than one syncfs. On other
+ * file systems, syncfs may not make every file durable. FUSE, by default, does not even pass it to
+ * the server.
+ */
 static enum disk_sharing real_syncfs_use(int fd)
 {
     struct utsname name;
@@ -122,8 +129,8 @@ static enum disk_sharing real_syncfs_use(int fd)
     return fs.f_type == XFS_SUPER_MAGIC ? DISK_SHARES_THREAD : DISK_SHARES_NEVER;
 }
 
-/* After a shutdown XFS's fsync of a directory says yes, though what was changed in it is lost; to
- * be asked for an attribute it does not. */
+/* After XFS has shut down, an fsync of a directory succeeds although its changes are lost. Reading
+ * an attribute fails with EIO in that state, which reveals the loss. */
 static int real_sync(int fd)
 {
     if (fsync(fd))
@@ -141,7 +148,7 @@ static int real_unlink(int dir, const char *path)
     return unlinkat(dir, path, 0);
 }
 
-/* What is asked is what stands there, not what a link points to: a link is never a value. */
+/* Does not follow a symbolic link, because a link is never an object. */
 static int real_stat_at(int dir, const char *path, struct stat *st)
 {
     return fstatat(dir, path, st, AT_SYMLINK_NOFOLLOW);
@@ -152,7 +159,7 @@ static int real_set_attribute(int fd, const char *name, const void *value, size_
     return fsetxattr(fd, name, value, len, 0);
 }
 
-/* What both tables have. */
+/* The members that both tables share. */
 #define REAL_CALLS                                                                                 \
     .open = real_open, .open_cached = real_open_cached, .close = close, .write = write,            \
     .read = real_read, .read_cached = real_read_cached, .bypass = real_set_direct,                 \
@@ -170,7 +177,7 @@ static int unsynced_start_writeback(UNUSED int fd, UNUSED uint64_t offset, UNUSE
     return 0;
 }
 
-/* Says yes, as a disk would whose cache survives everything. */
+/* Reports success without syncing. */
 static int unsynced_sync(UNUSED int fd)
 {
     return 0;
@@ -182,7 +189,7 @@ const struct disk disk_unsynced = {
     .sync = unsynced_sync,
 };
 
-/* fdopendir() takes the descriptor over only where it succeeds. */
+/* fdopendir() takes ownership of the descriptor only if it succeeds. */
 DIR *disk_list(int dir, const char *path, int flags)
 {
     int fd = openat(dir, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | flags);

@@ -1,8 +1,10 @@
 /*
- * The system calls by which values are kept. All that must be durable goes through this table, so
- * a test can put a twin in its place that fails the k-th call, or writes less than it was given.
- * One table a process, chosen at the start; any thread. Small files of our own (identities, the
- * scrub's position) go through common/base/durable.h instead.
+ * A table of the system calls that store and read objects.
+ *
+ * All I/O on object files goes through this table, so that a test can substitute one that fails a
+ * particular call or writes fewer bytes. A process chooses one table at startup, and any thread may
+ * use it. The volume's small metadata files, such as identities and the scrub's position, use
+ * common/base/durable.h instead.
  */
 #ifndef LARDER_VOLUME_DISK_H
 #define LARDER_VOLUME_DISK_H
@@ -18,45 +20,45 @@
 struct stat;
 
 enum disk_sharing {
-    DISK_SHARES_NEVER,  /* its syncfs may say yes to what is not durable; or nobody knows */
-    DISK_SHARES_THREAD, /* for many of one thread: those of several share by themselves */
-    DISK_SHARES_ALL     /* also for those of several threads */
+    DISK_SHARES_NEVER,  /* syncfs is not known to make every file durable */
+    DISK_SHARES_THREAD, /* syncfs helps only if one thread has many files to sync */
+    DISK_SHARES_ALL     /* syncfs also helps if the files belong to several threads */
 };
 
-/* Each member returns what the system call does, with errno set. Descriptors are made
- * close-on-exec. EINTR is the caller's to repeat. */
+/* Each function returns the result of its system call and sets errno. Descriptors are opened with
+ * O_CLOEXEC. The caller retries after EINTR. */
 struct disk {
     int (*open)(int dir, const char *path, int flags, mode_t mode);
-    /* For reading, where that needs nothing from a disk; else EAGAIN, or ENOSYS before Linux 5.12.
-     */
+    /* Opens a file for reading if that needs no disk access. Otherwise it fails with EAGAIN, or
+     * with ENOSYS before Linux 5.12. */
     int (*open_cached)(int dir, const char *path, int flags);
     int (*close)(int fd);
     ssize_t (*write)(int fd, const void *data, size_t len);
-    /* From `offset`, as pread(2): the descriptor's own place is not used. */
+    /* Reads at `offset`, like pread(2). */
     ssize_t (*read)(int fd, void *to, size_t len, uint64_t offset);
-    /* Only what is in the page cache: else fewer bytes, or EAGAIN; EOPNOTSUPP on some file systems.
-     */
+    /* Reads only from the page cache. If data is not cached, it returns fewer bytes or fails with
+     * EAGAIN. Some file systems fail with EOPNOTSUPP. */
     ssize_t (*read_cached)(int fd, void *to, size_t len, uint64_t offset);
-    /* Reads of this descriptor go past the page cache from now on, or (`on` false) through it. */
+    /* Turns direct I/O, which bypasses the page cache, on or off for this descriptor. */
     int (*bypass)(int fd, bool on);
-    /* These bytes of the file need not stay in the page cache. Advice: failures do not matter. */
+    /* Advises the kernel to drop this range from the page cache. Failures are ignored. */
     void (*forget)(int fd, uint64_t offset, uint64_t len);
-    /* Whether all of these bytes are in the page cache: 1, 0, or -1 if the kernel does not
-     * tell. Never waits for a disk. */
+    /* Returns 1 if the whole range is in the page cache, 0 if it is not, and -1 if that is unknown.
+     * It never waits for a disk. */
     int (*cached)(int fd, uint64_t offset, uint64_t len);
-    /* Starts to write these bytes of the file to the disk, and does not wait for it. */
+    /* Starts writing this range to the disk, without waiting. */
     int (*spread)(int fd, uint64_t offset, uint64_t len);
-    /* fsync(2), of files and of directories; EIO also where the file system was shut down. */
+    /* Calls fsync(2) on a file or directory. It also fails, with EIO, if the file system has shut
+     * down. */
     int (*sync)(int fd);
-    /* syncfs(2): everything that was changed in the file system of `fd` before the call. NULL where
-     * `sync` does nothing, so that nothing is opened for it. */
+    /* Calls syncfs(2), which syncs all earlier changes in the file system of `fd`. It is NULL if
+     * `sync` does nothing, so that callers can avoid opening files just to sync them. */
     int (*sync_all)(int fd);
-    /* For which files of the file system of `fd` one sync_all is as good as a `sync` of each, and
-     * faster. */
+    /* Returns when one `sync_all` is a safe and faster replacement for a `sync` of each file, on
+     * the file system of `fd`. */
     enum disk_sharing (*sharing)(int fd);
-    /* After sync_all: 0 where all bytes of the file have been written, as far as the kernel has
-     * heard since the descriptor was opened; an error of that file alone is no error of sync_all
-     * where it was met before sync_all's own descriptor was opened. */
+    /* Returns 0 unless writing the file's data has failed since `fd` was opened. Call it after
+     * `sync_all`, which misses errors that occurred before its own descriptor was opened. */
     int (*written)(int fd);
     int (*rename)(int from_dir, const char *from, int to_dir, const char *to);
     int (*unlink)(int dir, const char *path);
@@ -64,19 +66,21 @@ struct disk {
     int (*stat)(int fd, struct stat *st);
     /* Does not follow a symbolic link in the last component. */
     int (*stat_at)(int dir, const char *path, struct stat *st);
-    /* Of the value, by its full name ("user.larder.md5"); makes or replaces it. */
+    /* Creates or replaces an extended attribute. `name` is the full name, such as
+     * "user.larder.md5". */
     int (*set_attribute)(int fd, const char *name, const void *value, size_t len);
     ssize_t (*attribute)(int fd, const char *name, void *to, size_t max);
 };
 
 extern const struct disk disk_real;
 
-/* As disk_real, but sync and spread do nothing (--sync=none): for comparisons only, since a power
- * loss then takes acknowledged values with it. */
+/* Like disk_real, but without syncs (--sync=none). It is only for benchmarks, because a power
+ * failure can lose acknowledged objects. */
 extern const struct disk disk_unsynced;
 
-/* The entries of the directory `path` below `dir`; `flags` as O_NOFOLLOW. The caller ends it with
- * closedir(). NULL and errno. */
+/* Opens the directory `path`, relative to `dir`, for readdir(). `flags` are additional open flags,
+ * such as O_NOFOLLOW. The caller closes the result with closedir(). Returns NULL and sets errno on
+ * failure. */
 DIR *disk_list(int dir, const char *path, int flags) MUST_CHECK;
 
 #endif

@@ -1,8 +1,12 @@
 /*
- * Identities are small files: `.larder/id` on the disk, and `DIR/.larder/subvolumes/svXX` for what
- * must be there. Only a disk and a record that agree are the disk that it was; the table in
- * larder-volume(8) ('Disks') has all four cases. Nothing is kept in memory here: the caller
- * (subvolume.c) sees to it that one thread at a time looks at a subvolume.
+ * Reads, compares and assigns the identities of disks.
+ *
+ * A disk stores its identity in `.larder/id`. The volume records the expected identity in
+ * `DIR/.larder/subvolumes/svXX`, and uses the disk only if the two agree. The table in
+ * larder-volume(8), 'Disk identity', lists the four cases.
+ *
+ * This file keeps no state. Its caller, subvolume.c, ensures that only one thread at a time checks
+ * a subvolume.
  */
 #include "volume/disk/identity.h"
 
@@ -32,7 +36,8 @@ enum status identity_read(int dir_fd, const char *file, char id[IDENTITY_SIZE + 
     return st;
 }
 
-/* With a newline, for people with `cat`; identity_read() takes it without, too. */
+/* Writes the identity with a newline, for the benefit of `cat`. identity_read() does not require
+ * the newline. */
 static enum status write_id(int dir_fd, const char *file, const char *id)
 {
     char line[IDENTITY_SIZE + 1];
@@ -41,11 +46,9 @@ static enum status write_id(int dir_fd, const char *file, const char *id)
     return durable_write(dir_fd, file, line, sizeof line);
 }
 
-/* True where DIR knows this identity under another name: a copied disk, or one mounted twice. Two
- * subvolumes on one disk would each believe that they keep a copy of their own. What cannot be read
- * does not count: adopting goes on only for want of a reason against it. Nor does what is no
- * record: a process that was killed while it wrote one has left its temp file, with this very
- * identity. */
+/* Records that cannot be read do not match an `id`. Files that are not named after a subvolume are
+ * skipped, because a process that was killed while writing a record leaves a temporary file with
+ * the same identity. */
 bool identity_is_recorded(const struct subvolume_home *home, const char *name, const char *id)
 {
     bool found = false;
@@ -63,9 +66,10 @@ bool identity_is_recorded(const struct subvolume_home *home, const char *name, c
     return found;
 }
 
-/* A disk that bears an identity which DIR does not know: it came from elsewhere, or DIR is new.
- * With the record written, it must be there from now on; without, it is not used: it could not be
- * told from another the next time. */
+/* Records the identity of a disk that DIR has no record for, because the disk came from elsewhere
+ * or DIR is new. Returns false if the disk must not be used, which has two possible causes:
+ * - Another subvolume has the same identity, so the disk is a copy or is mounted twice.
+ * - The record cannot be written, so the disk could not be recognized later. */
 static bool adopt(const struct subvolume_home *home, const char *name, const char *id,
                   enum log_level level)
 {
@@ -83,9 +87,10 @@ static bool adopt(const struct subvolume_home *home, const char *name, const cha
     return st == ST_OK;
 }
 
-/* An identity that is damaged, or may not be read, counts as a wrong one: nothing is written to a
- * disk that cannot be told. Rights say nothing of the disk, and are looked at again by every look;
- * an I/O error is remembered against it. */
+/* A corrupt identity, or one that the process lacks permission to read, counts as a mismatch, so
+ * nothing is written to an unidentified disk. Wrong permissions are not a fault of the disk, and
+ * the next check tries again. An I/O error is reported separately, because it marks the disk as
+ * failed. */
 enum identity_result identity_check(int fd, const struct subvolume_home *home, const char *name,
                                     const char *expected, enum log_level level,
                                     char id[IDENTITY_SIZE + 1])

@@ -1,6 +1,7 @@
 /*
- * Who a disk is: the identity that it bears, compared with the one that DIR remembers for it.
- * Everything here blocks.
+ * Identifies disks. An identity is a random number that is stored on a disk and also recorded in
+ * the volume's directory, DIR. Comparing the two shows whether the right disk is mounted. All
+ * functions block.
  */
 #ifndef LARDER_VOLUME_IDENTITY_H
 #define LARDER_VOLUME_IDENTITY_H
@@ -14,18 +15,20 @@
 
 enum identity_result {
     IDENTITY_RIGHT,
-    IDENTITY_WRONG,      /* another disk, or none where there was one */
-    IDENTITY_UNREADABLE, /* an I/O error */
-    IDENTITY_UNKNOWN     /* descriptors or memory are short: nothing was learnt */
+    IDENTITY_WRONG,      /* a different disk is mounted, or none */
+    IDENTITY_UNREADABLE, /* an I/O error occurred */
+    IDENTITY_UNKNOWN     /* the check ran out of file descriptors or memory */
 };
 
 struct subvolume_home;
 
 /*
- * Looks at the open directory of the subvolume `name`; `id` is what it bears, "" for none.
- * `expected` is the identity that it must have, "" where none is known: then the one that it bears
- * is recorded, unless another subvolume has it. What is wrong is logged at `level`: every second is
- * too often for the same.
+ * Checks the identity of the subvolume `name`, whose directory is open as `fd`. Stores the identity
+ * that was found in `id`, or "" if there is none.
+ *
+ * `expected` is the recorded identity. If it is "", the identity on the disk is recorded, unless
+ * another subvolume has it. Problems are logged at `level`, which lets the caller avoid repeating a
+ * message every second.
  */
 enum identity_result identity_check(int fd, const struct subvolume_home *home, const char *name,
                                     const char *expected, enum log_level level,
@@ -36,14 +39,15 @@ enum identity_result identity_check(int fd, const struct subvolume_home *home, c
 bool identity_is_recorded(const struct subvolume_home *home, const char *name,
                           const char *id) MUST_CHECK;
 
-/* Gives the disk a new identity, there and in DIR's records; `id` is set. For DIR itself (name "")
- * there is no record. Durable. A crash in between leaves a disk with an identity and no record,
- * which is adopted at the next look. */
+/* Creates a new identity, stores it in `id`, and writes it durably to the disk and then to DIR's
+ * records. DIR itself, whose `name` is "", has no record. A crash between the two writes leaves a
+ * disk without a record, which the next check adopts. */
 enum status identity_claim(int fd, const struct subvolume_home *home, const char *name,
                            char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 
-/* Reads an identity from a file below `dir_fd`: 32 hex digits, and white space behind them at most.
- * ST_NOT_FOUND; ST_CORRUPT where it is none; others where it cannot be read. */
+/* Reads an identity from `file`, relative to `dir_fd`. The file must hold 32 hex digits, optionally
+ * followed by white space. Returns ST_NOT_FOUND if it does not exist, ST_CORRUPT if it holds
+ * anything else, or the status of a failed read. */
 enum status identity_read(int dir_fd, const char *file, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 
 #endif

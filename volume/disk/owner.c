@@ -1,10 +1,13 @@
 /*
- * Each disk bears its owners in .larder, so that it stays owned wherever it is mounted. The
- * first look at a disk reads them, before anybody may use the disk.
+ * Tracks and enforces the ownership of disks (see owner.h).
  *
- * A lock a disk for readers and writers: changes hold it as readers, from the last question to the
- * rename or unlink, a claim as the writer. So a claim waits for what is under way, and nothing that
- * began for the owner before happens after it.
+ * Each disk stores its owners in its .larder directory, so it stays owned wherever it is mounted.
+ * The first check of a disk reads those files before any request can use the disk.
+ *
+ * Each disk has a read-write lock, `changes`. A change holds it for reading, from its final
+ * ownership check until its rename or unlink is done. A claim holds it for writing. A claim
+ * therefore waits for the changes in progress, and no change of the previous owner can take effect
+ * after it.
  */
 #include "volume/disk/owner.h"
 
@@ -29,15 +32,15 @@
 #include "volume/disk/subvolumes.h"
 
 enum {
-    ACTIVE_MS = 1000,    /* health checks come twice a second */
-    SAVE_MS = 5000,      /* between two writes of how far the owner has come */
-    SETTLE_MS = 10000,   /* after a change: by then the number of its record was heard */
-    CLAIM_WAIT_MS = 5000 /* for changes under way */
+    ACTIVE_MS = 1000, /* an owner seen this recently is active; health checks come twice a second */
+    SAVE_MS = 5000,   /* minimum time between two saves of an epoch's number */
+    SETTLE_MS = 10000,   /* time for the epoch number of a change to arrive */
+    CLAIM_WAIT_MS = 5000 /* how long a claim waits for changes in progress */
 };
 
 static const struct owner nobody;
 
-/* Claims must not wait for changes without end. */
+/* The lock prefers writers, so that a stream of changes cannot starve a claim. */
 void disk_owner_init(struct disk_owner *owner)
 {
     pthread_rwlockattr_t attr;
@@ -64,7 +67,7 @@ void disk_owner_destroy(struct disk_owner *owner)
     (void)pthread_mutex_destroy(&owner->about);
 }
 
-/* --- The owners of a disk; with `about` held --- */
+/* --- The list of owners. The caller holds the disk_owner's mutex. --- */
 
 static struct shard_owner *find_shard(const struct disk_owner *owners, unsigned shard)
 {
@@ -74,7 +77,8 @@ static struct shard_owner *find_shard(const struct disk_owner *owners, unsigned 
     return entry;
 }
 
-/* A turn that has let go is over. */
+/* Returns the owner with this epoch, or NULL. An owner that has released the disk does not
+ * match. */
 static struct shard_owner *find_epoch(const struct disk_owner *owners, const struct epoch *epoch)
 {
     struct shard_owner *entry = owners->first;
@@ -89,8 +93,8 @@ static bool is_active(const struct shard_owner *entry)
     return !owner_has_released(&entry->owner) && loop_now_ms() - entry->heard_ms < ACTIVE_MS;
 }
 
-/* Puts it in the place of the shard's owner; without a store there is none afterwards. It counts as
- * heard: who has just read it cannot know better. */
+/* Sets the shard's owner in the list at *link, or removes it if `owner` has no store. The new owner
+ * counts as just seen, because one that was read from the disk may well be active. */
 static enum status set_owner(struct shard_owner **link, unsigned shard, const struct owner *owner)
 {
     while (*link && (*link)->shard < shard)
@@ -116,9 +120,9 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
     return ST_OK;
 }
 
-/* --- The files --- */
+/* --- The owner files --- */
 
-/* A file that says nothing is no owner. */
+/* Adds the owner in the file `name` to the list. A malformed file is ignored. */
 static enum status read_file(int meta, const char *name, const char *subvolume,
                              struct shard_owner **first)
 {
@@ -135,7 +139,9 @@ static enum status read_file(int meta, const char *name, const char *subvolume,
     return st == ST_NOT_FOUND || st == ST_CORRUPT ? ST_OK : st;
 }
 
-/* A plain server may have left files of the store before: the first says whose the disk is. */
+/* Reads all owner files of a disk. If the disk was used by a WebDAV server, it may still have files
+ * of a previous store. The store of the lowest shard wins, and the other stores' owners are dropped
+ * from the list. */
 static enum status read_files(int root, const char *subvolume, struct shard_owner **first)
 {
     DIR *meta = disk_list(root, ".larder", 0);
@@ -178,8 +184,14 @@ static enum status write_file(int root, unsigned shard, const struct owner *owne
     return st;
 }
 
-/* With `changes` held by the caller alone. With `even_full` a disk without any room keeps the owner
- * before in its file, which the next claim knows as well; so garbage can be removed there. */
+/*
+ * Changes a shard's owner, first on the disk and then in memory. The caller holds `changes` for
+ * writing.
+ *
+ * With `even_full`, the change also succeeds if the disk has no space for the file, so that the new
+ * owner can delete garbage. The file then still names the previous owner, which the master's next
+ * claim also accepts.
+ */
 static enum status change_owner(struct disk_owner *owners, int root, unsigned shard,
                                 const struct owner *owner, bool even_full)
 {
@@ -210,8 +222,9 @@ void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root,
     (void)pthread_rwlock_unlock(&owners->changes);
 }
 
-/* Where nothing was changed lately a number is not worth a write: nothing on the disk rests on it.
- * No claim comes meanwhile: it would be written over. */
+/* A higher number is saved only if the owner changed the disk recently, because otherwise nothing
+ * on the disk depends on it. Holding `changes` prevents a concurrent claim, whose file this
+ * function would overwrite. */
 void disk_owner_save(struct disk_owner *owners, int root, bool now)
 {
     uint64_t ms = loop_now_ms();
@@ -228,7 +241,7 @@ void disk_owner_save(struct disk_owner *owners, int root, bool now)
         if (due && !st)
             entry->saved = owner.turn.number;
         else if (due)
-            entry->changed_ms = loop_now_ms(); /* tried again */
+            entry->changed_ms = loop_now_ms(); /* so that the save is retried */
         (void)pthread_mutex_unlock(&owners->about);
     }
     (void)pthread_rwlock_unlock(&owners->changes);
@@ -251,9 +264,10 @@ void owners_save(struct subvolumes *disks)
     subvolumes_each(disks, save_one, NULL);
 }
 
-/* --- Who is heard --- */
+/* --- Requests from owners --- */
 
-/* With `about` held. */
+/* Marks the owner as seen, and raises its epoch's number. The caller holds the disk_owner's
+ * mutex. */
 static void note_seen(struct shard_owner *entry, const struct epoch *epoch)
 {
     entry->heard_ms = loop_now_ms();
@@ -261,7 +275,8 @@ static void note_seen(struct shard_owner *entry, const struct epoch *epoch)
         entry->owner.turn.number = epoch->number;
 }
 
-/* The shard for which the turn owns the disk, and its line; 0: for none. `sub` may be NULL. */
+/* Returns the shard for which `epoch` owns the disk, and copies that owner to *owner. Returns 0 if
+ * the epoch owns nothing there, or if `sub` is NULL. */
 static unsigned owned_by(struct subvolume *sub, const struct epoch *epoch, struct owner *owner)
 {
     if (!sub)
@@ -275,7 +290,8 @@ static unsigned owned_by(struct subvolume *sub, const struct epoch *epoch, struc
     return shard;
 }
 
-/* Whether the turn owns the disk, or nobody does. */
+/* Notes a request from `epoch`. Returns true if that epoch owns the disk or the disk has no
+ * owner. */
 static bool note_request(struct subvolume *sub, const struct epoch *epoch)
 {
     struct disk_owner *owners = subvolume_owner(sub);
@@ -288,7 +304,8 @@ static bool note_request(struct subvolume *sub, const struct epoch *epoch)
     return allowed;
 }
 
-/* At a disk that is new to its shard owners_begin_change() looks. */
+/* A request also passes if its epoch owns the volume and its shard has no owner on this disk yet.
+ * owners_begin_change() then decides whether the shard may inherit the disk. */
 bool owners_hear(struct subvolumes *disks, unsigned subvolume, const struct epoch *epoch)
 {
     struct owner owner;
@@ -346,10 +363,16 @@ void owners_each(struct subvolumes *disks, unsigned subvolume,
     (void)pthread_mutex_unlock(&owners->about);
 }
 
-/* --- Values on a disk that nobody owns --- */
+/* --- Finding objects on a disk without an owner --- */
 
-/* Values are below such a directory: in the root of a disk, or below the path of the volume's URL,
- * which may have been any. */
+/*
+ * Returns true if a file at or below the directory entry `name` counts as an object. `inside` is
+ * this function's result for the parent directory.
+ *
+ * Objects are stored below directories with names like "3e" or "sv00". Such a directory can be at
+ * any depth, because the volume's URL may have had a path. A subvolume's lost+found is exempt,
+ * because it belongs to the file system.
+ */
 static bool may_hold_objects(const char *name, bool inside, bool in_subvolume)
 {
     if (in_subvolume && strcmp(name, "lost+found") == 0)
@@ -358,9 +381,14 @@ static bool may_hold_objects(const char *name, bool inside, bool in_subvolume)
            path_subvolume(name, strlen(name)) != 0;
 }
 
-/* Whether there is a file below a directory that may hold values; `inside`: the path is or is in
- * one. What cannot be looked at may be such a file, but for what is another user's beside them, as
- * lost+found is. */
+/*
+ * Returns true if there may be an object at or below `path`. `inside` is the result of
+ * may_hold_objects() for `path`.
+ *
+ * Anything that cannot be examined counts as an object. The exception is a permission error when
+ * `inside` is false, as for a lost+found that belongs to root. A subvolume that is a symbolic link
+ * is followed. A dangling link counts as an object, because its disk may merely be unmounted.
+ */
 static bool has_objects(int root, const char *path, unsigned depth, bool inside)
 {
     enum { DEPTH_MAX = 32 };
@@ -385,8 +413,9 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
 
 /* --- Changes --- */
 
-/* A subvolume that its first value has made, or an empty disk that was mounted, belongs to whom the
- * volume itself does: to each shard from its first change on. */
+/* Makes the owner of the volume the owner of this disk too. This happens at each shard's first
+ * change to a subvolume that was just created, or to an empty disk that was just mounted. Returns
+ * ST_NOT_LEADER if the disk belongs elsewhere, or has objects but no owner. */
 static enum status inherit_owner(const struct owners_change *change, struct disk_owner *owners)
 {
     struct owner owner;
@@ -413,8 +442,9 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
     return st;
 }
 
-/* The time at which it was stored begins with a 0 where it came without a turn (writing.c). What
- * bears none was put there by other means, or there are no attributes. */
+/* Returns true if `file` was written by a request with an epoch. For other requests, writing.c puts
+ * a leading '0' in the attribute that holds the creation time. A file without a creation time was
+ * put there by other means, or is on a file system without extended attributes. */
 static bool is_owned_object(int root, const char *file)
 {
     char path[PATH_LIMIT + 32];
@@ -424,7 +454,8 @@ static bool is_owned_object(int root, const char *file)
     return len > 0 && created[0] != '0';
 }
 
-/* With `changes` held as a reader. ST_NOT_FOUND: the turn is no owner of this disk. */
+/* Decides whether the change is allowed. Returns ST_NOT_FOUND if its epoch does not own this disk.
+ * The caller holds `changes` for reading. */
 static enum status check_change(const struct owners_change *change, struct disk_owner *owners)
 {
     (void)pthread_mutex_lock(&owners->about);
@@ -481,16 +512,18 @@ void owners_stop_changes(struct subvolume *sub)
     (void)pthread_rwlock_wrlock(&subvolume_owner(sub)->changes);
 }
 
-/* --- Claims; with `changes` held by the caller alone --- */
+/* --- Claims. Owners are changed only with `changes` held for writing. --- */
 
-/* With `about` held. Another store takes the disk from all shards. */
+/* Returns true if the claim comes from another store, which takes the disk from all shards. The
+ * caller holds the disk_owner's mutex. */
 static bool is_taken_over(const struct disk_owner *owners, const struct owner_claim *claim)
 {
     return owners->first && claim->owner.store[0] &&
            strcmp(owners->first->owner.store, claim->owner.store) != 0;
 }
 
-/* With `about` held. Why who is no owner cannot become one; ST_OK where he can. */
+/* Checks the claim of an epoch that does not own the disk yet. Returns ST_OK, or ST_CONFLICT with
+ * the reason in `why`. The caller holds the disk_owner's mutex. */
 static enum status check_claim(const struct disk_owner *owners, unsigned shard,
                                const struct owner_claim *claim, char why[OWNERS_WHY])
 {
@@ -520,7 +553,8 @@ static enum status check_claim(const struct disk_owner *owners, unsigned shard,
     return ST_CONFLICT;
 }
 
-/* The owners of other shards: `all`, or the silent ones. */
+/* Removes the owners of the other shards: all of them for a `takeover`, otherwise only the inactive
+ * ones. */
 static enum status remove_others(struct disk_owner *owners, int root, unsigned shard, bool takeover)
 {
     enum status st = ST_OK;
@@ -535,9 +569,9 @@ static enum status remove_others(struct disk_owner *owners, int root, unsigned s
     return st;
 }
 
-/* A claim may come late, or twice, and a master that lets go has made its last changes since it was
- * heard: within a turn the number never falls. Values beside another shard of the store are the
- * store's. */
+/* Applies a claim. Within one epoch the number never decreases, because a claim can arrive late or
+ * twice. If another shard of the same store already owns the disk, the objects on it belong to that
+ * store, so the disk need not be empty. */
 static enum status claim_disk(struct disk_owner *owners, const struct owner_claim *claim, int root,
                               char why[OWNERS_WHY])
 {
@@ -570,8 +604,8 @@ static void leave_disk(struct subvolume *sub, int root)
     (void)subvolume_disk(sub)->close(root);
 }
 
-/* ThreadSanitizer does not know pthread_rwlock_clockwrlock(), and would report races on everything
- * that the lock protects. */
+/* ThreadSanitizer does not support pthread_rwlock_clockwrlock(), and would report races on
+ * everything that the lock protects. */
 static bool lock_for_claim(pthread_rwlock_t *lock)
 {
 #ifdef __SANITIZE_THREAD__
@@ -583,7 +617,8 @@ static bool lock_for_claim(pthread_rwlock_t *lock)
 #endif
 }
 
-/* The directory of the disk, which the caller has to himself until leave_disk(); or -1 and *st. */
+/* Opens the disk's directory and blocks all changes until leave_disk(). Returns the descriptor, or
+ * -1 with the reason in *st. */
 static int enter_disk(struct subvolume *sub, enum status *st)
 {
     struct disk_owner *owners = subvolume_owner(sub);
@@ -642,7 +677,8 @@ enum status owners_end(struct subvolumes *disks, const struct owner_claim *claim
 
 /* --- Shards that have left --- */
 
-/* One whose line is to become *next; 0: there is none. */
+/* Finds a departed shard whose owner must change, and stores its replacement in *next. Returns the
+ * shard, or 0 if there is none. */
 static unsigned find_departed(struct disk_owner *owners, owners_left *has_left, void *arg,
                               struct owner *next)
 {
@@ -662,7 +698,7 @@ static unsigned find_departed(struct disk_owner *owners, owners_left *has_left, 
     return shard;
 }
 
-/* What fails is done by the next call. */
+/* Failures are ignored, because the next call tries again. */
 void owners_dismiss(struct subvolumes *disks, owners_left *has_left, void *arg)
 {
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {

@@ -1,10 +1,16 @@
 /*
- * Who owns the disks of this volume (larder-protocol(7), 'Owners'). A master claims a disk for a
- * turn of its index, and requests of other turns change nothing there from then on. What comes
- * without a turn, as from plain curl or minikeyvalue, may put new files, and replace or remove
- * files that came so; while the disk is owned it may not touch what a turn has written.
+ * Decides which masters may change the disks of this volume (larder-protocol(7), 'Owners').
  *
- * A disk has one owner a shard, all of one store. A change finds its own by its turn.
+ * An epoch is one run of a master on its index. A master claims a disk for its epoch, which becomes
+ * the disk's owner. From then on, requests from other epochs cannot change the disk. In a store
+ * with shards, a disk has one owner per shard, and all of them belong to the same store.
+ *
+ * An epoch also carries the number of the last durable change to its index. A disk saves the
+ * highest number that it has seen, which lets a master notice that its index is an outdated copy.
+ *
+ * Requests without an epoch, such as those from curl or minikeyvalue, can create files, and can
+ * replace or remove files that were created that way. While the disk is owned, they cannot change a
+ * file that an epoch wrote.
  */
 #ifndef LARDER_VOLUME_OWNER_H
 #define LARDER_VOLUME_OWNER_H
@@ -20,14 +26,15 @@
 struct subvolume;
 struct subvolumes;
 
-/* A request of this turn has come, for one disk or (a health check) for all. False where another
- * owns the disk: nothing is to be done for it. A request without a turn always passes here. Never
- * blocks. */
+/* owners_hear() notes that a request from `epoch` has arrived for one disk. It returns false if
+ * another epoch owns the disk, and the request must then be refused. A request without an epoch
+ * always passes. owners_hear_all() notes a health check, which counts for all disks. Neither
+ * function blocks. */
 bool owners_hear(struct subvolumes *disks, unsigned subvolume,
                  const struct epoch *epoch) MUST_CHECK;
 void owners_hear_all(struct subvolumes *disks, const struct epoch *epoch);
 
-/* What is to be changed, and for whom; the strings are the caller's. */
+/* A change to one file, and the epoch that requests it. The caller owns the strings. */
 struct owners_change {
     struct subvolumes *all;
     unsigned subvolume;
@@ -35,73 +42,89 @@ struct owners_change {
     const struct epoch *by;
     const char *file, *request;
 };
-/* The last question before a rename, an unlink or the like. ST_OK: nobody else becomes the owner
- * before owners_end_change(), which must follow soon. ST_NOT_LEADER: another owns the disk;
- * ST_FORBIDDEN: there is a value that only its owner may touch. Blocks. */
+/*
+ * Makes the final ownership check before a rename, an unlink or a similar change. Blocks.
+ *
+ * After ST_OK, the owner cannot change until owners_end_change(), which must follow soon. Returns
+ * ST_NOT_LEADER if the request's epoch does not own the disk, and ST_FORBIDDEN if a request without
+ * an epoch would change an owner's object.
+ */
 enum status owners_begin_change(const struct owners_change *change) MUST_CHECK;
 void owners_end_change(struct subvolume *sub);
 
-/* Keeps all such changes out for a moment: for who looks at a value and moves it away. */
+/* Blocks all changes to the disk until owners_end_change(), so that the caller can examine a file
+ * and move it without a race. */
 void owners_stop_changes(struct subvolume *sub);
 
-/* What a master wants to become of a disk. */
+/* A master's request to change the owner of a disk. */
 struct owner_claim {
-    struct owner owner; /* the new one; without a store: none */
-    struct epoch by;    /* who asks: the owner may always */
-    struct epoch saw;   /* of the owner that the master has seen; "": none */
-    bool empty;         /* only if there is no value on the disk */
-    unsigned shard;     /* 0: of a store without shards, which counts as 1 */
+    struct owner owner; /* the new owner; if its `store` is "", the owner is removed */
+    struct epoch by;    /* the sender; the current owner's claims need no further check */
+    struct epoch saw;   /* the current owner as the master last saw it; empty if none */
+    bool empty;         /* refuse the claim if the disk holds objects */
+    unsigned shard;     /* 0 for a store without shards, which is treated as shard 1 */
 };
 enum { OWNERS_WHY = 2 * VOLUME_NAME_MAX + 256 };
-/* ST_OK: durable, and what had begun for the owner before has ended. ST_CONFLICT: nothing has
- * changed, and `why` says so to people. Blocks. */
+/* Applies a claim to one disk. After ST_OK, the new owner is durable and all changes of the
+ * previous owner have ended. After ST_CONFLICT, nothing has changed and `why` holds a message.
+ * Blocks. */
 enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
                          const struct owner_claim *claim, char why[OWNERS_WHY]) MUST_CHECK;
 
-/* The owner claim->by lets go of all disks that it has: they are the store's still, and whoever
- * knows its index may claim them at once. Where claim->owner has no store it owns them no
- * more, nor do shards that are silent. As owners_claim(); goes on behind a disk that fails. */
+/*
+ * Releases all disks that the claim's epoch owns. They still belong to the store, and a master with
+ * that store's index can claim them at once. If the claim's owner has no store, the ownership is
+ * removed instead, along with that of inactive shards.
+ *
+ * A failure on one disk does not stop the others from being released. The results are those of
+ * owners_claim().
+ */
 enum status owners_end(struct subvolumes *disks, const struct owner_claim *claim,
                        char why[OWNERS_WHY]) MUST_CHECK;
 
-/* Ends the turns of shards that have left, and forgets them on disks that another shard uses: else
- * nothing would say whose the values are. `has_left` must not block. Blocks where there are any. */
+/* owners_dismiss() ends the epochs of shards that have left the store. It removes such an owner
+ * only from disks that another shard is using, because a disk must still record which store its
+ * objects belong to. It blocks if it has anything to change. `has_left` must not block. */
 typedef bool owners_left(void *arg, const char *store, unsigned shard);
 void owners_dismiss(struct subvolumes *disks, owners_left *has_left, void *arg);
 
-/* The shard's owner as far as it is known, and whether it was heard within the last second. False:
- * it has none; *owner is that of another shard then, or has no store. Never blocks. */
+/* Copies the disk's owner for this shard to *owner, and sets *active if that owner was seen within
+ * the last second. Returns false if the shard has no owner there. *owner is then the owner of
+ * another shard, or has no store. Never blocks. */
 bool owners_report(struct subvolumes *disks, unsigned subvolume, unsigned shard,
                    struct owner *owner, bool *active);
 
 struct shard_owner {
-    struct shard_owner *next; /* by their shards */
+    struct shard_owner *next; /* the list is sorted by shard */
     unsigned shard;
     struct owner owner;
-    uint64_t saved;                          /* its number, as the file has it */
-    uint64_t saved_ms, changed_ms, heard_ms; /* of loop_now_ms(); changed: by the owner */
+    uint64_t saved; /* the epoch's number as stored in the file */
+    /* loop_now_ms() of the last save, change and request */
+    uint64_t saved_ms, changed_ms, heard_ms;
 };
-/* Calls fn, which must not block, for each owner of the disk. */
+/* Calls `fn`, which must not block, for each owner of the disk. */
 void owners_each(struct subvolumes *disks, unsigned subvolume,
                  void (*fn)(void *arg, const struct shard_owner *entry, bool active), void *arg);
 
-/* Writes how far the owners have come to the disks: before the end. Blocks. */
+/* Saves the current number of each owner's epoch on the disks. Call it at shutdown. Blocks. */
 void owners_save(struct subvolumes *disks);
 
 /* --- For subvolume.c --- */
 
-/* A subvolume's part of all this. */
+/* The ownership state of one subvolume. */
 struct disk_owner {
-    pthread_rwlock_t changes;  /* held by changes as readers, by claims alone */
-    pthread_mutex_t about;     /* guards what follows; never held over a call on a disk */
-    enum status unread;        /* why the owners are not known */
-    struct shard_owner *first; /* they come and go with both locks held */
+    pthread_rwlock_t changes;  /* held for reading by changes, and for writing by claims */
+    pthread_mutex_t about;     /* guards the members below; never held during disk I/O */
+    enum status unread;        /* why the owner files could not be read, or ST_OK */
+    struct shard_owner *first; /* adding or removing an entry requires both locks */
 };
 void disk_owner_init(struct disk_owner *owner);
 void disk_owner_destroy(struct disk_owner *owner);
-/* Reads it from the disk whose directory this is, if that has just come or could not be read. */
+/* Reads the owners from the disk whose directory is `root`. It does so only if the disk `is_new` or
+ * the previous read failed. */
 void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root, bool is_new);
-/* Writes how far it has come, where that is due: every few seconds, or `now`. */
+/* Saves the epochs' numbers that have risen. Unless `now` is set, it does so only every few
+ * seconds. */
 void disk_owner_save(struct disk_owner *owners, int root, bool now);
 
 #endif

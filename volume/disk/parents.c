@@ -1,20 +1,22 @@
 /*
- * The trap: two PUTs to a new directory. The first makes aa/bb, and before it has synced aa, the
- * second finds aa/bb there, writes its file into it, syncs file and aa/bb, and answers 201. A power
- * loss now takes aa/bb from aa, and with it a value that was acknowledged.
+ * Creates the parent directories of object files and makes them durable (see parents.h).
  *
- * So whoever makes directories stands in a list of makers from before its first mkdir until all of
- * them are synced; and whoever is done with a directory waits, before it answers, for those that
- * were in the list by then and may have made a part of its path. A maker
- * whose own work fails syncs what it has made all the same. Where that fails, the subvolume has
- * failed, which those that waited see (subvolume_failed()).
+ * This file prevents a race between two PUTs into a new directory. The first PUT creates aa/bb but
+ * has not synced aa yet. The second finds aa/bb, writes its file there, syncs the file and aa/bb,
+ * and responds with 201. A power failure now removes aa/bb, and with it an acknowledged object.
  *
- * Where the whole file system was synced (disk_queue.h) after the file was put into the directory,
- * all of them are durable, whoever made them. (A directory by way of a link may be on another file
- * system than the one above; no value can be renamed there, so it is not `changed`.)
+ * So an operation that creates directories is in the list `creators` from before its first mkdir
+ * until all of them are synced. Before any operation responds, it waits for the creators that may
+ * have created part of its path. A creator syncs its directories even if its own work fails. If
+ * that sync fails, the subvolume is marked as failed, and the waiters find out through
+ * subvolume_failed().
  *
- * The list's lock is held over no system call but the waiting. Nobody waits while in the list, so
- * there is no circle of waiting.
+ * No wait is needed if the whole file system was synced (see disk_queue.h) after the file was put
+ * into its directory. A symbolic link can lead to a directory on another file system, but no object
+ * can be renamed into such a directory, so it is never `changed`.
+ *
+ * The list's lock is never held during disk I/O. An operation never waits while it is in the list,
+ * so there can be no deadlock.
  */
 #include "volume/disk/parents.h"
 
@@ -31,11 +33,12 @@
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
 
-enum { RECHECK_MS = 1000 }; /* who waits looks by itself whether it still has to */
+enum { RECHECK_MS = 1000 }; /* longest wait before the list is checked again */
 
-/* Those that make directories now, in any subvolume. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;       /* guards what follows */
-static pthread_cond_t creator_done = PTHREAD_COND_INITIALIZER; /* one has left the list */
+/* The operations that are creating directories, in all subvolumes. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the variables below */
+/* broadcast whenever a creator leaves the list */
+static pthread_cond_t creator_done = PTHREAD_COND_INITIALIZER;
 static struct parents *creators;
 static uint64_t last_number;
 
@@ -45,7 +48,8 @@ const char *parents_name(const char *path)
     return slash ? slash + 1 : path;
 }
 
-/* Joins the list, before the first mkdir: whoever sees the directory sees this too. */
+/* Adds `p` to the list. This precedes the first mkdir, so any operation that sees the directory
+ * also sees its creator. */
 static void join_creators(struct parents *p)
 {
     (void)pthread_mutex_lock(&lock);
@@ -56,7 +60,8 @@ static void join_creators(struct parents *p)
     (void)pthread_mutex_unlock(&lock);
 }
 
-/* Everybody is woken: which of them waited for this one nobody knows. */
+/* Removes `p` from the list. All waiters are woken, because it is not recorded which ones wait for
+ * `p`. */
 static void leave_creators(struct parents *p)
 {
     (void)pthread_mutex_lock(&lock);
@@ -69,9 +74,9 @@ static void leave_creators(struct parents *p)
     (void)pthread_mutex_unlock(&lock);
 }
 
-/* With the lock held. Two paths can share a directory where their first components are the same.
- * Coarse: that makes some wait for a stranger's fsync, but only in the moments in which directories
- * are new. */
+/* Returns true if a creator with a number up to `last` may be creating part of the path of `p`.
+ * Only the first components of the paths are compared. That causes some needless waits, but only
+ * while directories are new. The caller holds the lock. */
 static bool others_are_creating(const struct parents *p, uint64_t last)
 {
     size_t len = strcspn(p->path, "/");
@@ -82,9 +87,8 @@ static bool others_are_creating(const struct parents *p, uint64_t last)
     return false;
 }
 
-/* Waits for those that were making directories when it began, not for ones that come later. It has
- * to be waited for however long it takes, as for an fsync of one's own; but not for a signal alone:
- * glibc before 2.41 can lose one (its bug 25847), and the next may never come. */
+/* Waits for the creators that are in the list now, however long they take. Later ones are ignored.
+ * Each wait has a timeout because glibc before 2.41 can lose a wakeup (glibc bug 25847). */
 static void wait_for_others(const struct parents *p)
 {
     (void)pthread_mutex_lock(&lock);
@@ -96,7 +100,8 @@ static void wait_for_others(const struct parents *p)
     (void)pthread_mutex_unlock(&lock);
 }
 
-/* Opens the first `len` bytes of the path; 0: the subvolume's directory. -1 and errno. */
+/* Opens the directory that the first `len` bytes of the path name, or the subvolume's directory if
+ * `len` is 0. Returns -1 and sets errno on failure. */
 static int open_prefix(const struct parents *p, size_t len)
 {
     char prefix[PATH_LIMIT + 64];
@@ -109,7 +114,7 @@ static int open_prefix(const struct parents *p, size_t len)
     return subvolume_disk(p->sub)->open(p->root, len ? prefix : ".", O_RDONLY | O_DIRECTORY, 0);
 }
 
-/* What a failed open or mkdir means: nothing there, something else there, or an error. */
+/* Returns the status for a failed open or mkdir. */
 static enum status open_failed(struct parents *p, const char *doing, int err)
 {
     if (err == ENOENT)
@@ -119,8 +124,8 @@ static enum status open_failed(struct parents *p, const char *doing, int err)
     return subvolume_error(p->sub, p->request, doing, p->path, err);
 }
 
-/* Makes every component; `there` is where the first new one begins, without the '/' before it. One
- * that exists by now was made by somebody else, who is in the list. */
+/* Creates each directory of the path, and records the length of the prefix that already existed. If
+ * another operation has just created a directory, that operation is responsible for syncing it. */
 static enum status create_all(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
@@ -141,10 +146,13 @@ static enum status create_all(struct parents *p)
     return ST_OK;
 }
 
-/* Syncs the made directories from the innermost to the one above the first: a journal takes all of
- * them with the first fsync. Whatever fails here is noted as a failure of the disk, also a want of
- * descriptors: others may have seen the directories, and learn only by that that they are not
- * durable. */
+/*
+ * Syncs the parent of each created directory, starting with the innermost. On a journaling file
+ * system, the first fsync covers them all.
+ *
+ * Any failure here marks the disk as failed, even a lack of file descriptors. Other operations may
+ * already be using the directories, and have no other way to learn that they are not durable.
+ */
 static enum status sync_created(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
@@ -155,23 +163,24 @@ static enum status sync_created(struct parents *p)
         while (len > p->there && p->path[len] != '/');
         int fd = open_prefix(p, len);
         if (fd < 0 && errno == ENOENT)
-            continue; /* removed again, behind our back: the rename will have noticed */
+            continue; /* removed by another process; the rename has already failed */
         if (fd < 0)
             return subvolume_sync_error(p->sub, p->request, "opendir", p->path, errno);
         int err = disk_queue_sync_one(subvolume_queue(p->sub), disk, fd);
-        (void)disk->close(fd); /* it was only synced */
+        (void)disk->close(fd); /* nothing was written through it */
         if (err)
             return subvolume_sync_error(p->sub, p->request, "fsync directory", p->path, err);
     }
     return ST_OK;
 }
 
-/* What it has made is durable from here on, or its disk has failed. */
+/* Closes the directory, syncs the directories that `p` created, and leaves the list. Afterwards
+ * those directories are durable, or the disk is marked as failed. */
 static void finish_creating(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
     if (p->fd >= 0)
-        (void)disk->close(p->fd); /* it was only synced */
+        (void)disk->close(p->fd); /* nothing was written through it */
     p->fd = -1;
     if (!p->making)
         return;
@@ -203,14 +212,15 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
             return ST_OK;
         st = open_failed(p, "opendir", errno);
     }
-    /* What was made must be durable even so: another may rely on it already. Nothing is to be
-     * waited for: nothing is acknowledged, and this thread may have others open. */
+    /* Sync the created directories despite the failure, because another operation may rely on them.
+     * Do not wait for other creators: nothing will be acknowledged, and this thread may still be in
+     * the list for other files. */
     finish_creating(p);
     return p->result ? p->result : st;
 }
 
-/* The directories themselves. From here on `everything` says of each whether all is durable that
- * was made in its file system before. */
+/* Syncs the directories whose entries have changed, and records for each whether the whole file
+ * system was synced. */
 static void sync_changed(struct parents *const *list, unsigned count)
 {
     struct disk_sync files[PARENTS_MANY];
@@ -232,7 +242,7 @@ static void sync_changed(struct parents *const *list, unsigned count)
     }
 }
 
-/* All leave before the first of them waits: nobody waits while in the list. */
+/* All entries leave the list of creators before the first one waits, which prevents a deadlock. */
 void parents_close_many(struct parents *const *list, unsigned count)
 {
     for (unsigned i = 0; i < count; i++)

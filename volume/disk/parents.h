@@ -1,11 +1,11 @@
 /*
- * Directories that a value needs: made where they are missing, and made durable before the value in
- * them is acknowledged.
+ * Creates the directories that an object file needs, and makes them durable before the object is
+ * acknowledged.
  *
- * An fsync of a directory says nothing of the entry for itself in the directory above. So whoever
- * makes directories syncs all of them, from the innermost to the first that was there; and whoever
- * only finds a directory that another has just made waits until that one has done so. Nothing is
- * remembered longer than that, so directories may be removed behind our back.
+ * Syncing a directory does not make its own entry in its parent durable. So an operation that
+ * creates directories syncs each of their parents. An operation that finds a directory that another
+ * has just created waits until that has been done. Nothing is cached beyond that, so other
+ * processes may remove directories at any time.
  */
 #ifndef LARDER_VOLUME_PARENTS_H
 #define LARDER_VOLUME_PARENTS_H
@@ -19,47 +19,47 @@
 
 struct subvolume;
 
-/* One operation's hold on the directory of a file, from parents_open() to parents_close(); the
- * calling thread's, but for what others read while it is making directories. */
+/* One operation's handle on the directory of a file, from parents_open() to parents_close(). It
+ * belongs to the calling thread, but other threads read it while it is creating directories. */
 struct parents {
     struct subvolume *sub;
     const char *request;
-    int root;         /* the subvolume's directory, the caller's */
-    int fd;           /* the directory itself, for openat and the like */
-    const char *path; /* of the file, below `root`; the caller's */
-    size_t len;       /* of the directory's part of `path` */
-    size_t there;     /* of the part of it that was there: what is longer was made now */
-    bool making;      /* others may have to wait for it */
-    uint64_t number;  /* in the order of making; so is the list, the last first */
+    int root;         /* the subvolume's directory; owned by the caller */
+    int fd;           /* the file's directory, for openat() and similar calls */
+    const char *path; /* the file's path below `root`; owned by the caller */
+    size_t len;       /* length of the directory part of `path` */
+    size_t there;     /* length of the prefix of `path` that already existed */
+    bool making;      /* it is in the list of creators */
+    uint64_t number;  /* increases with each operation that joins the list */
     struct parents *next;
-    bool changed;       /* see parents_close_many() */
-    bool everything;    /* is durable, also what others have made before */
+    bool changed;       /* the directory's entries have changed and must be synced */
+    bool everything;    /* the whole file system has been synced */
     enum status result; /* set by parents_close_many() */
 };
 
 /*
- * Opens the directory that the file `path` stands in, below `root`. With `make` it is made where
- * missing. ST_NOT_FOUND where it is missing, ST_CONFLICT where a part of it is not a directory,
- * ST_URI_TOO_LONG, and those of subvolume_error(). After any result but ST_OK there is nothing to
- * close. Blocks.
+ * Opens the directory of the file `path`, which is relative to `root`. With `make`, missing
+ * directories are created. Blocks.
+ *
+ * Returns ST_NOT_FOUND if the directory is missing, ST_CONFLICT if a component is not a directory,
+ * ST_URI_TOO_LONG, or a status from subvolume_error(). After a failure there is nothing to close.
  */
 enum status parents_open(struct parents *p, struct subvolume *sub, int root, const char *path,
                          bool make, const char *request) MUST_CHECK;
 
-/*
- * Makes durable the directories that were made, and with `changed` the content of the directory
- * itself; waits for others that are making a part of the path. ST_OK: all of it is on the disk.
- * Else nothing that relied on it may be acknowledged. Blocks, for as long as the fsyncs of others
- * take.
- */
+/* Syncs the directories that were created, and with `changed` also the file's directory. It then
+ * waits for other operations that are creating part of the path, so it can block for as long as
+ * their fsyncs take. Unless it returns ST_OK, nothing that depends on the directory may be
+ * acknowledged. */
 enum status parents_close(struct parents *p, bool changed) MUST_CHECK;
 
-/* The same for many of one disk, by one thread, where `changed` says it of each, and `result` is
- * set: their directories are synced as one where that is possible. */
+/* parents_close_many() does the same for up to PARENTS_MANY handles on one disk, and combines their
+ * syncs if possible. The caller sets `changed` in each handle, and finds the outcome in
+ * `result`. */
 enum { PARENTS_MANY = 64 };
-void parents_close_many(struct parents *const *list, unsigned count); /* PARENTS_MANY at most */
+void parents_close_many(struct parents *const *list, unsigned count);
 
-/* The last component of a path: the file's name in its directory. */
+/* Returns the last component of a path. */
 const char *parents_name(const char *path);
 
 #endif

@@ -1,7 +1,9 @@
 /*
- * Paths are taken apart once, here, and refused where they could lead out of the directory or into
- * .larder; everything behind works with `file` below an open directory. What the subvolume is
- * follows from the name alone: whether there is such a disk is asked later.
+ * Parses the path of a request into a subvolume and a file name.
+ *
+ * This is the only place that parses such paths. It rejects any that could lead out of the volume's
+ * directory or into .larder. All later code opens the file relative to an open directory. The
+ * subvolume is derived from the name alone, without checking that it exists.
  */
 #include "volume/disk/path.h"
 
@@ -13,7 +15,7 @@
 #include "common/format/key.h"
 #include "common/format/name.h"
 
-enum { COMPONENT_MAX = 255 }; /* bytes of a name on every common file system */
+enum { COMPONENT_MAX = 255 }; /* the longest file name on common file systems, in bytes */
 
 static bool component_allowed(const char *name, size_t len)
 {
@@ -21,12 +23,12 @@ static bool component_allowed(const char *name, size_t len)
         return false;
     if ((len == 1 && name[0] == '.') || (len == 2 && name[0] == '.' && name[1] == '.'))
         return false;
-    /* At any depth, and not only where ours are: one rule, and nothing to get wrong. */
+    /* .larder is rejected at every depth, which is simpler than tracking where it can exist. */
     return !(len == 7 && !memcmp(name, ".larder", 7));
 }
 
-/* Appends the components one by one, which merges '//', as nginx does. It never becomes longer than
- * what was decoded. */
+/* Appends the components to path->text, merging repeated slashes as nginx does. The result is never
+ * longer than the input. */
 static enum status add_components(struct path *path, const char *decoded, size_t len)
 {
     size_t at = 0;
@@ -46,8 +48,8 @@ static enum status add_components(struct path *path, const char *decoded, size_t
     return ST_OK;
 }
 
-/* Sets `subvolume` and `file`, by the first component. A path that is nothing but "/svXX" has "" as
- * its file: the root of that subvolume. */
+/* Sets `subvolume` and `file` from the first component. The path "/svXX" has the file "", which
+ * means the subvolume's root. */
 static void split_subvolume(struct path *path)
 {
     const char *first = path->len ? path->text + 1 : path->text;
@@ -62,7 +64,7 @@ enum status path_parse(struct path *path, const char *raw, size_t len)
     path->len = 0;
     if (len == 0 || raw[0] != '/')
         return ST_BAD_REQUEST;
-    /* Decoded once: a '%' that comes out of it is a byte of the name. */
+    /* The path is decoded only once, so a '%' in the result is part of the name. */
     long size = key_decode(decoded, sizeof(decoded), raw, len);
     if (size < 0)
         return len > sizeof(decoded) ? ST_URI_TOO_LONG : ST_BAD_REQUEST;
@@ -85,7 +87,7 @@ void path_subvolume_name(unsigned subvolume, char name[PATH_SUBVOLUME_NAME])
 
 unsigned path_subvolume(const char *name, size_t len)
 {
-    /* One spelling a number, so that a disk has one name: no third digit that is a zero. */
+    /* A three-digit number must not start with 0, so that each disk has exactly one name. */
     if (len < 4 || len > 5 || name[0] != 's' || name[1] != 'v' || (len == 5 && name[2] == '0'))
         return 0;
     unsigned number = 0;
@@ -100,8 +102,8 @@ unsigned path_subvolume(const char *name, size_t len)
 
 enum status path_key(const struct path *path, struct key *key, size_t *prefix)
 {
-    /* A base URL may have a path of its own, so "aa/bb/NAME" may stand at any component; its MD5
-     * tells whether it is a name. */
+    /* The volume's URL may have a path, so "aa/bb/NAME" can start at any component. name_parse()
+     * recognizes it by comparing aa/bb with the key's MD5. */
     for (const char *at = path->text; at; at = strchr(at + 1, '/')) {
         size_t rest = path->len - (size_t)(at - path->text);
         uint64_t generation;

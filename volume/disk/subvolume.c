@@ -1,20 +1,24 @@
 /*
- * The state of a subvolume is never set but by evaluate(), which derives it from what is known. An
- * error that says that the disk (or what the kernel believes of it) is broken stays until a
- * restart; what is about room or mounting is found anew by every look.
+ * Checks a subvolume's disk, keeps its state, and opens its directory for operations.
  *
- * The trap is a mount that is missing: its mount point is an empty directory, in which every value
- * is 'not found' and a PUT would be lost under the disk when it comes back. So a directory is
- * believed only while its device and inode are those of the last look that found the right
- * identity; every operation compares them (verify), and where they differ, looks first.
+ * Only evaluate() changes the state, which it derives from the other members. An I/O error or a
+ * failed sync is remembered until the process restarts. Free space and the mount's state are
+ * measured again by every check.
  *
- * Only one thread looks at a disk at a time (check_lock). What it finds is published at once, under
- * `lock`, so a look that hangs leaves the others what was known before, and says since when it has
- * been under way: after a while the disk counts as missing.
+ * The main danger is an unmounted disk. Its mount point is an empty directory, in which every
+ * object would seem to be missing, and a new object would be hidden when the disk is mounted again.
+ * So a directory is trusted only if it has the device and inode that the last successful check saw.
+ * Every operation compares them in verify(), and runs a check first if they differ.
  *
- * Locks: `lock` is the last of all, and may be taken with any other held; it is never held over a
- * call on a disk. `check_lock` is held while a disk is looked at, `small_files` while one is read
- * and renamed; neither is taken with the other held.
+ * Only one thread at a time checks a subvolume. It publishes all its results at once, so other
+ * threads keep using the previous results if a check hangs. After CHECK_STUCK_MS, the disk counts
+ * as missing.
+ *
+ * Locks:
+ * - `lock` may be taken while any other lock is held, and is never held during disk I/O.
+ * - `check_lock` is held during a check. `id`, `device`, `inode` and `no_attributes` change only
+ *   with both `check_lock` and `lock` held, so either lock is enough to read them.
+ * - `small_files` is the lock of subvolume_lock(). It is never held together with `check_lock`.
  */
 #include "volume/disk/subvolume.h"
 
@@ -40,10 +44,10 @@
 #include "volume/disk/owner.h"
 
 enum {
-    CHECK_SLOW_MS = 1000,   /* a look that takes longer may be one that hangs */
-    CHECK_STUCK_MS = 10000, /* one that takes longer does */
-    TEST_READ_MS = 500,     /* the disk itself is read once in each look at all of its subvolumes */
-    BLOCK = 4096            /* of any disk: a multiple of what O_DIRECT asks for */
+    CHECK_SLOW_MS = 1000,   /* a check that takes longer may be hung */
+    CHECK_STUCK_MS = 10000, /* a check that takes longer is considered hung */
+    TEST_READ_MS = 500,     /* minimum time between test reads of one disk */
+    BLOCK = 4096            /* a multiple of the alignment that O_DIRECT needs on any disk */
 };
 
 struct subvolume {
@@ -51,33 +55,32 @@ struct subvolume {
     unsigned index;
     char name[PATH_SUBVOLUME_NAME];
     struct disk_owner owner;
-    _Atomic(struct disk_queue *) queue; /* of the file system that the last look found */
-    atomic_uint_least64_t temps;        /* names given to temp files */
+    _Atomic(struct disk_queue *) queue; /* the queue of the file system that was last found */
+    atomic_uint_least64_t temps;        /* counter for the names of temporary files */
     pthread_mutex_t small_files;
     pthread_mutex_t check_lock; /* guards the next two members */
     bool xattrs_logged;         /* The lack of extended attributes has been logged. */
     bool problem_logged;        /* The last check found a problem and logged it. */
-    pthread_mutex_t lock;       /* guards what follows */
-    char id[IDENTITY_SIZE + 1]; /* that it must have; "" where it has none yet */
-    bool present;               /* the last check found it */
-    bool was_present;           /* any did */
-    bool refused;           /* the last check found something, and no disk that may be used here */
-    bool failed;            /* an I/O error, a failed fsync: until the restart */
-    bool mounted_read_only; /* or an operation has said EROFS since */
-    bool full;              /* or one has said ENOSPC, EDQUOT */
-    bool no_attributes;     /* its file system keeps none */
-    dev_t device;           /* these two say which directory the last check saw */
+    pthread_mutex_t lock;       /* guards the members below */
+    char id[IDENTITY_SIZE + 1]; /* the expected identity; "" if there is none yet */
+    bool present;               /* the last check found the disk */
+    bool was_present;           /* an earlier check found the disk */
+    bool refused;               /* the last check found something that must not be used */
+    bool failed;                /* an I/O error or a failed sync occurred; never cleared */
+    bool mounted_read_only;     /* found by a check, or after EROFS */
+    bool full;                  /* too little free space, or after ENOSPC or EDQUOT */
+    bool no_attributes;         /* the file system has no extended attributes */
+    dev_t device;               /* with `inode`, identifies the directory that was last found */
     ino_t inode;
     uint64_t free, total, used, files, errors, quarantined;
-    uint64_t writes; /* calls of subvolume_note_written() */
+    uint64_t writes; /* number of calls of subvolume_note_written() */
     struct write_stamp stamp;
-    bool stamping;           /* a thread is updating it */
-    bool stamp_failed;       /* and that has been logged; cleared when the stamp rises again */
-    uint64_t checking_since; /* loop_now_ms(); 0: nobody looks */
+    bool stamping;           /* a thread is updating the stamp */
+    bool stamp_failed;       /* a failed update was logged; cleared when the stamp rises */
+    uint64_t checking_since; /* loop_now_ms() when the current check began, or 0 */
     enum subvolume_state state;
 };
 
-/* MISSING until the first look has found it. */
 struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned index,
                                 const char *recorded)
 {
@@ -128,8 +131,8 @@ struct disk_queue *subvolume_queue(struct subvolume *sub)
     return atomic_load(&sub->queue);
 }
 
-/* The name's prefix is this process's, so that temp files of a dead one can be told and removed;
- * the number is unique in it. */
+/* The prefix is unique to this process, so that files left by earlier processes can be recognized
+ * and removed. */
 void subvolume_name_temp(struct subvolume *sub, char name[SUBVOLUME_TEMP_NAME])
 {
     (void)snprintf(name, SUBVOLUME_TEMP_NAME, ".larder/tmp/%s-%llx", sub->home->temp_prefix,
@@ -146,7 +149,7 @@ int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEM
     int fd = disk->open(root, name, flags, 0644);
     if (fd >= 0 || errno != ENOENT)
         return fd;
-    (void)disk->mkdir(root, ".larder", 0755); /* the open that follows tells */
+    (void)disk->mkdir(root, ".larder", 0755); /* the open below reports any failure */
     (void)disk->mkdir(root, ".larder/tmp", 0755);
     return disk->open(root, name, flags, 0644);
 }
@@ -176,9 +179,12 @@ const char *subvolume_state_text(enum subvolume_state state)
     return texts[state];
 }
 
-/* With the lock held. The worst that applies; every change is logged, once. One that was never
- * there and has failed all the same (its directory could not be made, say) is read-only, so that it
- * is reported and takes no writes, and not missing, as if a disk were away. */
+/*
+ * Sets the state to the worst one that applies, and logs a change. The caller holds the lock.
+ *
+ * A subvolume that has failed before it was ever found counts as read-only rather than missing.
+ * That way it is reported and refuses writes, but is not mistaken for an unmounted disk.
+ */
 static void evaluate(struct subvolume *sub)
 {
     enum subvolume_state state = SUBVOLUME_UP;
@@ -197,8 +203,8 @@ static void evaluate(struct subvolume *sub)
     sub->state = state;
 }
 
-/* With the lock held. A disk that hangs is as good as away, whatever was known of it before. Asked
- * at every use, since nobody is left to note it: the thread that looks is the one that hangs. */
+/* Returns the current state, which is SUBVOLUME_MISSING if a check of the disk is hung. This is
+ * computed at every use, because the hung thread cannot record it. The caller holds the lock. */
 static enum subvolume_state state_now(struct subvolume *sub)
 {
     uint64_t since = sub->checking_since;
@@ -253,8 +259,9 @@ dev_t subvolume_device(struct subvolume *sub)
     return device;
 }
 
-/* With the lock held. In bytes. Room that is left for what must always be possible: tombstones,
- * notes on damage, directories, and the file system's own needs. */
+/* Returns the number of bytes to keep free. The reserve is for writes that must always succeed:
+ * tombstones, notes on corrupt replicas, directories and the file system's own metadata. The caller
+ * holds the lock. */
 static uint64_t reserve_of(const struct subvolume *sub)
 {
     const uint64_t max = 1ULL << 30;
@@ -263,16 +270,16 @@ static uint64_t reserve_of(const struct subvolume *sub)
     return sub->total / 20 < max ? sub->total / 20 : max;
 }
 
-/* With the lock held. Full is what has no room for a usual value: less than 1/32 of the reserve
- * above it. Twice that makes it full no more, so that it does not change its mind with every value.
- */
+/* Returns true if the free space is less than the reserve plus 1/32 of it. A disk that is already
+ * full needs the reserve plus 1/16, so that its state does not flip with every object. The caller
+ * holds the lock. */
 static bool is_full(const struct subvolume *sub, uint64_t free)
 {
     uint64_t reserve = reserve_of(sub);
     return free < reserve || free - reserve < reserve / (sub->full ? 16 : 32);
 }
 
-/* Room is looked at once a second, and a fast client could fill a disk in less. */
+/* Free space is measured only once a second, and a fast client could fill the disk in less time. */
 void subvolume_note_written(struct subvolume *sub, uint64_t bytes)
 {
     uint64_t taken = (bytes + BLOCK - 1) / BLOCK * BLOCK;
@@ -286,14 +293,14 @@ void subvolume_note_written(struct subvolume *sub, uint64_t bytes)
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
-/* `waits`: that the disk hangs is no reason to refuse. */
+/* Implements subvolume_admit(). With `waits`, a hung disk is not a reason to refuse. */
 static enum status admit(struct subvolume *sub, enum subvolume_use use, uint64_t bytes, bool waits)
 {
     (void)pthread_mutex_lock(&sub->lock);
     enum subvolume_state state = waits ? sub->state : state_now(sub);
-    /* One that was never there is no disk that is away: a write makes it. */
+    /* A subvolume that never existed is not an unmounted disk. The first write creates it. */
     bool absent = state == SUBVOLUME_MISSING && !sub->id[0] && !sub->was_present && !sub->refused;
-    /* Whether the value, by its announced length, would go below the reserve. */
+    /* The announced size of the object must fit without using the reserve. */
     bool fits = absent || (bytes <= sub->free && sub->free - bytes >= reserve_of(sub));
     (void)pthread_mutex_unlock(&sub->lock);
     if (state == SUBVOLUME_MISSING && !absent)
@@ -305,15 +312,15 @@ static enum status admit(struct subvolume *sub, enum subvolume_use use, uint64_t
     return ST_OK;
 }
 
-/* By what is known, so that a request for a disk that is away, full or broken is answered before
- * its body, on the loop. */
+/* This needs no disk I/O, so the event loop can refuse a request before it reads the body. */
 enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint64_t bytes)
 {
     return admit(sub, use, bytes, false);
 }
 
-/* A value that was let in waits for a disk that hangs, since its sender cannot begin again. Its
- * turn often comes just because the disk goes on, before the look that hung has ended. */
+/* Repeats the admission just before the disk is used. An admitted write waits for a hung disk
+ * instead of failing, because its sender cannot start over. Such a write often resumes as soon as
+ * the disk does, before the hung check has finished. */
 static enum status admit_again(struct subvolume *sub, enum subvolume_use use)
 {
     return admit(sub, use, 0, use == SUBVOLUME_WRITE);
@@ -321,17 +328,16 @@ static enum status admit_again(struct subvolume *sub, enum subvolume_use use)
 
 /* --- Errors --- */
 
-/* Of the disk itself or of the file system on it, not of what was asked for. EUCLEAN is what ext4
- * and XFS say of damaged structures, EBADMSG and EILSEQ of checksums. */
+/* Returns true if `err` is a fault of the disk or the file system, rather than of the request. ext4
+ * and XFS return EUCLEAN for corrupt metadata. EBADMSG and EILSEQ report checksum errors. */
 static bool is_disk_error(int err)
 {
     return err == EIO || err == EUCLEAN || err == EBADMSG || err == ENXIO || err == ENODEV ||
            err == EREMOTEIO || err == ESHUTDOWN || err == EILSEQ || err == ENOTRECOVERABLE;
 }
 
-/* Notes what follows from an error, and says in one line what was being done, to what, why it
- * failed, and what to do where that is for people. A full disk is no error of it, so it is not
- * counted, unless it was met by an fsync. */
+/* Logs an error and updates the state. `failed` makes the disk read-only until a restart. Running
+ * out of space is not counted as an error unless `failed` is set. */
 static void note_error(struct subvolume *sub, const char *request, const char *doing,
                        const char *path, int err, bool failed)
 {
@@ -349,7 +355,7 @@ static void note_error(struct subvolume *sub, const char *request, const char *d
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
-/* EFBIG: the value is larger than the file system, or a limit of the process, allows. */
+/* EFBIG means that the object exceeds a limit of the file system or of the process. */
 enum status subvolume_error(struct subvolume *sub, const char *request, const char *doing,
                             const char *path, int err)
 {
@@ -360,8 +366,8 @@ enum status subvolume_error(struct subvolume *sub, const char *request, const ch
     return st ? st : ST_IO;
 }
 
-/* A client is told of a full disk as such, though it is as bad for the disk: with delayed
- * allocation ENOSPC may come as late as here, and the pages are dropped. */
+/* With delayed allocation, a sync can fail with ENOSPC and drop the data. That marks the disk as
+ * failed like any other sync error, but the client still gets ST_NO_SPACE. */
 enum status subvolume_sync_error(struct subvolume *sub, const char *request, const char *doing,
                                  const char *path, int err)
 {
@@ -369,28 +375,28 @@ enum status subvolume_sync_error(struct subvolume *sub, const char *request, con
     return status_of_errno(err) == ST_NO_SPACE ? ST_NO_SPACE : ST_IO;
 }
 
-/* --- Looking at the disk --- */
+/* --- Checking the disk --- */
 
 static const char *directory_name(const struct subvolume *sub)
 {
     return sub->index == 0 ? "." : sub->name;
 }
 
-/* One look, by the thread that has check_lock. */
+/* The results of one check. They belong to the thread that holds check_lock. */
 struct check {
-    enum log_level level; /* who finds something wrong first says so to all, then only to those who
-                             debug */
+    enum log_level level; /* LOG_ERROR for a new problem, LOG_DEBUG for one that persists */
     enum identity_result result;
-    bool refused; /* something stands there, and may not be used */
+    bool refused; /* something exists at the path, but must not be used */
     char id[IDENTITY_SIZE + 1];
     struct stat directory;
     struct statvfs fs;
     bool no_attributes;
-    bool first; /* the process has not seen this disk before; so: */
+    bool first; /* this disk has just appeared; `quarantined` is set only then */
     uint64_t quarantined;
 };
 
-/* DIR itself must still be what stands at its path: another disk may be mounted over it. */
+/* Returns false if the path of DIR no longer leads to the directory that was opened, for example
+ * because a disk was mounted over it. */
 static bool home_is_unchanged(const struct subvolume_home *home)
 {
     struct stat held, there;
@@ -398,7 +404,7 @@ static bool home_is_unchanged(const struct subvolume_home *home)
            held.st_dev == there.st_dev && held.st_ino == there.st_ino;
 }
 
-/* What an operator can do about a directory that stands there and cannot be opened. */
+/* Returns advice for an operator whose subvolume exists but cannot be opened. */
 static const char *open_advice(int err)
 {
     if (err == EACCES || err == EPERM)
@@ -410,10 +416,14 @@ static const char *open_advice(int err)
     return "check the disk and its mount options";
 }
 
-/* The directory did not open, with errno `err`. Where there is none nothing was refused: a write
- * would make it, unless it must have a disk. All else is, or a master would take the subvolume for
- * one that is only to be made, and send write after write there. A link to nowhere usually is one
- * to a disk that is not mounted. */
+/*
+ * Records that opening the subvolume's directory failed with `err`.
+ *
+ * If nothing exists at the path, the subvolume is not `refused`, because a write can create it
+ * unless an identity is recorded. Every other failure sets `refused`, because a master would
+ * otherwise keep sending writes there. A dangling link is refused too, since it usually points to
+ * an unmounted disk.
+ */
 static void note_open_failure(const struct subvolume *sub, struct check *check, int err)
 {
     struct stat info;
@@ -436,7 +446,7 @@ static void note_open_failure(const struct subvolume *sub, struct check *check, 
     check->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_WRONG;
 }
 
-/* Two calls that also tell whether the file system answers at all; then the identity. */
+/* Reads the file system's statistics, and then checks the disk's identity. */
 static void examine(const struct subvolume *sub, struct check *check, int fd)
 {
     if (fstat(fd, &check->directory) || fstatvfs(fd, &check->fs)) {
@@ -450,8 +460,8 @@ static void examine(const struct subvolume *sub, struct check *check, int fd)
     check->result = identity_check(fd, sub->home, sub->name, sub->id, check->level, check->id);
 }
 
-/* Of dead processes, and not of this one: a disk may come back while a PUT is on its way to it.
- * What cannot be removed is logged and stays. */
+/* Removes the temporary files of earlier processes. This process's files are kept, because a disk
+ * can reappear while a PUT is writing to it. Failures are only logged. */
 static void clear_temp(int fd, const char *own_prefix)
 {
     DIR *dir = disk_list(fd, ".larder/tmp", 0);
@@ -472,7 +482,8 @@ static void clear_temp(int fd, const char *own_prefix)
         (void)closedir(dir);
 }
 
-/* Values that were set aside as damaged: all but the notes on them (volume/scrub/quarantine.h). */
+/* Returns the number of quarantined replicas, not counting their notes (see
+ * volume/scrub/quarantine.h). */
 static uint64_t count_quarantined(int fd, uint64_t if_unreadable)
 {
     DIR *dir = disk_list(fd, ".larder/quarantine", 0);
@@ -498,8 +509,9 @@ void subvolume_recount_quarantined(struct subvolume *sub, int root)
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
-/* What follows from a disk that is not there, may not be used, or cannot be read. A directory that
- * nobody has made is nothing to complain of: what is wrong with it later has not been said yet. */
+/* Publishes the result of a check that found the disk missing, unusable or unreadable. A directory
+ * that was never created is not a problem, so a later problem with it is still logged as a new
+ * one. */
 static void publish_absent(struct subvolume *sub, const struct check *check)
 {
     bool unreadable = check->result == IDENTITY_UNREADABLE;
@@ -512,13 +524,13 @@ static void publish_absent(struct subvolume *sub, const struct check *check)
     sub->device = 0;
     sub->inode = 0;
     if (!sub->id[0])
-        sub->was_present = false; /* a directory that somebody removed: nothing is missing */
+        sub->was_present = false; /* without an identity, a removed directory is no loss */
     evaluate(sub);
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
-/* A look that found the right disk replaces what was known, but not `failed`: an fsync that failed
- * is not undone by a disk that looks well. */
+/* Publishes the result of a check that found the right disk. `failed` is not cleared, because the
+ * data of a failed sync is lost even if the disk seems healthy again. */
 static void publish(struct subvolume *sub, const struct check *check)
 {
     const struct statvfs *fs = &check->fs;
@@ -529,8 +541,8 @@ static void publish(struct subvolume *sub, const struct check *check)
     sub->refused = sub->problem_logged = false;
     sub->device = check->directory.st_dev;
     sub->inode = check->directory.st_ino;
-    /* f_bavail is what is left to us; f_bfree also counts what is kept for root. Some file systems
-     * have no fixed number of inodes and say 0 files. */
+    /* f_bavail is the space available to this process; f_bfree includes the space reserved for
+     * root. File systems without a fixed number of inodes report 0 in f_files. */
     sub->free = (uint64_t)fs->f_bavail * fs->f_frsize;
     sub->total = (uint64_t)fs->f_blocks * fs->f_frsize;
     sub->used = (uint64_t)(fs->f_blocks - fs->f_bfree) * fs->f_frsize;
@@ -543,7 +555,7 @@ static void publish(struct subvolume *sub, const struct check *check)
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
-/* A look that could not be made says nothing of the disk: what was known of it stays. */
+/* Logs that the check could not run. The previous state remains in effect. */
 static void postpone(struct subvolume *sub, enum log_level level)
 {
     log_event(level, "subvolume",
@@ -553,9 +565,12 @@ static void postpone(struct subvolume *sub, enum log_level level)
     sub->problem_logged = true;
 }
 
-/* With check_lock. At first sight of a disk, what a process that was killed left in memory may be
- * visible, and found by its master, and not be on the disk yet: so it is written before anything of
- * it is published and served. */
+/*
+ * Checks the disk and publishes the result. The caller holds check_lock.
+ *
+ * A disk that has just appeared is synced before it is used. A killed process may have left files
+ * that are visible but not durable, and a master could otherwise come to rely on them.
+ */
 static void check_disk(struct subvolume *sub)
 {
     struct check check = {.result = IDENTITY_WRONG,
@@ -590,7 +605,7 @@ static void check_disk(struct subvolume *sub)
         (void)close(fd);
 }
 
-/* Once, of the first subvolume of a disk. */
+/* Warns once if the file system has no extended attributes. The caller holds check_lock. */
 static void warn_if_no_xattrs(struct subvolume *sub)
 {
     if (!sub->no_attributes || sub->xattrs_logged)
@@ -603,9 +618,9 @@ static void warn_if_no_xattrs(struct subvolume *sub)
               sub->name);
 }
 
-/* What a look finds may all be in memory, however the disk is. This reads from the disk itself,
- * past the page cache where the file system can, and so hangs where it does. What is read, or why
- * not, does not matter: errors are met by those who need the file. */
+/* Reads a block with direct I/O, so that the check hangs if the disk does. The rest of a check can
+ * be served from the kernel's caches. The data and any error are ignored, because the operations
+ * that need the file report errors. */
 static void test_read(const struct subvolume *sub)
 {
     _Alignas(BLOCK) char block[BLOCK];
@@ -619,7 +634,8 @@ static void test_read(const struct subvolume *sub)
     (void)close(fd);
 }
 
-/* A stalled disk gets no new objects, so only a sync of our own can show that it has recovered. */
+/* Syncs a temporary file. A stalled disk gets no new objects, so only this sync can show that it
+ * has recovered. */
 static void probe_sync(struct subvolume *sub)
 {
     char name[SUBVOLUME_TEMP_NAME];
@@ -639,7 +655,8 @@ static void probe_sync(struct subvolume *sub)
     (void)disk->close(root);
 }
 
-/* This is not part of the check, because a disk whose syncs hang must remain readable. */
+/* Updates the write stamp. This runs without check_lock, because a disk whose syncs hang must
+ * remain readable. */
 static void update_stamp(struct subvolume *sub)
 {
     if (disk_queue_stalled_ms(subvolume_queue(sub)))
@@ -671,7 +688,8 @@ static void update_stamp(struct subvolume *sub)
                   sub->name, status_text(st));
 }
 
-/* For the subvolume, and for others of its disk. */
+/* Records the start of a check, or its end if `since` is 0. The queue gets the time too, so that
+ * the other subvolumes on the same disk notice a hang. */
 static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64_t since)
 {
     (void)pthread_mutex_lock(&sub->lock);
@@ -686,7 +704,8 @@ static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64
                   sub->name, (unsigned long long)took / 1000);
 }
 
-/* Where its disk hangs nobody else is to get stuck there. */
+/* Without `wait`, a disk whose check is already slow is skipped, so that a second thread does not
+ * get stuck on it. */
 bool subvolume_check(struct subvolume *sub, bool wait)
 {
     struct disk_queue *queue = subvolume_queue(sub);
@@ -715,11 +734,10 @@ bool subvolume_check(struct subvolume *sub, bool wait)
     return true;
 }
 
-/* --- Entering --- */
+/* --- Opening the subvolume for an operation --- */
 
-/* Gives a disk its identity, before the first value goes to it: on the disk first, so that a crash
- * leaves nothing that looks like a disk that went away. Under check_lock, or two first PUTs would
- * give it two. */
+/* Assigns an identity to a disk that has none, before the first object is written to it. check_lock
+ * prevents two concurrent PUTs from assigning different ones. */
 static enum status ensure_identity(struct subvolume *sub, int fd, const char *request)
 {
     char id[IDENTITY_SIZE + 1];
@@ -758,8 +776,8 @@ static enum status make_directory(const struct subvolume_home *home, const char 
     return st;
 }
 
-/* -1 and *st. A write makes the directory where there is none; whether there may be none has been
- * seen to (subvolume_admit). */
+/* Opens the subvolume's directory. Returns the descriptor, or -1 with the reason in *st. A write
+ * creates a missing directory; admit() has already checked that this is allowed. */
 static int open_directory(struct subvolume *sub, enum subvolume_use use, const char *request,
                           enum status *st)
 {
@@ -785,7 +803,8 @@ static int open_directory(struct subvolume *sub, enum subvolume_use use, const c
     return -1;
 }
 
-/* Whether this is the directory that the last look saw; *claimed: it has an identity. */
+/* Returns true if `directory` is the one that the last check found. Sets *has_id if the subvolume
+ * has an identity. */
 static bool is_known(struct subvolume *sub, const struct stat *directory, bool *has_id)
 {
     (void)pthread_mutex_lock(&sub->lock);
@@ -803,8 +822,8 @@ bool subvolume_is_at(struct subvolume *sub, int root)
     return fstat(root, &directory) == 0 && is_known(sub, &directory, &has_id);
 }
 
-/* Checks that the open directory is the right disk. What was admitted by what was known before is
- * admitted again after a new look. */
+/* Verifies that the open directory is on the right disk. If that takes a new check, the operation
+ * must pass admission again. */
 static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
                           const char *request)
 {
@@ -823,8 +842,8 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
     return use == SUBVOLUME_WRITE && !has_id ? ensure_identity(sub, fd, request) : ST_OK;
 }
 
-/* The directory is opened first and compared then: a disk that is mounted or unmounted in between
- * is another directory, and this descriptor stays what it was. */
+/* The directory is opened before it is verified. A descriptor keeps referring to the same
+ * directory, so a concurrent mount or unmount cannot invalidate the result. */
 int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *request,
                     enum status *st)
 {
@@ -841,7 +860,7 @@ int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *r
         (void)pthread_mutex_lock(&sub->lock);
         bool must_exist = sub->id[0] != '\0';
         (void)pthread_mutex_unlock(&sub->lock);
-        if (must_exist) { /* that there is no directory is no answer for its values */
+        if (must_exist) { /* the disk is unmounted, so its objects may still exist */
             (void)subvolume_check(sub, true);
             *st = ST_UNAVAILABLE;
         }

@@ -1,9 +1,12 @@
 /*
- * The start is a row of checks (open_all), each of which refuses with a text that says what to do:
- * a volume that serves the wrong directory, or two processes on one, would lose values silently.
+ * Opens the volume's directory, DIR, and keeps the table of its subvolumes.
  *
- * DIR stays open for as long as the process lives, and everything goes by that descriptor: another
- * disk that is mounted over its path is noticed (subvolume.c), and never written to.
+ * open_all() runs a series of checks at startup, and each failure has a message for the operator.
+ * Serving the wrong directory, or running two processes on one directory, would silently lose
+ * objects.
+ *
+ * DIR stays open until shutdown, and all access goes through that descriptor. If another disk is
+ * mounted over DIR's path, subvolume.c notices, and nothing is written to that disk.
  */
 #include "volume/disk/subvolumes.h"
 
@@ -28,19 +31,19 @@
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
 
-/* Not changed after subvolumes_open(), but for the table. */
+/* Only the table changes after subvolumes_open(). */
 struct subvolumes {
-    struct subvolume_home home; /* what its subvolumes are told; they point to it */
+    struct subvolume_home home; /* each subvolume points to this */
     char *dir;
     int meta_fd; /* DIR/.larder */
     int lock_fd; /* holds the lock on DIR */
     char id[IDENTITY_SIZE + 1];
-    pthread_mutex_t lock; /* taken to add one to the table */
-    /* Only ever added to, so that loops look one up without a lock. */
+    pthread_mutex_t lock; /* held while a subvolume is added to the table */
+    /* Entries are never removed, so event loops can read the table without a lock. */
     _Atomic(struct subvolume *) table[PATH_SUBVOLUMES];
 };
 
-/* Keeps the text for people, and returns the status. */
+/* Stores a formatted message in *error, and returns `st`. */
 PRINTF_LIKE(3, 4)
 static enum status refuse(char **error, enum status st, const char *format, ...)
 {
@@ -52,8 +55,8 @@ static enum status refuse(char **error, enum status st, const char *format, ...)
     return st;
 }
 
-/* What stands in the way of writing, for the operator at the start: status_text() speaks of
- * requests. errno is still that of what failed. */
+/* Returns the cause of a failed write for a startup message, because status_text() is worded for
+ * clients. errno must still be that of the failed call. */
 static const char *reason(enum status st)
 {
     if (st == ST_READ_ONLY)
@@ -61,8 +64,8 @@ static const char *reason(enum status st)
     return st == ST_IO || st == ST_NOT_FOUND ? strerror(errno) : status_text(st);
 }
 
-/* Makes DIR, its last component only: a longer path that is missing is more likely a typing error,
- * or a disk that is not mounted. */
+/* Opens DIR and DIR/.larder, and creates them if necessary. The parents of DIR are not created,
+ * because a missing parent usually means a typing error or an unmounted disk. */
 static enum status open_dir(struct subvolumes *disks, char **error)
 {
     const char *dir = disks->dir;
@@ -83,15 +86,16 @@ static enum status open_dir(struct subvolumes *disks, char **error)
     return ST_OK;
 }
 
-/* A subvolume's own .larder has an identity, but never a lock. Served as a volume, svXX would show
- * its values under other paths. */
+/* Returns true if DIR is really a subvolume of another volume, whose .larder has an identity but no
+ * lock file. Serving it would expose its objects under the wrong paths. */
 static bool is_a_subvolume(const struct subvolumes *disks)
 {
     return faccessat(disks->meta_fd, "id", F_OK, 0) == 0 &&
            faccessat(disks->meta_fd, "lock", F_OK, 0) != 0;
 }
 
-/* Before anything is read that another process might be changing. */
+/* Locks DIR and opens the directory of its records. This must precede reading anything that another
+ * process could be changing. */
 static enum status take_lock(struct subvolumes *disks, char **error)
 {
     enum status st;
@@ -121,9 +125,9 @@ static enum status take_lock(struct subvolumes *disks, char **error)
     return ST_OK;
 }
 
-/* Reads the volume's identity, or makes it on the first start. It is not a first start where
- * subvolumes are remembered: then .larder/id was lost, or this is part of another directory, and a
- * new identity would hide that. */
+/* Reads the volume's identity, or creates one at the first start. If subvolumes are recorded, this
+ * is not the first start and .larder/id has been lost. That is an error, which a new identity would
+ * hide. */
 static enum status load_identity(struct subvolumes *disks, char **error)
 {
     enum status st = identity_read(disks->meta_fd, "id", disks->id);
@@ -140,8 +144,7 @@ static enum status load_identity(struct subvolumes *disks, char **error)
     return ST_OK;
 }
 
-/* Tries whether a file can be made. A full disk is no reason to refuse: it can still be read. The
- * file need not last. */
+/* Checks that a file can be created. A full disk is accepted, because it can still serve reads. */
 static enum status check_writable(const struct subvolumes *disks, char **error)
 {
     enum status st = durable_mkdir(disks->meta_fd, "tmp");
@@ -161,8 +164,8 @@ static struct subvolume *add(struct subvolumes *disks, unsigned index, const cha
     return sub;
 }
 
-/* Puts the subvolumes in memory that DIR remembers, so that one that is away is noticed. A record
- * that cannot be read is refused: without it, a missing mount would look like an empty disk. */
+/* Adds the recorded subvolumes to the table, so that an unmounted one is noticed. An unreadable
+ * record is an error, because without it an empty mount point would pass for an empty disk. */
 static enum status read_records(struct subvolumes *disks, char **error)
 {
     for (unsigned i = 1; i < PATH_SUBVOLUMES; i++) {
@@ -180,8 +183,8 @@ static enum status read_records(struct subvolumes *disks, char **error)
     return ST_OK;
 }
 
-/* In this order: the directory, then nobody else in it, then the right one, and only then anything
- * is written but .larder itself. */
+/* The order matters. Only .larder, the lock and the directory for records are created before the
+ * identity has been checked. */
 static enum status open_all(struct subvolumes *disks, char **error)
 {
     enum status st = open_dir(disks, error);
@@ -211,7 +214,8 @@ static void add_advice(const char *dir, enum status st, char **error)
     buf_free(&remedy);
 }
 
-/* What was opened is -1 until it is, so subvolumes_free() can end whatever there is. */
+/* The descriptors start as -1, so that subvolumes_free() can clean up after a failure at any
+ * step. */
 enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_options *options,
                             char **error)
 {
@@ -275,7 +279,7 @@ struct subvolume *subvolumes_find(struct subvolumes *disks, unsigned index)
     return index < PATH_SUBVOLUMES ? atomic_load(&disks->table[index]) : NULL;
 }
 
-/* Looked for again under the lock: another may have made it meanwhile. */
+/* The lookup is repeated under the lock, because another thread may have added the subvolume. */
 struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index)
 {
     struct subvolume *sub = subvolumes_find(disks, index);
@@ -289,8 +293,8 @@ struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index)
     return sub;
 }
 
-/* Finds directories that were made since the last time, by an operator or a PUT. One that cannot be
- * put in memory is looked for again at the next check. */
+/* Adds subvolume directories that have appeared in DIR. If memory runs out, the next check tries
+ * again. */
 static void discover(struct subvolumes *disks)
 {
     DIR *dir = disk_list(disks->home.dir_fd, ".", 0);
@@ -309,7 +313,8 @@ static void discover(struct subvolumes *disks)
     (void)closedir(dir);
 }
 
-/* DIR first: without it no other can be found, and where it hangs it is the one to say so. */
+/* DIR is checked first. It is listed only if that check ran, so that a second thread does not get
+ * stuck on a hung DIR. */
 void subvolumes_check(struct subvolumes *disks)
 {
     if (subvolume_check(subvolumes_find(disks, 0), false))

@@ -1,6 +1,6 @@
 /*
- * The directory of a volume (DIR, which itself is subvolume 0) and all subvolumes in it. Opened
- * once at the start; from then on any thread.
+ * The volume's directory, DIR, and the subvolumes in it. DIR itself is subvolume 0. It is opened
+ * once at startup, and any thread may use it afterwards.
  */
 #ifndef LARDER_VOLUME_SUBVOLUMES_H
 #define LARDER_VOLUME_SUBVOLUMES_H
@@ -17,44 +17,48 @@ struct subvolume;
 struct subvolumes;
 
 struct subvolumes_options {
-    const char *dir;         /* copied; made where missing, its last component only */
-    const struct disk *disk; /* the caller's; must outlive the subvolumes; so must these: */
+    const char *dir;         /* copied; created if necessary, but its parent must exist */
+    const struct disk *disk; /* must outlive the subvolumes, and so must `queues` */
     struct disk_queues *queues;
     uint64_t reserve; /* as in struct subvolume_home */
     bool sync;        /* false with --sync=none */
 };
 
 /*
- * Opens, locks and checks the directory: it must be writable, not in use, and the one that it was.
- * Nothing is known of its subvolumes before subvolumes_check(). Blocks. On failure *error is a
- * malloc'ed text for people (NULL where memory is short), and nothing is left open: ST_LOCKED
- * (another process), ST_FOREIGN (not the directory that it was), those of the system calls.
+ * Opens and locks the directory, and checks its identity and that it is writable. The subvolumes
+ * count as missing until subvolumes_check(). Blocks.
+ *
+ * Returns ST_LOCKED if another process is using the directory, ST_FOREIGN if it is a subvolume or
+ * has lost its identity, or the status of a failed system call. After a failure, nothing is left
+ * open, and *error is a message that the caller frees, or NULL if memory ran out.
  */
 enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_options *options,
                             char **error) MUST_CHECK;
-/* Nothing may use them any more. Lets go of the lock. NULL is fine. */
+/* Frees the subvolumes, which must no longer be in use, and unlocks the directory. NULL is
+ * allowed. */
 void subvolumes_free(struct subvolumes *disks);
 
-/* The identity of the volume: 32 hex digits. */
+/* Returns the volume's identity, which is 32 hex digits. */
 const char *subvolumes_id(const struct subvolumes *disks);
 
-/* DIR/.larder; it stays theirs. */
+/* Returns the descriptor of DIR/.larder. The caller must not close it. */
 int subvolumes_own_fd(const struct subvolumes *disks);
 
-/* A subvolume by its index (see struct path); NULL where it is not known. Any thread, never blocks.
- * What it returns lives as long as the whole. */
+/* Returns the subvolume with this index (see struct path), or NULL if it is unknown. The result is
+ * valid until subvolumes_free(). Never blocks. */
 struct subvolume *subvolumes_find(struct subvolumes *disks, unsigned index);
 
-/* As subvolumes_find(), but makes one (in memory) that is not known. Blocks. NULL: no memory. */
+/* Like subvolumes_find(), but adds an unknown subvolume to the table, without creating its
+ * directory. It may wait for a lock. Returns NULL if memory runs out or the index is out of
+ * range. */
 struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index) MUST_CHECK;
 
-/* Looks at every known disk, and at directories that were added. Blocks, on one disk after the
- * other; one at which another thread is looking is passed over, and so are those of a disk that
- * hangs: it holds up the first caller only. */
+/* Discovers new subvolume directories, and checks all subvolumes one after another. Blocks. A
+ * subvolume is skipped if another thread is checking it or its disk hangs, so a hung disk blocks
+ * only the first caller. */
 void subvolumes_check(struct subvolumes *disks);
 
-/* Calls fn for each known subvolume in the order of their numbers, DIR itself first. On the
- * caller's thread; fn must not block where the caller may not. */
+/* Calls `fn` on the caller's thread for each known subvolume, in the order of their indexes. */
 void subvolumes_each(struct subvolumes *disks, void (*fn)(void *arg, struct subvolume *sub),
                      void *arg);
 

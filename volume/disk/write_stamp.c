@@ -1,3 +1,4 @@
+/* Reads and raises a disk's write stamp (see write_stamp.h). */
 #include "volume/disk/write_stamp.h"
 
 #include <errno.h>
@@ -12,10 +13,11 @@
 #include "common/base/loop.h"
 #include "volume/disk/disk_queue.h"
 
-/* A busy disk is spared most of the syncs: its stamp rises this often, and when writes pause. */
+/* Raising the stamp costs a sync, so during continuous writes it rises only this often. It also
+ * rises when writes pause. */
 enum { BUSY_MS = 5000 };
 
-/* A stamp that is missing or makes no sense counts as 0. */
+/* Reads the stamp file. A missing or invalid stamp counts as 0. */
 static enum status read_stamp(int meta, uint64_t *value)
 {
     struct buf text = BUF_INIT;

@@ -1,12 +1,12 @@
 /*
- * Lets a master notice that a disk was put back from an older copy of itself.
+ * Lets a master notice that a disk was restored from an older copy of itself.
  *
- * `.larder/stamp` on each disk holds a number that only rises, and follows the clock in unix
- * milliseconds. The volume raises it when it first sees the disk, and soon after objects were
- * written. A stamp is reported only once it is durable, so no crash can take it back.
+ * The stamp is a number in `.larder/stamp` on each disk. It only rises, and follows the Unix time
+ * in milliseconds. The volume raises it when it first sees the disk, and soon after objects are
+ * written. A stamp is reported only once it is durable, so a crash cannot lower it.
  *
- * The disk never had a stamp between the one that was `found` on it and the `first` one that this
- * process wrote. If a master remembers such a stamp, the disk has lost part of its history.
+ * The disk never had a stamp between `found` and `first`. If a master remembers a stamp in that
+ * range, the disk has lost part of its history.
  */
 #ifndef LARDER_VOLUME_WRITE_STAMP_H
 #define LARDER_VOLUME_WRITE_STAMP_H
@@ -19,14 +19,14 @@
 
 struct disk_queue;
 
-/* Starts out zeroed. */
+/* A zeroed struct is the initial state. */
 struct write_stamp {
-    uint64_t found;                       /* 0 if the disk had none */
-    uint64_t first;                       /* 0 until it has been written */
-    uint64_t last;                        /* what the disk has now */
-    uint64_t writes_covered, writes_seen; /* at the last raise, and at the last update */
-    uint64_t tried_ms;                    /* loop_now_ms() of the last attempt to raise it */
-    uint64_t unsynced;                    /* what a failed attempt has left in the file, or 0 */
+    uint64_t found;                       /* the stamp that the disk came with, or 0 */
+    uint64_t first;                       /* the first stamp that this process wrote, or 0 */
+    uint64_t last;                        /* the current stamp */
+    uint64_t writes_covered, writes_seen; /* `writes` at the last raise and at the last update */
+    uint64_t tried_ms;                    /* loop_now_ms() of the last attempt to raise the stamp */
+    uint64_t unsynced; /* the stamp that a failed attempt left in the file, or 0 */
 };
 
 /* Reads the stamp of the disk whose directory is `root`, and raises it if that is due. `writes` is

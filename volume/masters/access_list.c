@@ -1,7 +1,10 @@
 /*
- * Addresses are remembered, never forgotten but for want of room: a name with many addresses gives
- * some of them now and others later, and a master that was one is no enemy. What costs time
- * (getaddrinfo) is done by one thread at a time and seldom, however many strangers ask.
+ * Keeps the addresses of the volume's masters, and tracks which masters are alive (see
+ * access_list.h).
+ *
+ * A master's address is forgotten only when its table is full, because a host name can resolve to
+ * different addresses at different times. Names are resolved by one thread at a time, and at most
+ * once in RESOLVE_EVERY_MS, however many unknown peers send requests.
  */
 #include "volume/masters/access_list.h"
 
@@ -22,54 +25,54 @@
 #include "common/format/address.h"
 
 enum {
-    KNOWN_MAX = 64,           /* addresses of masters; each of them may have several */
-    REFUSED_MAX = 32,         /* that are told to the log; there may be very many */
-    RESOLVE_EVERY_MS = 10000, /* between two times that names are resolved */
-    ALIVE_MS = 2000,          /* since a master was heard of */
-    SHARD_MASTERS = 2048,     /* of all shards together */
-    SHARD_ADDRESSES = 4,      /* of one of them */
+    KNOWN_MAX = 64,   /* addresses of masters; one master can have several */
+    REFUSED_MAX = 32, /* limit on the refused peers that are logged */
+    RESOLVE_EVERY_MS = 10000,
+    ALIVE_MS = 2000,      /* how long a master counts as alive after a health check */
+    SHARD_MASTERS = 2048, /* limit on the masters of all shards together */
+    SHARD_ADDRESSES = 4,  /* addresses per master of a shard */
     ADDRESS_SIZE = 64
 };
 
 #define FILE_NAME   "master"
 #define SHARDS_FILE "masters"
 
-/* An address without port, and which of the list has it. */
+/* An IP address of a master. */
 struct known {
-    char address[ADDRESS_SIZE]; /* "": free */
-    size_t index;               /* 0 where there is no list */
+    char address[ADDRESS_SIZE]; /* without a port; "" if the slot is free */
+    size_t index;               /* the master's position in --master; 0 without that option */
 };
 
 struct shard_master {
     char name[ACCESS_LIST_ADDRESS]; /* host:port */
     char addresses[SHARD_ADDRESSES][ADDRESS_SIZE];
-    unsigned next; /* of them, to be overwritten */
+    unsigned next; /* the slot of `addresses` to overwrite next */
 };
 
 struct access_list {
-    const struct option_list *list; /* the caller's */
-    int dir_fd;                     /* the caller's */
-    pthread_mutex_t save_lock;      /* held while the file is written */
-    atomic_bool saved;              /* somebody is known for ever; set with `keeping` held */
+    const struct option_list *list; /* --master; owned by the caller */
+    int dir_fd;                     /* owned by the caller */
+    pthread_mutex_t save_lock;      /* held while FILE_NAME is written */
+    atomic_bool saved;              /* a first master is recorded; set with `save_lock` held */
     _Atomic uint64_t checked_ms;    /* see access_list_checked_ms() */
-    pthread_mutex_t lock;           /* guards the rest; held for a few instructions only */
+    pthread_mutex_t lock;           /* guards the members below; never held during I/O */
     struct known known[KNOWN_MAX];
-    unsigned next; /* of them, to be overwritten */
+    unsigned next; /* the slot of `known` to overwrite next */
     struct shard_master *shards;
     size_t shard_count;
     char refused[REFUSED_MAX][ADDRESS_SIZE];
     unsigned refused_count;
-    bool resolving;                     /* somebody resolves the names */
-    uint64_t resolved_ms;               /* loop_now_ms() when that was last done */
-    char unlisted[ACCESS_LIST_ADDRESS]; /* where a master is that is not in the list, by its own
-                                           word */
-    uint64_t unlisted_ms;               /* when that was last heard */
-    uint64_t seen_ms[];                 /* … each of the list; 0: never */
+    bool resolving;                     /* a thread is resolving the names */
+    uint64_t resolved_ms;               /* loop_now_ms() when the names were last resolved */
+    char unlisted[ACCESS_LIST_ADDRESS]; /* "host:port" of a master that is not in --master */
+    uint64_t unlisted_ms;               /* time of that master's last health check */
+    uint64_t seen_ms[];                 /* time of the last health check of each --master, or 0 */
 };
 
-/* --- addresses --- */
+/* --- Addresses --- */
 
-/* Without port and brackets, as getnameinfo() writes it. False: that is no address. */
+/* Extracts the IP address from "address:port", in the format of getnameinfo(). Returns false if
+ * `peer` is malformed. */
 static bool peer_address(const char *peer, char address[ADDRESS_SIZE])
 {
     const char *colon = strrchr(peer, ':');
@@ -78,7 +81,7 @@ static bool peer_address(const char *peer, char address[ADDRESS_SIZE])
         peer++;
         len -= 2;
     }
-    static const char mapped[] = "::ffff:"; /* an IPv4 peer of a socket that listens on '::' */
+    static const char mapped[] = "::ffff:"; /* prefix of IPv4 peers on an IPv6 socket */
     if (len > sizeof mapped && !strncmp(peer, mapped, sizeof mapped - 1) &&
         memchr(peer, '.', len)) {
         peer += sizeof mapped - 1;
@@ -110,7 +113,7 @@ static bool is_known(const struct access_list *masters, const char *address)
     return false;
 }
 
-/* The address is one of that master of the list. */
+/* Returns true if `address` belongs to entry `index` of --master. The caller holds the lock. */
 static bool belongs_to(const struct access_list *masters, const char *address, size_t index)
 {
     for (size_t i = 0; i < KNOWN_MAX; i++)
@@ -119,7 +122,8 @@ static bool belongs_to(const struct access_list *masters, const char *address, s
     return false;
 }
 
-/* In the place of the one that came longest ago. */
+/* Adds an address of entry `index` of --master. If the table is full, the oldest address is
+ * replaced. */
 static void remember(struct access_list *masters, const char *address, size_t index)
 {
     (void)pthread_mutex_lock(&masters->lock);
@@ -131,7 +135,7 @@ static void remember(struct access_list *masters, const char *address, size_t in
     (void)pthread_mutex_unlock(&masters->lock);
 }
 
-/* With the lock held; NULL: no shard has it. */
+/* Returns the shard master with this name, or NULL. The caller holds the lock. */
 static struct shard_master *find_shard_master(const struct access_list *masters, const char *name)
 {
     for (size_t i = 0; i < masters->shard_count; i++)
@@ -150,7 +154,7 @@ static void remember_for_shard(struct access_list *masters, const char *address,
     (void)pthread_mutex_unlock(&masters->lock);
 }
 
-/* --- names --- */
+/* --- Resolving names --- */
 
 size_t access_list_count(struct access_list *masters)
 {
@@ -173,8 +177,8 @@ void access_list_master(struct access_list *masters, size_t i, char address[ACCE
     (void)pthread_mutex_unlock(&masters->lock);
 }
 
-/* All addresses that the host has. A name that cannot be resolved now is no reason not to start: it
- * is tried again when somebody comes who is not known. */
+/* Remembers all addresses of master number `index`. A failure is ignored, because the name is
+ * resolved again when an unknown peer sends a request. */
 static void resolve(struct access_list *masters, size_t index)
 {
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
@@ -198,7 +202,7 @@ static void resolve(struct access_list *masters, size_t index)
     freeaddrinfo(list);
 }
 
-/* With the lock held. */
+/* Returns true if the names may be resolved again. The caller holds the lock. */
 static bool is_due(const struct access_list *masters)
 {
     return (masters->list->count || masters->shard_count) && !masters->resolving &&
@@ -213,7 +217,8 @@ bool access_list_may_look(struct access_list *masters)
     return due;
 }
 
-/* Nobody waits for a look that is another's: he is told of what is known, and may come again. */
+/* Resolves all names if that is due. It does not wait for another thread that is already doing so.
+ * The caller then uses the known addresses, and a refused master can try again. */
 static void resolve_all(struct access_list *masters)
 {
     (void)pthread_mutex_lock(&masters->lock);
@@ -249,9 +254,10 @@ bool access_list_look_up(struct access_list *masters, const char *peer)
     return access_list_know(masters, peer);
 }
 
-/* --- who lives --- */
+/* --- Which masters are alive --- */
 
-/* What may stand in a Location as it is. */
+/* Returns true if `advertised` has a port and can be put into a Location header without
+ * escaping. */
 static bool is_safe_address(const char *advertised)
 {
     static const char allowed[] =
@@ -260,7 +266,8 @@ static bool is_safe_address(const char *advertised)
            strlen(advertised) + ADDRESS_SIZE < ACCESS_LIST_ADDRESS;
 }
 
-/* "host:port" as it stands in the list; or one of the host's addresses, and the port. */
+/* Returns true if a health check comes from entry `index` of --master. Either the advertised
+ * address equals that entry, or the ports are equal and `address` belongs to the entry's host. */
 static bool matches_listed(const struct access_list *masters, size_t index, const char *address,
                            const char *advertised)
 {
@@ -270,7 +277,7 @@ static bool matches_listed(const struct access_list *masters, size_t index, cons
                                              belongs_to(masters, address, index));
 }
 
-/* The same among the masters of shards; NULL: it is none of them. */
+/* Returns the name of the shard master that a health check comes from, or NULL if there is none. */
 static const char *match_shard_master(const struct access_list *masters, const char *address,
                                       const char *advertised)
 {
@@ -308,8 +315,8 @@ void access_list_heard(struct access_list *masters, const char *peer, const char
         masters->unlisted_ms = now;
     } else if (!listed && is_known(masters, address) &&
                (advertised[0] != ':' || !masters->list->count)) {
-        /* The address that it comes from may be none for readers, so a list without it is better.
-         */
+        /* Clients may not be able to reach the master at its source address, so that address is
+         * used only if --master is empty. */
         bool v6 = strchr(address, ':');
         if (advertised[0] == ':')
             (void)snprintf(masters->unlisted, sizeof masters->unlisted, "%s%s%s%s", v6 ? "[" : "",
@@ -339,9 +346,9 @@ bool access_list_living(struct access_list *masters, char address[ACCESS_LIST_AD
     return found;
 }
 
-/* --- the first one, where there is no list --- */
+/* --- The first master, for a volume without --master --- */
 
-/* The one that was the first, in an earlier life of this volume. What is no address is nobody. */
+/* Loads the address that an earlier run saved. An invalid file is logged and ignored. */
 static void load_first_master(struct access_list *masters)
 {
     struct buf text = BUF_INIT;
@@ -358,7 +365,8 @@ static void load_first_master(struct access_list *masters)
     buf_free(&text);
 }
 
-/* For ever. Where that cannot be written he is the first until the restart. */
+/* Records the first master permanently. If the file cannot be written, the address is trusted until
+ * a restart. */
 static void save_first_master(struct access_list *masters, const char *address)
 {
     char line[ADDRESS_SIZE + 1];
@@ -382,9 +390,10 @@ void access_list_named(struct access_list *masters, const char *peer)
     (void)pthread_mutex_unlock(&masters->save_lock);
 }
 
-/* --- the masters of shards --- */
+/* --- The masters of shards --- */
 
-/* Those that stay keep their addresses. */
+/* Replaces the shard masters with those in the comma-separated `text`. Masters that remain keep
+ * their resolved addresses. */
 static enum status parse_shards(struct access_list *masters, const char *text)
 {
     size_t max = 1, count = 0;
@@ -434,7 +443,7 @@ void access_list_set_shards(struct access_list *masters, const char *text)
     resolve_all(masters);
 }
 
-/* --- begin and end --- */
+/* --- Creating and freeing --- */
 
 struct access_list *access_list_new(const struct option_list *list, int dir_fd)
 {
@@ -450,7 +459,7 @@ struct access_list *access_list_new(const struct option_list *list, int dir_fd)
         load_first_master(masters);
     read_shards(masters);
     resolve_all(masters);
-    masters->resolved_ms = 0; /* the first stranger is looked for at once */
+    masters->resolved_ms = 0; /* so that the first unknown peer causes a new lookup */
     return masters;
 }
 
@@ -464,10 +473,10 @@ void access_list_free(struct access_list *masters)
     free(masters);
 }
 
-/* --- strangers --- */
+/* --- Refused peers --- */
 
-/* True the first time, as long as there is room to remember it: else it would be a line for every
- * copy, or for every address that somebody makes up. */
+/* Returns true the first time that an address is refused, for up to REFUSED_MAX addresses. This
+ * keeps repeated requests or forged addresses from flooding the log. */
 static bool should_log(struct access_list *masters, const char *address)
 {
     bool first = true;
@@ -481,7 +490,7 @@ static bool should_log(struct access_list *masters, const char *address)
     return first;
 }
 
-/* Three ways to be in this place, and each has its own way out. */
+/* A peer can be refused for three reasons, and each has its own remedy. */
 void access_list_refuse(struct access_list *masters, const char *peer,
                         char advice[ACCESS_LIST_ADVICE])
 {

@@ -1,11 +1,16 @@
 /*
- * Who may have this volume fetch copies: its masters, told by the address that a request comes
- * from. With --master these are all addresses of the hosts in that list; without, the first host
- * that ever told the volume its name, which only masters do; and the masters of all shards, once
- * one of these has told them. And which of them live: a master asks for the volume's health twice a
+ * Recognizes the volume's masters by the source address of a request. Without a cluster secret,
+ * only they may make this volume copy a replica from another volume. These addresses count as
+ * masters:
+ * - All addresses of the hosts in --master.
+ * - Without --master, the first host that ever assigned the volume its name, which only masters do.
+ * - The masters of all shards, once a known master has sent their list.
+ *
+ * The module also tracks which masters are alive, from the health checks that they send twice a
  * second.
  *
- * Any thread; what may block (names, a disk) says so.
+ * All functions may be called on any thread. Those that block say so. A `peer` argument is the
+ * source of a request, as "address:port".
  */
 #ifndef LARDER_VOLUME_ACCESS_LIST_H
 #define LARDER_VOLUME_ACCESS_LIST_H
@@ -19,49 +24,50 @@
 struct access_list;
 struct option_list;
 
-/* Of a text of access_list_refuse(); of access_list_living(). */
+/* Buffer sizes for the message of access_list_refuse() and for a master's "host:port". */
 enum { ACCESS_LIST_ADVICE = 512, ACCESS_LIST_ADDRESS = 280 };
 
-/* `list`: "host:port" each, may be names: they are resolved now, which blocks; it outlives the
- * masters. Where it is empty, the first address that access_list_named() is told of is kept in
- * dir_fd/master. dir_fd stays the caller's. NULL: no memory. */
+/* Creates the access list. `list` holds the "host:port" entries of --master, and must outlive the
+ * result. Host names are resolved now, which blocks. `dir_fd` is DIR/.larder, and the caller keeps
+ * ownership of it. Returns NULL if memory runs out. */
 struct access_list *access_list_new(const struct option_list *list, int dir_fd) MUST_CHECK;
-/* NULL is fine. */
+/* NULL is allowed. */
 void access_list_free(struct access_list *masters);
 
-/* Somebody tells the volume its name, as masters do. `peer`, here and below: of his request,
- * "address:port". Blocks: names may be resolved again, an address written. */
+/* Notes that `peer` has assigned the volume its name. If no master is known yet, the peer becomes
+ * the first one, and is saved in .larder/master. Blocks. */
 void access_list_named(struct access_list *masters, const char *peer);
 
-/* The masters of all shards, "host:port," each, in the place of those before; kept in
- * dir_fd/masters. One caller at a time. Blocks. */
+/* Replaces the masters of the shards, and saves them in .larder/masters. `text` has "host:port,"
+ * for each master. Calls must not overlap. Blocks. */
 void access_list_set_shards(struct access_list *masters, const char *text);
-/* How many masters can be asked: those of the list, then those of the shards. Number `i` of them,
- * counted round and round; "" where there is none. */
+/* These two functions enumerate the masters: first those of --master, then those of the shards. `i`
+ * is taken modulo the count. `address` is set to "" if there are no masters. */
 size_t access_list_count(struct access_list *masters);
 void access_list_master(struct access_list *masters, size_t i, char address[ACCESS_LIST_ADDRESS]);
 
-/* By what is known. */
+/* Returns true if `peer` is a master, according to the addresses that are already known. */
 bool access_list_know(struct access_list *masters, const char *peer) MUST_CHECK;
-/* Whether access_list_look_up() would look now: so one who is not known may turn out to be a
- * master. */
+/* Returns true if access_list_look_up() would resolve the names now, so that an unknown peer could
+ * still turn out to be a master. */
 bool access_list_may_look(struct access_list *masters) MUST_CHECK;
-/* By names that are resolved anew, where that has not been done within the last seconds and nobody
- * is about it: addresses change, and a name may have more than one answer tells. Blocks, for as
- * long as the resolver takes. */
+/* Like access_list_know(), but resolves the names again for an unknown peer, because addresses can
+ * change. That is skipped if it was done in the last few seconds or another thread is doing it.
+ * Blocks for as long as the resolver takes. */
 bool access_list_look_up(struct access_list *masters, const char *peer) MUST_CHECK;
 
-/* A master has asked for the volume's health. `said`: where it listens, "host:port", or ":port"
- * where it does not know its host. Nothing is believed of one who is not known. */
+/* Notes a health check. `advertised` is where the master listens, as "host:port", or as ":port" if
+ * it has no host name to give. An unknown peer cannot add an address this way. */
 void access_list_heard(struct access_list *masters, const char *peer, const char *advertised);
 /* Returns loop_now_ms() of the last call of access_list_heard(), or 0 if there was none. */
 uint64_t access_list_checked_ms(struct access_list *masters);
-/* Where to send a reader: "host:port" of a master that lives, as the list has it; where none was
- * heard of lately, the first of the list, or who was heard last. False: none is known. */
+/* Stores the "host:port" of a live master in `address`, for redirects and requests. If no master
+ * was seen recently, it stores the first entry of --master, or without --master the master that was
+ * seen last. Returns false if no master is known. */
 bool access_list_living(struct access_list *masters, char address[ACCESS_LIST_ADDRESS]) MUST_CHECK;
 
-/* What to tell one who is not known, and the operator: it goes to the log, too, once for each
- * address and for so many addresses only. */
+/* Writes a message that explains why `peer` was refused and how to fix that. The message is also
+ * logged, once per address and for a limited number of addresses. */
 void access_list_refuse(struct access_list *masters, const char *peer,
                         char advice[ACCESS_LIST_ADVICE]);
 

@@ -1,3 +1,7 @@
+/*
+ * Asks a master for the MD5 and stored headers of a file that has lost its extended attributes (see
+ * lookup.h). Lookups have their own thread pool, so a slow master does not occupy a disk's threads.
+ */
 #include "volume/masters/lookup.h"
 
 #include <pthread.h>
@@ -19,27 +23,28 @@
 
 enum {
     THREADS = 8,
-    TIMEOUT_MS = 2500,     /* less than the time that another volume server waits for a copy */
-    QUEUED_MAX_MS = 10000, /* then the reader gets the file without a lookup */
+    TIMEOUT_MS = 2500,     /* below the timeout of a volume server that copies the file */
+    QUEUED_MAX_MS = 10000, /* after this wait, the file is served without a lookup */
     SKIP_MASTER_MS = 10000,
     SKIP_FILE_MS = 60000,
     SKIPS = 64 * 1024,
     REDIRECTS = 5,
     URL_SIZE = 1024,
-    NOT_SUPPORTED = 404 /* from an older master; it also stands for having no master to ask */
+    NOT_SUPPORTED = 404 /* returned by older masters; also used if no master is known */
 };
 
 struct lookups {
     struct access_list *masters;
     struct pool *pool;
-    pthread_mutex_t lock; /* guards the rest */
+    pthread_mutex_t lock; /* guards the members below */
     struct http_fetcher *idle[THREADS];
     unsigned idle_count;
-    /* Files without a known MD5, and masters that hang or do not support the request. A new entry
-     * replaces the one in its slot, which only costs another request. */
+    /* A hash table of what to skip for a while: files without a known MD5, and masters that hang or
+     * refuse the request. A new entry replaces the one in its slot, which only costs an extra
+     * request. */
     struct skip {
         uint64_t hash, until_ms;
-        int status; /* of the response that is not requested again; 0 if there was none */
+        int status; /* the HTTP status to assume meanwhile; 0 if there was no response */
     } skips[SKIPS];
 };
 
@@ -68,7 +73,7 @@ void lookups_free(struct lookups *lookups)
     free(lookups);
 }
 
-/* --- What is not asked again for a while --- */
+/* --- Skipping files and masters --- */
 
 static void skip(struct lookups *lookups, uint64_t hash, unsigned ms, int status)
 {
@@ -115,7 +120,7 @@ static struct http_fetcher *take_fetcher(struct lookups *lookups)
     return fetcher ? fetcher : http_fetcher_new();
 }
 
-/* Keeps its connections open for the next lookup. */
+/* Keeps the fetcher, with its open connections, for the next lookup. */
 static void return_fetcher(struct lookups *lookups, struct http_fetcher *fetcher)
 {
     (void)pthread_mutex_lock(&lookups->lock);
@@ -141,7 +146,7 @@ static int send_to(struct lookups *lookups, struct http_fetcher *fetcher, const 
                                         .body = body->data,
                                         .name_timeout_ms = TIMEOUT_MS,
                                         .timeout_ms = TIMEOUT_MS};
-    size_t len = strcspn(url, "?"); /* without the ticket of a redirect */
+    size_t len = strcspn(url, "?"); /* ignore the ticket in a redirect's URL */
     uint64_t hash = hash_bytes(0, url, len), began = loop_now_ms();
     int status;
     if (is_skipped(lookups, hash, &status))
@@ -159,7 +164,8 @@ static int send_to(struct lookups *lookups, struct http_fetcher *fetcher, const 
     return status;
 }
 
-/* Follows the redirects to the key's shard and to its leader. */
+/* Sends the request to a live master, and follows redirects to the key's shard and its leader.
+ * Returns the HTTP status, or 0 if there is no response. */
 static int send_request(struct lookups *lookups, struct http_fetcher *fetcher,
                         const struct buf *body)
 {
@@ -176,7 +182,8 @@ static int send_request(struct lookups *lookups, struct http_fetcher *fetcher,
     }
 }
 
-/* Attributes that the file still has take precedence. */
+/* Sets the object's content type and stored headers from `text`, unless the file still has its own.
+ * Returns false if memory runs out. */
 static bool restore_headers(struct store_value *object, const char *text)
 {
     struct buf copy = BUF_INIT, kept = BUF_INIT;

@@ -18,12 +18,12 @@ struct lookups;
 struct lookup {
     /* Set by the caller: */
     const struct store_at *at;
-    struct store_value *value; /* gets the MD5 and the stored headers that it lacks */
+    struct store_value *value; /* receives the MD5 and the stored headers that it lacks */
     /* The result: */
     bool found;
-    bool failed;     /* A master may know the MD5, but could not be asked or could not tell now. */
+    bool failed;     /* No master gave a definite response, so a retry may succeed. */
     bool has_size;   /* The index has a size. */
-    bool other_size; /* The index has a different size, which it may have from a bad replica. */
+    bool other_size; /* The index has a different size, possibly taken from a bad replica. */
     /* Private: */
     struct lookups *all;
     uint64_t queued_ms;
@@ -37,11 +37,11 @@ struct lookups *lookups_new(struct access_list *masters) MUST_CHECK;
 /* Waits for the lookups that were started. NULL is allowed. */
 void lookups_free(struct lookups *lookups);
 
-/* Returns true if the file has no MD5 and a master may know it. It does not block. */
+/* Returns true if the file has no MD5 and a master may have it. It does not block. */
 bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup) MUST_CHECK;
 /* Asks a master, and blocks for a few seconds at most. It does not touch the file. */
 void lookup_run(struct lookups *lookups, struct lookup *lookup);
-/* Does the same on a thread that serves no disk, and then calls `done` on `loop`. */
+/* Calls lookup_run() on a thread of the lookups' own pool, and then calls `done` on `loop`. */
 void lookup_start(struct lookups *lookups, struct lookup *lookup, struct loop *loop,
                   void (*done)(void *arg), void *arg);
 

@@ -1,15 +1,12 @@
 /*
- * Every volume tells every master that it is here, and where, as long as it lives. Nobody else
- * would: a volume that comes back under another address is looked for at the old one, and a master
- * with a new index knows of none.
+ * Registers this volume with its masters, and keeps doing so for as long as it runs. That is how a
+ * master learns of a volume's new address, and how a master with a new index learns of any volume.
  *
- * All of it runs on one loop (lane 0), one call at a time for each master. A master that refuses
- * costs a small request every 30 s; what it answers is told to the log once an outage, not once a
- * try.
+ * The request includes the volume's identity (`Larder-Identity` in larder-protocol(7)). The master
+ * verifies that it finds the same identity at the registered address, so a wrong --base cannot add
+ * another server to the store.
  *
- * The identity goes along, so that the master can see whether it finds this volume at the address
- * (Larder-Identity, larder-protocol(7)): a wrong --base would else put another server into the
- * store.
+ * Everything runs on one event loop, with at most one request in progress per master.
  */
 #include "volume/masters/register.h"
 
@@ -26,9 +23,8 @@
 #include "volume/config.h"
 #include "volume/masters/access_list.h"
 
-/* One master: due -> call under way -> answered -> due … Whatever the answer, there is a next time;
- * only how soon depends on it. The wait after a failure begins with FIRST_MS and is doubled up to
- * LONGEST_MS; AGAIN_MS follows a success. */
+/* After a failure, the delay starts at RETRY_MIN_MS and doubles up to RETRY_MAX_MS. After a
+ * success, the registration is renewed every RENEW_MS. */
 enum {
     RETRY_MIN_MS = 1000,
     RETRY_MAX_MS = 30000,
@@ -38,36 +34,36 @@ enum {
 };
 
 /* A master that has stopped may come back with an empty index, and it waits only briefly for its
- * volumes (master/volumes/trust.c). So a volume that has had no health check for SILENCE_MS
- * registers at once, and tries again every SOON_MS for as long as it gets no connection. */
+ * volumes (master/volumes/trust.c). So a volume that has had no health check for CHECK_TIMEOUT_MS
+ * registers at once, and tries again every POLL_MS for as long as it cannot connect. */
 enum { CHECK_TIMEOUT_MS = 1000, POLL_MS = 250 };
 
 struct registration {
     struct registrar *registrar;
     char master[ACCESS_LIST_ADDRESS];
     struct loop_timer *timer;
-    struct http_call *call; /* under way, or NULL */
-    char *redirect;         /* where one of several masters has pointed to, for the next try */
-    unsigned wait_ms;       /* before the next try, if this one fails */
-    uint64_t registered_ms; /* loop_now_ms() of its last 200 */
-    bool registered;        /* its last answer was 200 */
-    char why[512];          /* the last try failed; "" where it did not */
-    unsigned redirects;     /* that the try under way has followed */
+    struct http_call *call; /* the request in progress, or NULL */
+    char *redirect;         /* the URL that the next request was redirected to, or NULL */
+    unsigned wait_ms;       /* the delay after the next failure */
+    uint64_t registered_ms; /* loop_now_ms() of the last 200 response */
+    bool registered;        /* the last response was 200 */
+    char why[512];          /* why the last attempt failed, or "" */
+    unsigned redirects;     /* redirects followed in the current attempt */
 };
 
 struct registrar {
     struct http_client *client;
-    char *base;      /* the body of the request: where this volume is reached */
-    char header[64]; /* tells the identity */
+    char *base;      /* this volume's address, which is the request body */
+    char header[64]; /* the Larder-Identity header */
     struct access_list *masters;
-    size_t shard; /* which master of the shards is asked */
+    size_t shard; /* index of the shard master to try */
     size_t count;
-    struct registration list[]; /* those of --master, and one for the shards */
+    struct registration list[]; /* one per entry of --master, then one for the shards */
 };
 
 static void registration_done(void *arg, struct http_call *call, enum status st);
 
-/* The pause is that of this failure; the next one's is twice as long. */
+/* Schedules a retry, and doubles the delay for the next failure. */
 static void try_later(struct registration *reg)
 {
     loop_timer_set(reg->timer, reg->wait_ms);
@@ -82,7 +78,8 @@ static bool checks_stopped(const struct registration *reg)
            loop_now_ms() >= checked_ms + CHECK_TIMEOUT_MS;
 }
 
-/* False: there is none, or no need of one. The one that took it last is asked again. */
+/* Chooses a shard master to register with, and stays with one that accepted the last registration.
+ * Returns false if there is none, or if a master from --master has accepted the volume. */
 static bool choose_shard(struct registration *reg)
 {
     struct registrar *registrar = reg->registrar;
@@ -97,7 +94,7 @@ static bool choose_shard(struct registration *reg)
     return true;
 }
 
-/* The spec is copied by the client; the body is read from `base`, which stays. */
+/* Runs when the timer fires, and sends the request if one is due. */
 static void registration_due(void *arg)
 {
     struct registration *reg = arg;
@@ -134,8 +131,8 @@ static void registration_due(void *arg)
     }
 }
 
-/* Why it did not work, into `text`: status_text() speaks to clients. What the master says is one
- * line for people. */
+/* Writes a one-line reason for a failed registration to `text`. status_text() is not used because
+ * it is worded for clients. */
 static void explain(char *text, size_t size, struct http_call *call, enum status st)
 {
     if (st == ST_UNAVAILABLE && strstr(http_call_why(call), HTTP_TLS_FAULT)) {
@@ -172,7 +169,7 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
     char why[sizeof reg->why] = "";
     if (!registered)
         explain(why, sizeof why, call, st);
-    /* Once a reason, not once a try. */
+    /* Log a failure only if its reason has changed. */
     if (!registered && strcmp(why, reg->why) != 0) {
         log_event(LOG_WARN, "register",
                   "master=%s base=%s status=%d error=\"%s\" advice=\"trying again%s\"", reg->master,
@@ -193,7 +190,8 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
     }
 }
 
-/* Counted before anything can fail, so registrar_free() takes what there is. */
+/* Adds a registration, and returns false if memory runs out. The entry is counted first, so that
+ * registrar_free() can clean up after a failure. */
 static bool add_master(struct registrar *registrar, struct loop *loop, const char *master)
 {
     struct registration *reg = &registrar->list[registrar->count++];
@@ -226,7 +224,8 @@ struct registrar *registrar_new(struct loop *loop, const struct config *config,
     return NULL;
 }
 
-/* Calls are cancelled before their client goes; a cancelled one is never answered. */
+/* Requests are cancelled before their client is freed. A cancelled request does not call its
+ * callback. */
 void registrar_free(struct registrar *registrar)
 {
     if (!registrar)

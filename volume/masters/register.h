@@ -1,6 +1,4 @@
-/*
- * Tells the masters that this volume is here, and goes on telling them.
- */
+/* Registers this volume with the masters in --master, and renews the registrations periodically. */
 #ifndef LARDER_VOLUME_REGISTER_H
 #define LARDER_VOLUME_REGISTER_H
 
@@ -14,15 +12,18 @@ struct loop;
 struct registrar;
 
 /*
- * Begins: posts base URL and identity to every master's /admin/add-volume, 1 s to 30 s apart until
- * it is answered 200, then every minute, in case that master has lost it. So a volume that is
- * started under another address is soon found there. While none of --master takes it, the masters
- * of the shards are asked in turn.
+ * Starts posting the volume's address and its identity `id` to each master's /admin/add-volume. A
+ * failure is retried after 1 to 30 seconds, and a success is renewed every minute. While no master
+ * in --master accepts the volume, the masters of the shards are tried one after another.
+ *
+ * Everything runs on `loop`. `masters` must outlive the result. `port` is the port that the server
+ * is listening on. Returns NULL if memory runs out.
  */
 struct registrar *registrar_new(struct loop *loop, const struct config *config,
                                 struct access_list *masters, const char *id,
                                 uint16_t port) MUST_CHECK;
-/* Stops, on the loop's thread or when that has ended. NULL is fine. */
+/* Stops registering. Call it on the event loop's thread, or after that thread has ended. NULL is
+ * allowed. */
 void registrar_free(struct registrar *registrar);
 
 #endif

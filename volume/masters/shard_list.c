@@ -1,3 +1,7 @@
+/*
+ * Stores the list of the store's shards, and applies it to the disks' owners and to the access list
+ * (see shard_list.h).
+ */
 #include "volume/masters/shard_list.h"
 
 #include <errno.h>
@@ -17,11 +21,11 @@
 struct shard_list {
     struct subvolumes *disks;
     struct access_list *masters;
-    pthread_mutex_t writing; /* held over a change, with its files */
-    pthread_mutex_t lock;    /* for what follows, and only for a moment: loops take it */
+    pthread_mutex_t writing; /* held during a change, including its disk I/O */
+    pthread_mutex_t lock;    /* guards the members below; held briefly, as event loops take it */
     struct buf text;
     struct owner_list list; /* points into `text` */
-    bool trusted;           /* a known master has told it since the start */
+    bool trusted;           /* a known master has sent the list since the process started */
 };
 
 struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters)
@@ -64,7 +68,7 @@ bool shard_list_get(struct shard_list *shards, struct buf *out)
     return untrusted;
 }
 
-/* --- Who has left --- */
+/* --- Shards that have left --- */
 
 static bool has_left(void *arg, const char *store, unsigned shard)
 {
@@ -80,7 +84,7 @@ void shard_list_enforce(struct shard_list *shards)
     owners_dismiss(shards->disks, has_left, shards);
 }
 
-/* Masters judge this themselves, but for those that are too old to know of shards. */
+/* Masters normally check this themselves, but releases that predate shards do not. */
 bool shard_list_admits(struct shard_list *shards, const struct owner_claim *claim,
                        char why[OWNERS_WHY])
 {
@@ -97,9 +101,11 @@ bool shard_list_admits(struct shard_list *shards, const struct owner_claim *clai
     return !refused;
 }
 
-/* --- Changes; with `writing` held --- */
+/* --- Changing the list --- */
 
-/* An empty list is none. A disk without any room has it until the restart. */
+/* Replaces the list, on the disk and in memory. An empty list removes the file. If the disk is
+ * full, the new list applies until a restart. Its masters enter the access list only if it is
+ * `trusted`. The caller holds `writing`. */
 static enum status replace(struct shard_list *shards, const struct owner_list *list, bool trusted)
 {
     struct buf text = BUF_INIT, masters = BUF_INIT;
@@ -134,7 +140,7 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
     return st;
 }
 
-/* What the owners of the volume's own directory say of who tells a list. */
+/* The sender of a list, and how it compares with the owners of the volume's directory. */
 struct sender {
     const char *store;
     const struct epoch *epoch;
@@ -150,7 +156,8 @@ static void compare_owner(void *arg, const struct shard_owner *entry, bool activ
     sender->other_active = sender->other_active || (!same && active);
 }
 
-/* NULL: there is none. */
+/* Returns the reason for refusing the list, or NULL if it is acceptable. The caller holds
+ * `writing`. */
 static const char *refusal(struct shard_list *shards, const struct owner_list *list,
                            const struct epoch *epoch)
 {
@@ -176,7 +183,7 @@ enum status shard_list_set(struct shard_list *shards, const char *text, const st
         return ST_BAD_REQUEST;
     }
     bool known = secret_is_set() || access_list_look_up(shards->masters, peer);
-    shard_list_enforce(shards); /* the new list may give their names anew */
+    shard_list_enforce(shards); /* apply the old list first; the new one may reuse shard numbers */
     (void)pthread_mutex_lock(&shards->writing);
     const char *refused = refusal(shards, &list, epoch);
     enum status st = refused ? ST_CONFLICT : replace(shards, &list, known);

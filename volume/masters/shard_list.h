@@ -1,6 +1,7 @@
 /*
- * The shards of the store, as an owner has told them (larder-protocol(7), 'Owners with shards'), in
- * DIR/.larder/shards. Who has left by that list owns nothing here. Any thread.
+ * Keeps the list of the store's shards in DIR/.larder/shards (larder-protocol(7), 'Owners with
+ * shards'). A master that owns the volume sends the list. A shard that has left according to the
+ * list loses its ownership of the disks. All functions may be called on any thread.
  */
 #ifndef LARDER_VOLUME_SHARD_LIST_H
 #define LARDER_VOLUME_SHARD_LIST_H
@@ -12,25 +13,30 @@
 struct access_list;
 struct shard_list;
 
-/* Both outlive it. NULL: no memory. Blocks. */
+/* Loads the list. Both arguments must outlive the result. Returns NULL if memory runs out.
+ * Blocks. */
 struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters) MUST_CHECK;
 void shard_list_free(struct shard_list *shards);
 
-/* Appends the list; nothing without one. True where the access list lacks its masters. */
+/* Appends the list, if there is one, to `out`. Returns true if a known master should send the list
+ * again, because the access list may lack its masters. */
 bool shard_list_get(struct shard_list *shards, struct buf *out);
 
-/* Takes the list that `by` tells from `peer`. ST_CONFLICT: `why` says it. Blocks. */
+/* Replaces the list with `text`, which the master with this epoch sent from `peer`. Returns
+ * ST_BAD_REQUEST or ST_CONFLICT, with a message in `why`, if the list is refused. Blocks. */
 enum status shard_list_set(struct shard_list *shards, const char *text, const struct epoch *epoch,
                            const char *peer, char why[OWNERS_WHY]) MUST_CHECK;
 
-/* False, with `why`, where the list speaks against the claim. */
+/* Returns false, with a message in `why`, if the list rules out the claim. */
 bool shard_list_admits(struct shard_list *shards, const struct owner_claim *claim,
                        char why[OWNERS_WHY]) MUST_CHECK;
 
-/* The volume has another owner, or none: forgets the list of a store that it has left. Blocks. */
+/* Deletes the list if the volume no longer belongs to the list's store. Call it after the volume's
+ * owner has changed. Blocks. */
 void shard_list_follow_owner(struct shard_list *shards);
 
-/* Takes the disks from shards that have left. Every second, since disks come and go. Blocks. */
+/* Takes the disks away from shards that have left. Call it every second, because disks can be
+ * mounted at any time. Blocks. */
 void shard_list_enforce(struct shard_list *shards);
 
 #endif

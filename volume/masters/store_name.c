@@ -1,3 +1,4 @@
+/* Reads and writes the volume's name in DIR/.larder/name (see store_name.h). */
 #include "volume/masters/store_name.h"
 
 #include <pthread.h>
@@ -13,12 +14,13 @@
 
 struct store_name {
     int dir_fd;
-    pthread_mutex_t writing; /* held while the file is written: one at a time */
-    pthread_mutex_t lock;    /* for the name, and only for a moment: loops take it */
+    pthread_mutex_t writing; /* held while the file is written */
+    pthread_mutex_t lock;    /* guards `name`; held briefly, as event loops take it */
     char name[VOLUME_NAME_MAX + 1];
 };
 
-/* A line; whatever else is there is no name of ours. */
+/* Reads the file, which must hold one line with a valid volume name. Otherwise the name stays
+ * empty. */
 static void read_name(struct store_name *stored)
 {
     struct buf text = BUF_INIT;
@@ -65,7 +67,7 @@ void store_name_get(struct store_name *stored, char name[VOLUME_NAME_MAX + 1])
     (void)pthread_mutex_unlock(&stored->lock);
 }
 
-/* The file first: what health says is what a restart would find. */
+/* The file is written first, so that a name in a health report always survives a restart. */
 enum status store_name_set(struct store_name *stored, const char *name)
 {
     char before[VOLUME_NAME_MAX + 1], line[VOLUME_NAME_MAX + 2];

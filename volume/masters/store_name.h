@@ -1,7 +1,7 @@
 /*
- * The name under which the store knows this volume (larder-files(5), 'Places'), in
- * DIR/.larder/name: the master tells it, and it stays when the volume gets another address. An
- * index that is made anew from volumes takes it from here.
+ * Keeps the name that the store uses for this volume (larder-files(5), 'Places') in
+ * DIR/.larder/name. A master assigns the name, and it stays the same if the volume's address
+ * changes. `larder rebuild` uses it when it creates a new index from the volumes.
  */
 #ifndef LARDER_VOLUME_STORE_NAME_H
 #define LARDER_VOLUME_STORE_NAME_H
@@ -12,16 +12,16 @@
 
 struct store_name;
 
-/* Reads the name; `dir_fd` is DIR/.larder, and stays the caller's, open as long as this lives. A
- * file that holds no name is logged and taken for none. NULL: no memory. Blocks. */
+/* Loads the name. `dir_fd` is DIR/.larder, which the caller must keep open until store_name_free().
+ * An invalid file is logged and ignored. Returns NULL if memory runs out. Blocks. */
 struct store_name *store_name_new(int dir_fd) MUST_CHECK;
 void store_name_free(struct store_name *stored);
 
-/* The name; "": none was told yet. Any thread. */
+/* Copies the name, which is "" if none has been assigned. It may be called on any thread. */
 void store_name_get(struct store_name *stored, char name[VOLUME_NAME_MAX + 1]);
 
-/* Keeps it, durably. `name` is a normalized one. On failure all is as it was. Blocks; several
- * threads may call it, the last one wins. */
+/* Stores `name`, which must be normalized, durably. After a failure, the old name remains in use.
+ * Blocks. If several threads call it at once, the last one wins. */
 enum status store_name_set(struct store_name *stored, const char *name) MUST_CHECK;
 
 #endif

@@ -1,3 +1,7 @@
+/*
+ * Sends reports of corrupt replicas to a master, and tries the other masters if one fails (see
+ * report_damage.h).
+ */
 #include "volume/scrub/report_damage.h"
 
 #include <stdio.h>
@@ -14,13 +18,15 @@
 
 enum {
     TIMEOUT_MS = 3000,
-    HANGS_MS = 10000, /* in which a master that gave no answer in time is not asked */
-    MASTERS = 8,      /* that are asked in one try */
+    HANGS_MS = 10000, /* how long a master is skipped after a timeout */
+    MASTERS = 8,      /* limit on the masters that are tried for one report */
     REDIRECTS = 5,
-    URL_SIZE = 1024 /* a master's name has 255 bytes at most */
+    URL_SIZE = 1024 /* a master's name has at most 255 bytes */
 };
 
-/* A shard that hangs would else cost the others a timeout for each of its values. */
+/* Posts the report to one URL. Returns the HTTP status, or 0 if there is no response. If there are
+ * several masters, a URL that timed out is skipped for a while. Otherwise, each report for a hung
+ * shard would delay the reports for the other shards. */
 static int post(struct report_damage *reporter, const char *url, const struct buf *body)
 {
     static const char *const headers[] = {"Content-Type: application/json", NULL};
@@ -47,8 +53,8 @@ static int post(struct report_damage *reporter, const char *url, const struct bu
     return 0;
 }
 
-/* The status of the master's answer, 0 where there is none. A master points to the shard that has
- * the key, and there to the one that writes. */
+/* Sends the report to `master`, and follows redirects to the key's shard and its leader. Returns
+ * the HTTP status, or 0 if there is no response. */
 static int send_report(struct report_damage *reporter, const char *master, const struct buf *body)
 {
     char url[URL_SIZE];
@@ -60,12 +66,12 @@ static int send_report(struct report_damage *reporter, const char *master, const
             status == 307 ? http_fetch_header(reporter->fetcher, "Location") : NULL;
         if (!location || i == REDIRECTS)
             return status;
-        (void)snprintf(url, sizeof url, "%s", location); /* the next fetch forgets the field */
+        (void)snprintf(url, sizeof url, "%s", location); /* the next fetch invalidates `location` */
     }
 }
 
-/* larder-protocol(7), 'Damage'. One that says that this makes no sense to it (400, 422) would say
- * so tomorrow, too; another error may pass. */
+/* See larder-protocol(7), 'Damage'. A response of 400 or 422 ends the report, because a retry would
+ * be rejected too. Other errors may be temporary. */
 bool report_damage(struct report_damage *reporter, unsigned subvolume, const char *path)
 {
     char name[PATH_SUBVOLUME_NAME];
@@ -88,7 +94,7 @@ bool report_damage(struct report_damage *reporter, unsigned subvolume, const cha
             access_list_master(reporter->masters, reporter->current, master);
         int status = send_report(reporter, master, &body);
         done = (status >= 200 && status < 300) || status == 400 || status == 422;
-        /* Once an outage, not once a try. */
+        /* Log only the first failure of an outage. */
         if (!done && reporter->complained)
             continue;
         reporter->complained = !done;

@@ -1,4 +1,4 @@
-/* Tells a master of a damaged value: POST /admin/damaged. */
+/* Reports a corrupt replica to a master with POST /admin/damaged, so that the master repairs it. */
 #ifndef LARDER_VOLUME_REPORT_DAMAGE_H
 #define LARDER_VOLUME_REPORT_DAMAGE_H
 
@@ -13,22 +13,24 @@ struct http_fetcher;
 
 enum { REPORT_DAMAGE_HANGING = 8 };
 
-/* One thread's, but for the fetcher's interrupt. */
+/* The state that is kept between reports. It belongs to one thread, but other threads may interrupt
+ * the fetcher. */
 struct report_damage {
     struct http_fetcher *fetcher;
-    struct access_list *masters; /* any one of them is enough */
-    const char *base;            /* of this volume */
-    size_t current;              /* who took the last one, and is asked first */
-    bool complained;             /* the last try failed, and that was logged */
-    bool of_shard;               /* … perhaps for that key's shard alone: 307 or 503 */
+    struct access_list *masters; /* a report needs to reach only one of them */
+    const char *base;            /* this volume's address */
+    size_t current;              /* index of the master to try first */
+    bool complained;             /* the last attempt failed, and the failure was logged */
+    bool of_shard;               /* a 307 or 503 suggests that only the key's shard failed */
     struct {
-        uint64_t url;                 /* its hash */
-        uint64_t until_ms;            /* of loop_now_ms() */
-    } hanging[REPORT_DAMAGE_HANGING]; /* masters that are not asked for a while */
-    size_t hung;                      /* how many there were */
+        uint64_t url;                 /* hash of the URL */
+        uint64_t until_ms;            /* loop_now_ms() when the entry expires */
+    } hanging[REPORT_DAMAGE_HANGING]; /* URLs that are skipped after a timeout */
+    size_t hung;                      /* number of timeouts so far; selects the next slot */
 };
 
-/* True where a master has taken it: it need not be told again. Blocks, a few seconds a master. */
+/* Returns true if a master has accepted or permanently rejected the report, so that it need not be
+ * sent again. Blocks for up to a few seconds per master. */
 bool report_damage(struct report_damage *reporter, unsigned subvolume, const char *path) MUST_CHECK;
 
 #endif
