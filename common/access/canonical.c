@@ -95,12 +95,12 @@ static void add_values(struct buf *out, const struct http_head *head, const char
 {
     const char *comma = "";
     for (size_t i = 0; i < head->header_count; i++) {
-        const struct http_header *field = &head->fields[i];
-        if (strncasecmp(field->name, name, len) != 0 || field->name[len])
+        const struct http_header *header = &head->fields[i];
+        if (strncasecmp(header->name, name, len) != 0 || header->name[len])
             continue;
         buf_adds(out, comma);
         comma = ",";
-        for (const char *at = field->value; *at;) {
+        for (const char *at = header->value; *at;) {
             size_t n = strcspn(at, squeeze ? " \t" : "");
             buf_add(out, at, n);
             at += n + strspn(at + n, " \t");
@@ -161,10 +161,10 @@ static void add_decoded(struct buf *out, const char *value)
 
 /* Of `first` and the x-amz- fields that sort behind `after`, the one that sorts first. */
 static const struct http_header *first_amz(const struct http_header *first,
-                                           const struct http_header *fields, size_t count,
+                                           const struct http_header *headers, size_t count,
                                            const char *after)
 {
-    for (const struct http_header *f = fields; f < fields + count; f++)
+    for (const struct http_header *f = headers; f < headers + count; f++)
         if (strncasecmp(f->name, "x-amz-", 6) == 0 && strcasecmp(f->name, after) > 0 &&
             (!first || strcasecmp(f->name, first->name) < 0))
             first = f;
@@ -182,15 +182,15 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
     buf_addf(out, "%s\n%s\n%s\n%s\n", head->method_name, md5 ? md5 : "", type ? type : "", date);
     /* A signed URL may carry its x-amz- fields as parameters. */
     for (const char *name = "";;) {
-        const struct http_header *field = first_amz(NULL, head->fields, head->header_count, name);
-        const struct http_header *next = first_amz(field, query.parameters, query.count, name);
+        const struct http_header *header = first_amz(NULL, head->fields, head->header_count, name);
+        const struct http_header *next = first_amz(header, query.parameters, query.count, name);
         if (!next)
             break;
         name = next->name;
         for (const char *c = name; *c; c++)
             buf_addc(out, (char)tolower((unsigned char)*c));
         buf_addc(out, ':');
-        if (next == field)
+        if (next == header)
             add_values(out, head, name, strlen(name), false);
         else if (strstr(next->value, "%0A")) /* it would pass for further fields */
             return ST_BAD_REQUEST;

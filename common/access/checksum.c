@@ -98,10 +98,10 @@ const char *checksum_format(const struct checksum_value *value, char text[CHECKS
     return text;
 }
 
-bool checksum_matches(const struct checksum_value *named, const struct checksum_value *actual)
+bool checksum_matches(const struct checksum_value *expected, const struct checksum_value *actual)
 {
-    return named->algorithm == actual->algorithm && !strcmp(named->base64, actual->base64) &&
-           (!named->parts || named->parts == actual->parts);
+    return expected->algorithm == actual->algorithm && !strcmp(expected->base64, actual->base64) &&
+           (!expected->parts || expected->parts == actual->parts);
 }
 
 /* --- What a request names --- */

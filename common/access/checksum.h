@@ -53,7 +53,7 @@ bool checksum_parse(struct checksum_value *value, enum checksum_algorithm algori
 /* Writes that form, and returns `text`. */
 const char *checksum_format(const struct checksum_value *value, char text[CHECKSUM_TEXT]);
 /* Clients may leave out the number of parts, so it is compared only if `named` has one. */
-bool checksum_matches(const struct checksum_value *named, const struct checksum_value *actual);
+bool checksum_matches(const struct checksum_value *expected, const struct checksum_value *actual);
 
 /* What the headers of a request say about checksums. */
 struct checksum_request {

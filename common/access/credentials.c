@@ -18,8 +18,8 @@
 #define ANONYMOUS "anonymous"
 
 struct account {
-    atomic_uint holders;
-    unsigned rights;
+    atomic_uint refs;
+    unsigned permissions;
     const char *name, *secret;
     struct buf prefixes; /* each with its NUL; empty: all keys */
     char line[];
@@ -33,7 +33,7 @@ struct credentials {
 
 void account_release(struct account *a)
 {
-    if (!a || atomic_fetch_sub(&a->holders, 1) > 1)
+    if (!a || atomic_fetch_sub(&a->refs, 1) > 1)
         return;
     buf_free(&a->prefixes);
     free(a);
@@ -66,9 +66,9 @@ static bool has_prefix(const struct account *a, const char *key, size_t len, boo
     return a->prefixes.len == 0;
 }
 
-bool account_may(const struct account *a, enum right right, const char *key, size_t len)
+bool account_may(const struct account *a, enum right permission, const char *key, size_t len)
 {
-    return !a || ((a->rights & right) == right && has_prefix(a, key, len, false));
+    return !a || ((a->permissions & permission) == permission && has_prefix(a, key, len, false));
 }
 
 bool account_sees(const struct account *a, const char *prefix, size_t len)
@@ -91,7 +91,7 @@ static char *next_word(char **at)
     return word;
 }
 
-static unsigned rights_named(const char *word)
+static unsigned parse_permission(const char *word)
 {
     if (strcasecmp(word, "admin") == 0)
         return RIGHT_READ | RIGHT_WRITE | RIGHT_ADMIN;
@@ -102,7 +102,7 @@ static unsigned rights_named(const char *word)
 
 static const char *add_prefix(struct account *a, const char *word)
 {
-    if (rights_named(word) || *word == ',')
+    if (parse_permission(word) || *word == ',')
         return "rights are joined by commas, as in read,write; a prefix of that name needs its '/'";
     if (strpbrk(word, "*,;\"\\") || word[strlen(word) - 1] == '\'' || strstr(word, "://"))
         return "prefixes are plain beginnings of keys, as /bucket/folder/, with blanks between "
@@ -120,15 +120,15 @@ static const char *add_prefix(struct account *a, const char *word)
 /* "/my files/" must not grant "/my" and "/files/". */
 static const char *add_prefixes(struct account *a, char *at)
 {
-    const char *fault = NULL;
+    const char *error = NULL;
     bool unfinished = false;
-    for (char *word = next_word(&at); !fault && *word && *word != '#'; word = next_word(&at)) {
+    for (char *word = next_word(&at); !error && *word && *word != '#'; word = next_word(&at)) {
         if (unfinished && *word != '/')
             return "a blank within a prefix is written %20; a further prefix begins with '/'";
-        fault = add_prefix(a, word);
+        error = add_prefix(a, word);
         unfinished = word[strlen(word) - 1] != '/';
     }
-    return fault;
+    return error;
 }
 
 static const char *parse_account(struct account *a)
@@ -136,8 +136,8 @@ static const char *parse_account(struct account *a)
     char *at = a->line;
     a->name = next_word(&at);
     a->secret = next_word(&at);
-    char *rights = next_word(&at);
-    if (!*rights)
+    char *permissions = next_word(&at);
+    if (!*permissions)
         return "expected ACCESS-KEY SECRET RIGHTS [PREFIX...]";
     if (strpbrk(a->name, "/:,\""))
         return "an access key cannot have '/', ':', ',' or quotes in it";
@@ -147,13 +147,13 @@ static const char *parse_account(struct account *a)
         a->name = ANONYMOUS;
     if (account_is_anonymous(a) != (strcmp(a->secret, "-") == 0))
         return "anonymous, and no other access key, has '-' in place of a secret";
-    while (rights) {
-        unsigned named = rights_named(strsep(&rights, ","));
+    while (permissions) {
+        unsigned named = parse_permission(strsep(&permissions, ","));
         if (!named)
             return "the third word must be rights: read, write or admin, joined by commas";
-        a->rights |= named;
-        if (rights && !*rights) /* a blank behind the comma */
-            rights = next_word(&at);
+        a->permissions |= named;
+        if (permissions && !*permissions) /* a blank behind the comma */
+            permissions = next_word(&at);
     }
     return add_prefixes(a, at);
 }
@@ -174,16 +174,16 @@ static const char *add_account(void **accounts, const char *line)
     struct account *a = calloc(1, sizeof *a + size);
     if (!a)
         return status_text(ST_NO_MEMORY);
-    atomic_init(&a->holders, 1);
+    atomic_init(&a->refs, 1);
     memcpy(a->line, line, size);
-    const char *fault = parse_account(a);
-    if (!fault && tfind(a, accounts, by_name))
-        fault = "an earlier line has the same access key";
-    if (!fault && !tsearch(a, accounts, by_name))
-        fault = status_text(ST_NO_MEMORY);
-    if (fault)
+    const char *error = parse_account(a);
+    if (!error && tfind(a, accounts, by_name))
+        error = "an earlier line has the same access key";
+    if (!error && !tsearch(a, accounts, by_name))
+        error = status_text(ST_NO_MEMORY);
+    if (error)
         account_release(a);
-    return fault;
+    return error;
 }
 
 static enum status parse(void **accounts, struct buf *text, const char *path, struct buf *why)
@@ -196,9 +196,9 @@ static enum status parse(void **accounts, struct buf *text, const char *path, st
     char *rest = text->data;
     for (unsigned number = 1; rest; number++) {
         const char *line = text_trim(strsep(&rest, line_end));
-        const char *fault = *line && *line != '#' ? add_account(accounts, line) : NULL;
-        if (fault) {
-            buf_addf(why, "%s, line %u: %s", path, number, fault);
+        const char *error = *line && *line != '#' ? add_account(accounts, line) : NULL;
+        if (error) {
+            buf_addf(why, "%s, line %u: %s", path, number, error);
             return ST_BAD_REQUEST;
         }
     }
@@ -272,7 +272,7 @@ bool credentials_find(struct credentials *c, const char *access_key, struct acco
     struct account **node = tfind(&wanted, &c->accounts, by_name);
     if (node) {
         *found = *node;
-        atomic_fetch_add(&(*found)->holders, 1);
+        atomic_fetch_add(&(*found)->refs, 1);
     }
     pthread_mutex_unlock(&c->lock);
     return *found != NULL;

@@ -29,7 +29,7 @@ static const struct {
 };
 
 struct digests {
-    char named[DIGEST_ALGORITHMS][DIGEST_TEXT]; /* base64 without padding; empty if not named */
+    char expected[DIGEST_ALGORITHMS][DIGEST_TEXT]; /* base64 without padding; empty if not named */
     struct checksum sums[CHECKSUM_ALGORITHMS];
     struct crypto_hash *sha512;
     struct md5 *md5;
@@ -74,9 +74,9 @@ static enum status read_list(struct digests *digests, const char *at, bool *know
                 continue;
             if (!read_value(value, algorithms[i].size, at + len + 1))
                 return ST_BAD_REQUEST;
-            if (digests->named[i][0] && strcmp(digests->named[i], value) != 0)
+            if (digests->expected[i][0] && strcmp(digests->expected[i], value) != 0)
                 return ST_CHECKSUM; /* No body matches both. */
-            memcpy(digests->named[i], value, strlen(value) + 1);
+            memcpy(digests->expected[i], value, strlen(value) + 1);
             *known = true;
         }
     }
@@ -84,17 +84,17 @@ static enum status read_list(struct digests *digests, const char *at, bool *know
 }
 
 /* Reads all lines of one header. `*made` is allocated at the first digest of the request. */
-static enum status read_header(struct digests **made, const struct http_head *head,
-                               const char *name, const char **why)
+static enum status read_header(struct digests **out, const struct http_head *head, const char *name,
+                               const char **why)
 {
     bool present = false, known = false;
     for (size_t i = 0; i < head->header_count; i++) {
         if (!*head->fields[i].value || strcasecmp(head->fields[i].name, name) != 0)
             continue;
-        if (!*made && !(*made = calloc(1, sizeof **made)))
+        if (!*out && !(*out = calloc(1, sizeof **out)))
             return ST_NO_MEMORY;
         present = true;
-        enum status st = read_list(*made, head->fields[i].value, &known);
+        enum status st = read_list(*out, head->fields[i].value, &known);
         if (st) {
             *why = st == ST_CHECKSUM ? DIGESTS_MISMATCH
                                      : "a Content-Digest, Repr-Digest or Digest header is "
@@ -115,27 +115,28 @@ static enum status read_header(struct digests **made, const struct http_head *he
 static enum status begin(struct digests *digests)
 {
     for (enum checksum_algorithm i = CHECKSUM_CRC32; i < CHECKSUM_ALGORITHMS; i++)
-        if (digests->named[i][0] && checksum_begin(&digests->sums[i], i))
+        if (digests->expected[i][0] && checksum_begin(&digests->sums[i], i))
             return ST_NO_MEMORY;
-    if ((digests->named[DIGEST_SHA512][0] && !(digests->sha512 = crypto_hash_new(CRYPTO_SHA512))) ||
-        (digests->named[DIGEST_MD5][0] && !(digests->md5 = md5_new())))
+    if ((digests->expected[DIGEST_SHA512][0] &&
+         !(digests->sha512 = crypto_hash_new(CRYPTO_SHA512))) ||
+        (digests->expected[DIGEST_MD5][0] && !(digests->md5 = md5_new())))
         return ST_NO_MEMORY;
     return ST_OK;
 }
 
-enum status digests_new(struct digests **made, const struct http_head *head, const char **why)
+enum status digests_new(struct digests **out, const struct http_head *head, const char **why)
 {
     static const char *const headers[] = {"Content-Digest", "Repr-Digest", "Digest"};
     enum status st = ST_OK;
-    *made = NULL;
+    *out = NULL;
     *why = NULL;
     for (size_t i = 0; i < sizeof headers / sizeof headers[0] && !st; i++)
-        st = read_header(made, head, headers[i], why);
-    if (!st && *made)
-        st = begin(*made);
+        st = read_header(out, head, headers[i], why);
+    if (!st && *out)
+        st = begin(*out);
     if (st) {
-        digests_free(*made);
-        *made = NULL;
+        digests_free(*out);
+        *out = NULL;
     }
     return st;
 }
@@ -157,7 +158,7 @@ static enum status check_one(struct digests *digests, size_t algorithm)
     struct checksum_value sum = {0};
     unsigned char bytes[SHA512_SIZE];
     char text[DIGEST_TEXT];
-    const char *named = digests->named[algorithm], *actual = sum.base64;
+    const char *expected = digests->expected[algorithm], *actual = sum.base64;
     enum status st;
     if (algorithm == DIGEST_SHA512)
         st = crypto_hash_end(digests->sha512, bytes) ? ST_OK : ST_NO_MEMORY;
@@ -169,14 +170,14 @@ static enum status check_one(struct digests *digests, size_t algorithm)
         text[base64_encode(text, bytes, algorithms[algorithm].size)] = 0;
         actual = text;
     }
-    return st || !strncmp(named, actual, strlen(named)) ? st : ST_CHECKSUM;
+    return st || !strncmp(expected, actual, strlen(expected)) ? st : ST_CHECKSUM;
 }
 
 enum status digests_check(struct digests *digests)
 {
     enum status st = ST_OK;
     for (size_t i = 0; digests && i < DIGEST_ALGORITHMS && !st; i++)
-        if (digests->named[i][0])
+        if (digests->expected[i][0])
             st = check_one(digests, i);
     return st;
 }

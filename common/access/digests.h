@@ -23,7 +23,7 @@ struct http_head;
 
 /* Sets `*made` to NULL if the request names no digest. Returns ST_BAD_REQUEST or ST_CHECKSUM and
  * sets `*why` to a static message for the client, or returns ST_NO_MEMORY. */
-enum status digests_new(struct digests **made, const struct http_head *head,
+enum status digests_new(struct digests **out, const struct http_head *head,
                         const char **why) MUST_CHECK;
 /* These three accept NULL. digests_check() returns ST_CHECKSUM if the bytes do not match. */
 void digests_add(struct digests *digests, const void *data, size_t len);

@@ -20,15 +20,15 @@ struct payload {
     const struct http_body_sink *sink; /* NULL once it has heard the end */
     void *arg;
     bool begun;
-    bool *freed;    /* set during the sink's `data` */
-    uint64_t given; /* bytes that it has taken */
+    bool *freed;        /* set during the sink's `data` */
+    uint64_t delivered; /* bytes that it has taken */
     bool framed;
     struct aws_chunk chunk;
     enum proof proof;
     struct crypto_hash *hash;
     unsigned char body_hash[SHA256_SIZE];
     struct signer signer;
-    struct checksum_request named; /* after the end, its value is the computed one */
+    struct checksum_request expected; /* after the end, its value is the computed one */
     struct checksum checksum;
     struct digests *digests;
     const char *why; /* explains the status that the sink got at the end, or is NULL */
@@ -43,18 +43,18 @@ static enum status check_signature(struct payload *p, bool trailer)
 }
 
 /* A checksum that was not announced has not been computed, so it cannot be verified. */
-static enum status take_checksum(struct payload *p, const char *name, const char *text)
+static enum status read_trailing_checksum(struct payload *p, const char *name, const char *text)
 {
-    struct checksum_value *named = &p->named.value, value;
-    if (strcasecmp(name, checksum_header(named->algorithm)) != 0 ||
-        !checksum_parse(&value, named->algorithm, text, strlen(text)) ||
-        (named->base64[0] && !checksum_matches(&value, named)))
+    struct checksum_value *expected = &p->expected.value, value;
+    if (strcasecmp(name, checksum_header(expected->algorithm)) != 0 ||
+        !checksum_parse(&value, expected->algorithm, text, strlen(text)) ||
+        (expected->base64[0] && !checksum_matches(&value, expected)))
         return ST_CHECKSUM;
-    *named = value;
+    *expected = value;
     return ST_OK;
 }
 
-static enum status take_trailer(struct payload *p)
+static enum status handle_trailer(struct payload *p)
 {
     const char *name = p->chunk.name, *value = p->chunk.value;
     if (p->proof == ALL_SIGNED)
@@ -70,34 +70,34 @@ static enum status take_trailer(struct payload *p)
             crypto_hash_add(p->hash, line[i], strlen(line[i]));
     }
     if (!strncasecmp(name, CHECKSUM_HEADERS, strlen(CHECKSUM_HEADERS)))
-        return take_checksum(p, name, value);
+        return read_trailing_checksum(p, name, value);
     if (!strcasestr(name, "digest"))
         return ST_OK;
     p->why = DIGESTS_IN_TRAILER;
     return ST_CHECKSUM;
 }
 
-static enum status take_framing(struct payload *p, char byte)
+static enum status handle_framing(struct payload *p, char byte)
 {
     switch (aws_chunk_next(&p->chunk, byte)) {
     case AWS_CHUNK_MORE:
-        return p->source.length >= 0 && p->chunk.left > (uint64_t)p->source.length - p->given
+        return p->source.length >= 0 && p->chunk.left > (uint64_t)p->source.length - p->delivered
                    ? ST_INCOMPLETE
                    : ST_OK;
     case AWS_CHUNK_OVER:
         return p->proof == CHUNK_SIGNATURES ? check_signature(p, false) : ST_OK;
     case AWS_CHUNK_TRAILER:
-        return take_trailer(p);
+        return handle_trailer(p);
     default:
         return ST_INCOMPLETE;
     }
 }
 
-static enum status check_whole(struct payload *p)
+static enum status check_body(struct payload *p)
 {
     if ((p->framed && !aws_chunk_complete(&p->chunk)) ||
-        (p->source.length >= 0 && p->given != (uint64_t)p->source.length) ||
-        (p->named.trailing && !p->named.value.base64[0]))
+        (p->source.length >= 0 && p->delivered != (uint64_t)p->source.length) ||
+        (p->expected.trailing && !p->expected.value.base64[0]))
         return ST_INCOMPLETE;
     if (p->proof == TRAILER_SIGNATURE)
         return ST_SIGNATURE;
@@ -113,9 +113,11 @@ static enum status check_whole(struct payload *p)
         p->why = st == ST_CHECKSUM ? DIGESTS_MISMATCH : NULL;
         return st;
     }
-    const struct checksum_value named = p->named.value;
-    st = checksum_end(&p->checksum, &p->named.value);
-    return st || !named.base64[0] || checksum_matches(&named, &p->named.value) ? st : ST_CHECKSUM;
+    const struct checksum_value expected = p->expected.value;
+    st = checksum_end(&p->checksum, &p->expected.value);
+    return st || !expected.base64[0] || checksum_matches(&expected, &p->expected.value)
+               ? st
+               : ST_CHECKSUM;
 }
 
 static void on_end(void *arg, enum status st)
@@ -124,7 +126,7 @@ static void on_end(void *arg, enum status st)
     const struct http_body_sink *sink = p->sink;
     p->sink = NULL;
     if (sink)
-        sink->end(p->arg, st ? st : check_whole(p));
+        sink->end(p->arg, st ? st : check_body(p));
 }
 
 static void on_request_end(void *arg, enum status st)
@@ -141,7 +143,7 @@ static size_t on_data(void *arg, const char *data, size_t len)
     size_t at = 0;
     while (at < len && p->sink) {
         if (p->framed && !p->chunk.left) {
-            enum status st = take_framing(p, data[at++]);
+            enum status st = handle_framing(p, data[at++]);
             if (!st)
                 continue;
             on_end(p, st);
@@ -150,19 +152,19 @@ static size_t on_data(void *arg, const char *data, size_t len)
         size_t offered = p->framed && p->chunk.left < len - at ? (size_t)p->chunk.left : len - at;
         bool freed = false;
         p->freed = &freed;
-        size_t took = p->sink->data(p->arg, data + at, offered);
+        size_t consumed = p->sink->data(p->arg, data + at, offered);
         if (freed)
-            return at + took;
+            return at + consumed;
         p->freed = NULL;
         if (p->hash)
-            crypto_hash_add(p->hash, data + at, took);
-        checksum_add(&p->checksum, data + at, took);
-        digests_add(p->digests, data + at, took);
+            crypto_hash_add(p->hash, data + at, consumed);
+        checksum_add(&p->checksum, data + at, consumed);
+        digests_add(p->digests, data + at, consumed);
         if (p->framed)
-            p->chunk.left -= took;
-        p->given += took;
-        at += took;
-        if (took < offered)
+            p->chunk.left -= consumed;
+        p->delivered += consumed;
+        at += consumed;
+        if (consumed < offered)
             break;
     }
     return at;
@@ -170,12 +172,12 @@ static size_t on_data(void *arg, const char *data, size_t len)
 
 static void source_read(struct http_source *source, const struct http_body_sink *sink, void *arg)
 {
-    static const struct http_body_sink own = {on_data, on_request_end};
+    static const struct http_body_sink request_sink = {on_data, on_request_end};
     struct payload *p = (struct payload *)source;
     p->begun = true;
     p->sink = sink;
     p->arg = arg;
-    http_request_read_body(p->req, &own, p);
+    http_request_read_body(p->req, &request_sink, p);
 }
 
 static void source_resume(struct http_source *source)
@@ -236,24 +238,24 @@ static bool has_unannounced_framing(const struct payload *p, const struct http_h
 
 static enum status read_checksum(struct payload *p, const struct http_head *head, const char **why)
 {
-    enum status st = checksum_read_request(&p->named, head, why);
+    enum status st = checksum_read_request(&p->expected, head, why);
     if (st)
         return st;
-    if (p->named.trailing && !p->framed) {
+    if (p->expected.trailing && !p->framed) {
         *why = "a trailing checksum can only be verified in an aws-chunked body; set "
                "x-amz-content-sha256 to STREAMING-UNSIGNED-PAYLOAD-TRAILER, or send it as a header";
         return ST_BAD_REQUEST;
     }
-    return p->named.value.parts ? ST_CHECKSUM
-                                : checksum_begin(&p->checksum, p->named.value.algorithm);
+    return p->expected.value.parts ? ST_CHECKSUM
+                                   : checksum_begin(&p->checksum, p->expected.value.algorithm);
 }
 
-enum status payload_new(struct payload **made, struct http_request *req,
+enum status payload_new(struct payload **out, struct http_request *req,
                         const struct http_head *head, const struct signer *signer, bool checksums,
                         const char **why)
 {
     *why = NULL;
-    *made = NULL;
+    *out = NULL;
     struct payload *p = calloc(1, sizeof *p);
     if (!p)
         return ST_NO_MEMORY;
@@ -276,7 +278,7 @@ enum status payload_new(struct payload **made, struct http_request *req,
     if (st)
         payload_free(p);
     else
-        *made = p;
+        *out = p;
     return st;
 }
 
@@ -292,7 +294,7 @@ bool payload_is_begun(const struct payload *p)
 
 const struct checksum_value *payload_checksum(const struct payload *p)
 {
-    return &p->named.value;
+    return &p->expected.value;
 }
 
 const char *payload_why(const struct payload *p)

@@ -17,7 +17,7 @@ struct signer;
  * body. ST_PAYLOAD_HASH, ST_CHECKSUM, ST_INCOMPLETE for fields that no body can match;
  * ST_BAD_REQUEST if the headers contradict each other or name something unknown; ST_NO_MEMORY.
  * `*why` is set to a static message for the client, or to NULL if the status says it all. */
-enum status payload_new(struct payload **made, struct http_request *req,
+enum status payload_new(struct payload **out, struct http_request *req,
                         const struct http_head *head, const struct signer *signer, bool checksums,
                         const char **why) MUST_CHECK;
 /* It never gives more bytes than its length. */

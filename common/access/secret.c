@@ -24,7 +24,7 @@
 #define SIGNATURE "Larder-Signature"
 #define TICKET    "larder-ticket="
 
-enum { LIFE_S = 15 * 60, SECRET_MIN = 16, PROOF_SIZE = 20 + 1 + SHA256_HEX + 1 };
+enum { LIFETIME_S = 15 * 60, SECRET_MIN = 16, PROOF_SIZE = 20 + 1 + SHA256_HEX + 1 };
 
 static bool is_set;
 static unsigned char key[SHA256_SIZE];
@@ -37,8 +37,8 @@ static const char *const ticket_kinds[] = {
 struct subject {
     const char *kind, *method, *path, *query;
     size_t path_len, query_len;
-    const struct http_head *fields; /* NULL: a ticket, which covers none */
-    uint64_t until;                 /* seconds since 1970 */
+    const struct http_head *headers; /* NULL: a ticket, which covers none */
+    uint64_t until;                  /* seconds since 1970 */
 };
 
 static struct subject subject_of(const struct http_head *head)
@@ -49,8 +49,8 @@ static struct subject subject_of(const struct http_head *head)
                             .path_len = head->path_len,
                             .query = head->query,
                             .query_len = head->query_len,
-                            .fields = head,
-                            .until = loop_wall_ms() / 1000 + LIFE_S};
+                            .headers = head,
+                            .until = loop_wall_ms() / 1000 + LIFETIME_S};
 }
 
 static bool is_covered(const char *name)
@@ -72,10 +72,10 @@ static bool prove(const struct subject *s, char proof[PROOF_SIZE])
     struct buf text = BUF_INIT;
     buf_addf(&text, "%s\n%" PRIu64 "\n%s\n%.*s\n", s->kind, s->until, s->method, (int)s->query_len,
              s->query);
-    for (size_t i = 0; s->fields && i < s->fields->header_count; i++) {
-        const struct http_header *field = &s->fields->fields[i];
-        if (is_covered(field->name))
-            buf_addf(&text, "%s:%s\n", field->name, field->value);
+    for (size_t i = 0; s->headers && i < s->headers->header_count; i++) {
+        const struct http_header *header = &s->headers->fields[i];
+        if (is_covered(header->name))
+            buf_addf(&text, "%s:%s\n", header->name, header->value);
     }
     buf_addc(&text, '\n');
     buf_add(&text, path, (size_t)path_len);
@@ -90,7 +90,7 @@ static bool prove(const struct subject *s, char proof[PROOF_SIZE])
 }
 
 /* Where the query ends with a ticket: copies its proof, and shortens *len to what is before it. */
-static bool take_ticket(const char *query, size_t *len, char proof[PROOF_SIZE])
+static bool split_ticket(const char *query, size_t *len, char proof[PROOF_SIZE])
 {
     const char *separator = memrchr(query, '&', *len);
     const char *last = separator ? separator + 1 : query;
@@ -114,22 +114,22 @@ static void sign_request(struct buf *lines, const struct http_head *head)
         lines->failed = true;
 }
 
-void secret_add_ticket(struct buf *url, enum ticket_for where, const struct http_head *asked)
+void secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request)
 {
     if (!is_set || !buf_ok(url))
         return;
     char proof[PROOF_SIZE];
-    struct subject s = subject_of(asked);
+    struct subject s = subject_of(request);
     /* Else a reader could renew his for ever, between a volume and a master. */
-    if (take_ticket(s.query, &s.query_len, proof) && strtoull(proof, NULL, 10) < s.until)
+    if (split_ticket(s.query, &s.query_len, proof) && strtoull(proof, NULL, 10) < s.until)
         s.until = strtoull(proof, NULL, 10);
-    s.kind = ticket_kinds[where];
-    s.fields = NULL;
+    s.kind = ticket_kinds[target];
+    s.headers = NULL;
     s.path = strchrnul(url->data + strlen("https://"), '/');
     s.path_len = strcspn(s.path, "?");
     s.query = s.path + s.path_len + (s.path[s.path_len] == '?');
     s.query_len = strlen(s.query);
-    (void)take_ticket(s.query, &s.query_len, proof);
+    (void)split_ticket(s.query, &s.query_len, proof);
     if (!prove(&s, proof)) {
         url->failed = true;
         return;
@@ -145,26 +145,26 @@ bool secret_is_claimed(const struct http_head *head)
 {
     char proof[PROOF_SIZE];
     size_t len = head->query_len;
-    return http_head_header(head, SIGNATURE) || take_ticket(head->query, &len, proof);
+    return http_head_header(head, SIGNATURE) || split_ticket(head->query, &len, proof);
 }
 
-const char *secret_refusal(const struct http_head *head, enum ticket_for here)
+const char *secret_refusal(const struct http_head *head, enum ticket_for server)
 {
-    char given[PROOF_SIZE] = "", right[PROOF_SIZE] = "";
+    char given[PROOF_SIZE] = "", expected[PROOF_SIZE] = "";
     const char *signature = http_head_header(head, SIGNATURE);
     struct subject s = subject_of(head);
-    uint64_t now = s.until - LIFE_S, latest = s.until + LIFE_S;
+    uint64_t now = s.until - LIFETIME_S, latest = s.until + LIFETIME_S;
     if (signature) {
         (void)snprintf(given, sizeof given, "%s", signature);
-    } else if (take_ticket(s.query, &s.query_len, given)) {
-        s.kind = ticket_kinds[here];
-        s.fields = NULL;
+    } else if (split_ticket(s.query, &s.query_len, given)) {
+        s.kind = ticket_kinds[server];
+        s.headers = NULL;
     } else {
         return "it takes signed requests only; give masters and the tool the same --secret FILE, "
                "and read through a master";
     }
     s.until = strtoull(given, NULL, 10);
-    if (!prove(&s, right) || !crypto_equal(given, right, PROOF_SIZE))
+    if (!prove(&s, expected) || !crypto_equal(given, expected, PROOF_SIZE))
         return signature ? "it has another secret, or a proxy changes requests; give all programs "
                            "the same --secret FILE"
                          : "the ticket in the URL is not for this request; ask the master again";
@@ -212,18 +212,18 @@ static bool read_key(const char *path, unsigned char derived[SHA256_SIZE], char 
 {
     struct buf raw = BUF_INIT;
     enum status st = durable_read(AT_FDCWD, path, &raw);
-    const char *fault = st == ST_CORRUPT ? "it is larger than 1 MiB"
+    const char *error = st == ST_CORRUPT ? "it is larger than 1 MiB"
                         : st             ? file_advice_unreadable(path, errno)
                                          : derive_key(&raw, derived);
     buf_free(&raw);
-    if (fault)
+    if (error)
         (void)snprintf(
-            why, SECRET_WHY, "--secret: cannot use the file %s: %s%s", path, fault,
+            why, SECRET_WHY, "--secret: cannot use the file %s: %s%s", path, error,
             st && st != ST_NOT_FOUND
                 ? ""
                 : ". If the store already has a secret, copy it from one of its servers; "
                   "for a new store, see larder-security(7)");
-    return !fault;
+    return !error;
 }
 
 bool secret_setup(const char *path, char why[SECRET_WHY])
@@ -242,8 +242,8 @@ void secret_check_file(const char *path, struct buf *failures)
 {
     char why[SECRET_WHY];
     unsigned char current[SHA256_SIZE];
-    struct stat is;
-    if (!path || (stat(path, &is) == 0 && !S_ISREG(is.st_mode)))
+    struct stat info;
+    if (!path || (stat(path, &info) == 0 && !S_ISREG(info.st_mode)))
         return;
     if (read_key(path, current, why)) {
         if (memcmp(current, key, sizeof key) == 0)

@@ -28,11 +28,11 @@ void secret_check_file(const char *path, struct buf *failures);
 
 /* Ends the URL to which the request `asked` is redirected with a ticket, where there is a secret.
  * It lasts no longer than one that came with the request. A failure is the buffer's. */
-void secret_add_ticket(struct buf *url, enum ticket_for where, const struct http_head *asked);
+void secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request);
 
 /* Whether the request has a signature or a ticket, good or bad. */
 bool secret_is_claimed(const struct http_head *head) MUST_CHECK;
 /* NULL where it has a good one; else what is wrong, for people. Needs a secret. */
-const char *secret_refusal(const struct http_head *head, enum ticket_for here) MUST_CHECK;
+const char *secret_refusal(const struct http_head *head, enum ticket_for server) MUST_CHECK;
 
 #endif

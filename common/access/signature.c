@@ -28,19 +28,19 @@ struct check {
     const struct signature_context *context;
     struct signer *signer;
     time_t now;
-    char *room; /* for copies that are decoded or cut up */
-    size_t room_left;
+    char *scratch; /* for copies that are decoded or cut up */
+    size_t scratch_left;
 };
 
 /* NULL where it is missing or broken. */
 static char *parameter(struct check *c, const char *name)
 {
-    char *value = c->room;
-    long len = key_query(c->head->query, c->head->query_len, name, value, c->room_left);
+    char *value = c->scratch;
+    long len = key_query(c->head->query, c->head->query_len, name, value, c->scratch_left);
     if (len < 0 || strlen(value) != (size_t)len)
         return NULL;
-    c->room += len + 1;
-    c->room_left -= (size_t)len + 1;
+    c->scratch += len + 1;
+    c->scratch_left -= (size_t)len + 1;
     return value;
 }
 
@@ -78,7 +78,7 @@ static bool parse_seconds(const char *text, long long *seconds)
     return !*end;
 }
 
-static enum status time_of_head(const struct check *c, time_t *when)
+static enum status read_header_time(const struct check *c, time_t *when)
 {
     const char *date = http_head_header(c->head, "x-amz-date");
     if (!parse_time(date ? date : http_head_header(c->head, "Date"), when))
@@ -213,7 +213,7 @@ static enum status check_v4(struct check *c, const struct claim *claim)
     return ST_SIGNATURE;
 }
 
-static enum status check_v4_field(struct check *c, char *rest)
+static enum status check_v4_header(struct check *c, char *rest)
 {
     /* curl 7 names no hash. It signs that of nothing, also for an upload; but that of --data. */
     const char *hash = http_head_header(c->head, HASH_HEADER);
@@ -230,7 +230,7 @@ static enum status check_v4_field(struct check *c, char *rest)
         else if (*name)
             return ST_AUTHORIZATION;
     }
-    enum status st = time_of_head(c, &claim.when);
+    enum status st = read_header_time(c, &claim.when);
     if (!st)
         st = check_v4(c, &claim);
     return st == ST_SIGNATURE && !hash && c->head->length ? ST_BODY_SIGNED : st;
@@ -310,24 +310,24 @@ static enum status check_v2(struct check *c, const char *access_key, const char 
         return st;
     for (int slash = 0; slash <= 1 && st == ST_SIGNATURE; slash++) {
         struct buf text = BUF_INIT;
-        unsigned char right[SHA1_SIZE];
+        unsigned char expected[SHA1_SIZE];
         st = canonical_v2(&text, c->head, date, c->context->host_bucket, slash);
-        if (!st && !crypto_hmac(CRYPTO_SHA1, secret, strlen(secret), text.data, text.len, right))
+        if (!st && !crypto_hmac(CRYPTO_SHA1, secret, strlen(secret), text.data, text.len, expected))
             st = ST_NO_MEMORY;
-        if (!st && !crypto_equal(given, right, sizeof right))
+        if (!st && !crypto_equal(given, expected, sizeof expected))
             st = ST_SIGNATURE;
         buf_free(&text);
     }
     return st;
 }
 
-static enum status check_v2_field(struct check *c, char *rest)
+static enum status check_v2_header(struct check *c, char *rest)
 {
     const char *access_key = strsep(&rest, ":");
     const char *date =
         http_head_header(c->head, "x-amz-date") ? "" : http_head_header(c->head, "Date");
     time_t when;
-    enum status st = rest ? time_of_head(c, &when) : ST_AUTHORIZATION;
+    enum status st = rest ? read_header_time(c, &when) : ST_AUTHORIZATION;
     return st ? st : check_v2(c, access_key, rest, date);
 }
 
@@ -372,19 +372,19 @@ static enum status check_any(struct check *c)
         return check_v4_query(c);
     if (key_query_has(head->query, head->query_len, "AWSAccessKeyId"))
         return check_v2_query(c);
-    const char *field = http_head_header(head, "Authorization");
-    if (!field || !*field)
+    const char *header = http_head_header(head, "Authorization");
+    if (!header || !*header)
         return credentials_find(c->credentials, NULL, &c->signer->account) ? ST_OK : ST_UNSIGNED;
-    char *rest = c->room;
-    snprintf(rest, c->room_left, "%s", field);
+    char *rest = c->scratch;
+    snprintf(rest, c->scratch_left, "%s", header);
     const char *scheme = strsep(&rest, " ");
     if (!rest)
         return ST_AUTHORIZATION;
     rest += strspn(rest, " ");
     if (strcasecmp(scheme, V4) == 0)
-        return check_v4_field(c, rest);
+        return check_v4_header(c, rest);
     if (strcasecmp(scheme, "AWS") == 0)
-        return check_v2_field(c, rest);
+        return check_v2_header(c, rest);
     return strcasecmp(scheme, "Basic") == 0 ? check_basic(c, rest) : ST_AUTHORIZATION;
 }
 
@@ -394,9 +394,9 @@ enum status signature_check(struct credentials *credentials, const struct http_h
     *signer = (struct signer){0};
     if (!credentials)
         return ST_OK;
-    char room[HTTP_HEAD_MAX];
-    struct check c = {credentials, head,       context, signer, (time_t)(context->now_ms / 1000),
-                      room,        sizeof room};
+    char scratch[HTTP_HEAD_MAX];
+    struct check c = {credentials, head,          context, signer, (time_t)(context->now_ms / 1000),
+                      scratch,     sizeof scratch};
     enum status st = check_any(&c);
     if (!signer->account && (st == ST_OK || st == ST_SIGNATURE || st == ST_BODY_SIGNED))
         st = ST_NO_ACCOUNT;
@@ -414,8 +414,8 @@ static bool read_signed_names(const struct http_head *head, char *names, size_t 
 {
     if (key_query_has(head->query, head->query_len, "X-Amz-Credential"))
         return key_query(head->query, head->query_len, "X-Amz-SignedHeaders", names, size) > 0;
-    const char *field = http_head_header(head, "Authorization");
-    const char *list = field ? strstr(field, "SignedHeaders=") : NULL;
+    const char *header = http_head_header(head, "Authorization");
+    const char *list = header ? strstr(header, "SignedHeaders=") : NULL;
     if (!list)
         return false;
     list += strlen("SignedHeaders=");

@@ -12,14 +12,14 @@ static size_t word_length(const char *text)
 
 static struct stored_checksum in_old_format(const char *lines)
 {
-    struct stored_checksum kept = {.parts = ""};
+    struct stored_checksum saved = {.parts = ""};
     for (enum checksum_algorithm i = CHECKSUM_CRC32; i < CHECKSUM_ALGORITHMS; i++) {
         size_t len;
         const char *text = stored_headers_find(lines, checksum_header(i), &len);
-        if (text && checksum_parse(&kept.value, i, text, len))
-            kept.type = CHECKSUM_FULL_OBJECT;
+        if (text && checksum_parse(&saved.value, i, text, len))
+            saved.type = CHECKSUM_FULL_OBJECT;
     }
-    return kept;
+    return saved;
 }
 
 struct stored_checksum stored_checksum_of(const char *lines)
@@ -28,28 +28,28 @@ struct stored_checksum stored_checksum_of(const char *lines)
     const char *at = stored_headers_find(lines, STORED_CHECKSUM, &len);
     if (!at)
         return in_old_format(lines);
-    struct stored_checksum kept = {.value.algorithm = checksum_named(at, word_length(at)),
-                                   .parts = ""};
+    struct stored_checksum saved = {.value.algorithm = checksum_named(at, word_length(at)),
+                                    .parts = ""};
     at += word_length(at);
     if (*at++ != ' ')
-        return kept;
+        return saved;
     len = word_length(at);
-    if (checksum_parse(&kept.value, kept.value.algorithm, at, len)) {
-        kept.type = kept.value.parts ? CHECKSUM_COMPOSITE : CHECKSUM_FULL_OBJECT;
-        kept.parts = at + len;
+    if (checksum_parse(&saved.value, saved.value.algorithm, at, len)) {
+        saved.type = saved.value.parts ? CHECKSUM_COMPOSITE : CHECKSUM_FULL_OBJECT;
+        saved.parts = at + len;
     } else {
-        kept.type = checksum_type_named(at, len);
+        saved.type = checksum_type_named(at, len);
     }
-    return kept;
+    return saved;
 }
 
-bool stored_checksum_next_part(struct stored_checksum *kept, struct checksum_value *part)
+bool stored_checksum_next_part(struct stored_checksum *saved, struct checksum_value *part)
 {
-    if (*kept->parts != ' ')
+    if (*saved->parts != ' ')
         return false;
-    const char *at = kept->parts + 1;
-    kept->parts = at + word_length(at);
-    return checksum_parse(part, kept->value.algorithm, at, word_length(at));
+    const char *at = saved->parts + 1;
+    saved->parts = at + word_length(at);
+    return checksum_parse(part, saved->value.algorithm, at, word_length(at));
 }
 
 bool stored_checksum_is_line(const char *name)

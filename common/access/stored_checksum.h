@@ -27,7 +27,7 @@ struct stored_checksum {
 
 struct stored_checksum stored_checksum_of(const char *lines);
 /* Reads the checksum of the next part. Returns false if there is none, or if it was not stored. */
-bool stored_checksum_next_part(struct stored_checksum *kept,
+bool stored_checksum_next_part(struct stored_checksum *saved,
                                struct checksum_value *part) MUST_CHECK;
 /* Whether a line with this name holds a checksum, in either format. */
 bool stored_checksum_is_line(const char *name);

@@ -15,18 +15,18 @@ enum { LISTED_MAX = 1000 };
 
 struct attributes {
     struct s3 *s3;
-    struct stored value;
-    uint64_t after, most; /* of the parts */
+    struct stored object;
+    uint64_t after, max_parts; /* of the parts */
 };
 
 static void attributes_clear(void *state)
 {
     struct attributes *attributes = state;
-    stored_free(&attributes->value);
+    stored_free(&attributes->object);
 }
 
 /* Some clients send a list, others a field for each. */
-static bool wants(const struct s3 *s3, const char *attribute)
+static bool is_requested(const struct s3 *s3, const char *attribute)
 {
     for (size_t i = 0; i < s3->head->header_count; i++)
         if (!strcasecmp(s3->head->fields[i].name, "x-amz-object-attributes") &&
@@ -51,57 +51,57 @@ static void add_checksum(struct s3 *s3, const struct meta *meta)
 static void add_parts(const struct attributes *attributes)
 {
     struct s3 *s3 = attributes->s3;
-    struct joined at = joined_of(&attributes->value.meta);
-    uint64_t most = attributes->most < LISTED_MAX ? attributes->most : LISTED_MAX;
+    struct joined cursor = joined_of(&attributes->object.meta);
+    uint64_t max_parts = attributes->max_parts < LISTED_MAX ? attributes->max_parts : LISTED_MAX;
     uint64_t last = attributes->after;
-    struct stored_checksum kept = stored_checksum_of(attributes->value.meta.fields);
+    struct stored_checksum saved = stored_checksum_of(attributes->object.meta.fields);
     struct checksum_value checksum;
-    if (!at.count)
+    if (!cursor.count)
         return;
-    for (uint64_t skipped = 0; skipped < last && stored_checksum_next_part(&kept, &checksum);)
+    for (uint64_t skipped = 0; skipped < last && stored_checksum_next_part(&saved, &checksum);)
         skipped++;
     buf_adds(&s3->xml, "<ObjectParts>");
-    while (last - attributes->after < most && joined_seek(&at, last + 1)) {
+    while (last - attributes->after < max_parts && joined_seek(&cursor, last + 1)) {
         buf_adds(&s3->xml, "<Part>");
         s3_xml_number(s3, "PartNumber", ++last);
-        s3_xml_number(s3, "Size", at.size);
-        if (stored_checksum_next_part(&kept, &checksum))
+        s3_xml_number(s3, "Size", cursor.size);
+        if (stored_checksum_next_part(&saved, &checksum))
             s3_xml_checksum(s3, &checksum);
         buf_adds(&s3->xml, "</Part>");
     }
-    bool truncated = last > attributes->after && last < at.count;
-    s3_xml_number(s3, "PartsCount", at.count);
+    bool truncated = last > attributes->after && last < cursor.count;
+    s3_xml_number(s3, "PartsCount", cursor.count);
     s3_xml_number(s3, "PartNumberMarker", attributes->after);
-    s3_xml_number(s3, "MaxParts", most);
+    s3_xml_number(s3, "MaxParts", max_parts);
     s3_xml(s3, "IsTruncated", truncated ? "true" : "false");
     if (truncated)
         s3_xml_number(s3, "NextPartNumberMarker", last);
     buf_adds(&s3->xml, "</ObjectParts>");
 }
 
-static void found(void *arg, enum status st)
+static void object_found(void *arg, enum status st)
 {
     const struct attributes *attributes = arg;
-    const struct meta *meta = &attributes->value.meta;
+    const struct meta *meta = &attributes->object.meta;
     struct s3 *s3 = attributes->s3;
     char etag[META_ETAG], date[DATE_SIZE];
     if (st) {
         s3_fail_reading(s3, &s3->key, st);
         return;
     }
-    meta_etag(meta, attributes->value.rec.md5, etag);
+    meta_etag(meta, attributes->object.rec.md5, etag);
     date_format((time_t)(meta->time_ms / 1000), date);
     http_reply_header(s3->req, "Last-Modified", date);
     s3_xml_begin(s3, "GetObjectAttributesResponse");
-    if (wants(s3, "ETag")) /* here alone without its quotes */
+    if (is_requested(s3, "ETag")) /* here alone without its quotes */
         s3_xml_bytes(s3, "ETag", etag + 1, strlen(etag) - 2, false);
-    if (wants(s3, "Checksum"))
+    if (is_requested(s3, "Checksum"))
         add_checksum(s3, meta);
-    if (wants(s3, "ObjectParts"))
+    if (is_requested(s3, "ObjectParts"))
         add_parts(attributes);
-    if (wants(s3, "StorageClass"))
+    if (is_requested(s3, "StorageClass"))
         s3_xml(s3, "StorageClass", "STANDARD");
-    if (wants(s3, "ObjectSize"))
+    if (is_requested(s3, "ObjectSize"))
         s3_xml_number(s3, "ObjectSize", meta->size);
     s3_answer(s3, 200);
 }
@@ -109,15 +109,15 @@ static void found(void *arg, enum status st)
 void s3_get_attributes(struct s3 *s3)
 {
     const char *after = s3_header(s3, "x-amz-part-number-marker");
-    const char *most = s3_header(s3, "x-amz-max-parts");
+    const char *max_parts = s3_header(s3, "x-amz-max-parts");
     struct attributes *attributes = s3_state(s3, sizeof *attributes, attributes_clear);
     if (!attributes)
         return;
-    attributes->value.key = s3->key;
-    attributes->most = LISTED_MAX;
+    attributes->object.key = s3->key;
+    attributes->max_parts = LISTED_MAX;
     if ((after && !input_is_number(after, &attributes->after)) ||
-        (most && !input_is_number(most, &attributes->most)))
+        (max_parts && !input_is_number(max_parts, &attributes->max_parts)))
         s3_refuse(s3, S3_InvalidArgument, "x-amz-max-parts and -part-number-marker take numbers");
     else
-        stored_find(s3->worker, &attributes->value, found, attributes);
+        stored_find(s3->worker, &attributes->object, object_found, attributes);
 }

@@ -30,12 +30,12 @@ enum {
     UPLOADS_PAGE = 1000
 };
 
-static void change_mark(struct s3 *s3, bool exists, edit_done *done)
+static void change_marker(struct s3 *s3, bool exists, edit_done *done)
 {
     static struct put_operation empty; /* s3_edit() does not modify it for an internal key. */
-    struct key mark;
-    names_bucket(&mark, &s3->key);
-    s3_edit(s3, &mark, exists ? &empty : NULL, done, s3);
+    struct key marker;
+    names_bucket(&marker, &s3->key);
+    s3_edit(s3, &marker, exists ? &empty : NULL, done, s3);
 }
 
 /* --- whether there is one --- */
@@ -43,8 +43,8 @@ static void change_mark(struct s3 *s3, bool exists, edit_done *done)
 struct search {
     struct s3 *s3;
     struct catalog page;
-    bool marks;
-    enum status mark; /* what its shard has said of it */
+    bool will_mark;
+    enum status marker; /* what its shard has said of it */
     void (*found)(struct s3 *s3, enum status st);
 };
 
@@ -58,7 +58,7 @@ static void search_end(struct search *search, enum status st)
 static void searched(void *arg, enum status st)
 {
     struct search *search = arg;
-    if (!st && search->page.next.len && search->marks)
+    if (!st && search->page.next.len && search->will_mark)
         search->s3->bucket_unmarked = true;
     search_end(search,
                st || search->page.next.len ? st : shards_miss(search->s3->worker->master->shards));
@@ -71,7 +71,7 @@ static size_t prefix_len(const char *key)
 }
 
 /* NULL: no memory, which `found` was told. */
-static struct search *search_new(struct s3 *s3, const struct key *of, bool marks,
+static struct search *search_new(struct s3 *s3, const struct key *key, bool will_mark,
                                  void (*found)(struct s3 *s3, enum status st))
 {
     struct search *search = malloc(sizeof *search);
@@ -79,8 +79,9 @@ static struct search *search_new(struct s3 *s3, const struct key *of, bool marks
         found(s3, ST_NO_MEMORY);
         return NULL;
     }
-    *search = (struct search){.s3 = s3, .page.names_only = true, .marks = marks, .found = found};
-    buf_add(&search->page.prefix, of->bytes, prefix_len(of->bytes));
+    *search =
+        (struct search){.s3 = s3, .page.names_only = true, .will_mark = will_mark, .found = found};
+    buf_add(&search->page.prefix, key->bytes, prefix_len(key->bytes));
     return search;
 }
 
@@ -95,56 +96,58 @@ static struct key *witness_of(struct worker *worker, const char *key)
     return worker->witnesses ? &worker->witnesses[hash] : NULL;
 }
 
-static bool has_witness(struct worker *worker, const struct key *of)
+static bool has_witness(struct worker *worker, const struct key *key)
 {
-    const struct key *witness = witness_of(worker, of->bytes);
-    return witness && !strncmp(witness->bytes, of->bytes, prefix_len(of->bytes)) &&
+    const struct key *witness = witness_of(worker, key->bytes);
+    return witness && !strncmp(witness->bytes, key->bytes, prefix_len(key->bytes)) &&
            !stored_exists(worker, witness);
 }
 
 /* It is remembered only for a bucket that has its mark: else that would never get one. */
-static void witness_sought(void *arg, enum status st)
+static void witness_searched(void *arg, enum status st)
 {
     struct search *search = arg;
     const struct buf *first = &search->page.next;
     struct key key;
     bool found = !st && first->len && !key_from_bytes(&key, first->data, first->len);
-    struct key *witness = found && !search->mark ? witness_of(search->s3->worker, key.bytes) : NULL;
+    struct key *witness =
+        found && !search->marker ? witness_of(search->s3->worker, key.bytes) : NULL;
     if (witness)
         *witness = key;
-    search_end(search, found ? ST_OK : search->mark);
+    search_end(search, found ? ST_OK : search->marker);
 }
 
-static void mark_sought(void *arg, enum status st)
+static void marker_checked(void *arg, enum status st)
 {
     struct search *search = arg;
-    search->mark = st;
+    search->marker = st;
     search->page.here = st != ST_NOT_FOUND;
-    catalog_start(&search->page, search->s3->worker, search->page.here ? witness_sought : searched,
-                  search);
+    catalog_start(&search->page, search->s3->worker,
+                  search->page.here ? witness_searched : searched, search);
 }
 
-void s3_find_bucket_eager(struct s3 *s3, const struct key *of, bool marks,
+void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
                           void (*found)(struct s3 *s3, enum status st))
 {
-    struct key mark;
-    names_bucket(&mark, of);
-    enum status st = stored_exists(s3->worker, &mark);
+    struct key marker;
+    names_bucket(&marker, key);
+    enum status st = stored_exists(s3->worker, &marker);
     /* CreateBucket must make sure of the mark. */
-    if (st == ST_WRONG_SHARD && (!marks || of->len > s3->bucket_len) && has_witness(s3->worker, of))
+    if (st == ST_WRONG_SHARD && (!will_mark || key->len > s3->bucket_len) &&
+        has_witness(s3->worker, key))
         st = ST_OK;
     if (st != ST_NOT_FOUND && st != ST_WRONG_SHARD) {
         found(s3, st);
         return;
     }
-    struct search *search = search_new(s3, of, marks, found);
+    struct search *search = search_new(s3, key, will_mark, found);
     if (search && st == ST_WRONG_SHARD)
-        stored_check(s3->worker, &mark, mark_sought, search);
+        stored_check(s3->worker, &marker, marker_checked, search);
     else if (search)
-        mark_sought(search, st);
+        marker_checked(search, st);
 }
 
-static void tell_missing(struct s3 *s3, enum status st)
+static void refuse_missing(struct s3 *s3, enum status st)
 {
     s3_refuse(s3, st == ST_NOT_FOUND ? S3_NoSuchBucket : S3_NoSuchKey, NULL);
 }
@@ -152,7 +155,7 @@ static void tell_missing(struct s3 *s3, enum status st)
 void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st)
 {
     if (st == ST_NOT_FOUND)
-        s3_find_bucket_eager(s3, key, false, tell_missing);
+        s3_find_bucket_eager(s3, key, false, refuse_missing);
     else
         s3_fail(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
 }
@@ -169,7 +172,7 @@ void s3_answer_change(struct s3 *s3, int status)
 {
     s3->status = status;
     if (s3->bucket_unmarked)
-        change_mark(s3, true, marker_written);
+        change_marker(s3, true, marker_written);
     else
         s3_answer(s3, status);
 }
@@ -179,7 +182,7 @@ void s3_keep_bucket(struct s3 *s3, edit_done *done)
     bool unmarked = s3->bucket_unmarked;
     s3->bucket_unmarked = false;
     if (unmarked)
-        change_mark(s3, true, done);
+        change_marker(s3, true, done);
     else
         done(s3, ST_OK, NULL, NULL);
 }
@@ -193,7 +196,7 @@ void s3_head_bucket(struct s3 *s3)
 /* --- CreateBucket, DeleteBucket --- */
 
 /* It can be a part of a host's name. */
-static bool is_good_name(const struct s3 *s3)
+static bool is_valid_name(const struct s3 *s3)
 {
     char name[KEY_BUCKET_MAX + 1] = "";
     struct in_addr address;
@@ -216,7 +219,7 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
 static void create_unless_in_host(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND || st == ST_LAGGING)
-        change_mark(s3, true, created);
+        change_marker(s3, true, created);
     else if (s3_check(s3, st, NULL))
         s3_refuse(
             s3, S3_InvalidRequest,
@@ -235,12 +238,12 @@ static void create_missing(struct s3 *s3, enum status st)
         created(s3, st, NULL, NULL);
     else if (!s3_may(s3, RIGHT_WRITE, &s3->key))
         s3_fail(s3, ST_DENIED, NULL);
-    else if (!is_good_name(s3))
+    else if (!is_valid_name(s3))
         s3_refuse(s3, S3_InvalidBucketName, NULL);
     else if (s3_bucket_suspected_in_host(s3, &in_host))
         s3_find_bucket_eager(s3, &in_host, false, create_unless_in_host);
     else
-        change_mark(s3, true, created);
+        change_marker(s3, true, created);
 }
 
 struct creation {
@@ -341,7 +344,7 @@ static void page_aborted(void *arg, enum status st)
         buf_add(&page->start, page->next.data, page->next.len);
         catalog_start(page, deletion->s3->worker, uploads_listed, deletion);
     } else {
-        change_mark(deletion->s3, false, s3_deleted);
+        change_marker(deletion->s3, false, s3_deleted);
     }
 }
 

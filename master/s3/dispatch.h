@@ -13,13 +13,13 @@ enum s3_target { ON_STORE, ON_BUCKET, ON_OBJECT };
 /* What must hold before an operation starts. Without READS or WRITES, any permission in the bucket
  * is enough, and the operation checks the rest. */
 enum s3_needs {
-    READS = 1,     /* The account may read the key. */
-    WRITES = 2,    /* The account may write the key. */
-    NO_BUCKET = 4, /* The operation itself checks whether the bucket exists. */
-    VALUE = 8,     /* The object exists. */
-    AT_KEY = 16,   /* The operation runs on the shard that has its key. */
-    AT_PART = 32,  /* The operation runs on the shard that has its part. */
-    COPIES = 64    /* The request has an x-amz-copy-source header. Otherwise the row is skipped. */
+    READS = 1,         /* The account may read the key. */
+    WRITES = 2,        /* The account may write the key. */
+    NO_BUCKET = 4,     /* The operation itself checks whether the bucket exists. */
+    OBJECT_EXISTS = 8, /* The object exists. */
+    AT_KEY = 16,       /* The operation runs on the shard that has its key. */
+    AT_PART = 32,      /* The operation runs on the shard that has its part. */
+    COPIES = 64 /* The request has an x-amz-copy-source header. Otherwise the row is skipped. */
 };
 
 struct s3_operation {

@@ -11,7 +11,7 @@
 #include "master/s3/s3.h"
 
 enum {
-    BYTES_USUAL = 64 * 1024,
+    BYTES_DEFAULT = 64 * 1024,
     NAMES_MAX = 1024, /* bytes of different element and attribute names, which expat never frees */
     TOKEN_MAX = 128 * 1024, /* without the end of an element: expat keeps that much */
     DEPTH_MAX = 8
@@ -25,9 +25,9 @@ struct document {
     struct buf text;  /* of the element that is open */
     struct buf path;  /* of that element: "/Object/Key", or "" for the root */
     struct buf names; /* all that have occurred, each followed by a NUL */
-    size_t bytes, bytes_max, unended;
+    size_t bytes, bytes_max, pending;
     unsigned depth;
-    bool bad;
+    bool malformed;
 };
 
 static const char *without_prefix(const char *name)
@@ -38,7 +38,7 @@ static const char *without_prefix(const char *name)
 
 static void reject(struct document *doc)
 {
-    doc->bad = true;
+    doc->malformed = true;
     (void)XML_StopParser(doc->parser, XML_FALSE);
 }
 
@@ -67,7 +67,7 @@ static bool may_open(struct document *doc, const char *name)
     return !allowed || *allowed;
 }
 
-static void opened(void *arg, const char *name, const char **attributes)
+static void element_started(void *arg, const char *name, const char **attributes)
 {
     struct document *doc = arg;
     bool good = may_open(doc, without_prefix(name)) && note_name(doc, name);
@@ -78,21 +78,21 @@ static void opened(void *arg, const char *name, const char **attributes)
         reject(doc);
 }
 
-static void said(void *arg, const char *text, int len)
+static void text_received(void *arg, const char *text, int len)
 {
     struct document *doc = arg;
     buf_add(&doc->text, text, (size_t)len);
 }
 
-static void closed(void *arg, const char *name)
+static void element_ended(void *arg, const char *name)
 {
     struct document *doc = arg;
     const char *last = strrchr(buf_text(&doc->path), '/');
     if (last)
         buf_truncate(&doc->path, (size_t)(last - doc->path.data));
     doc->depth--;
-    doc->unended = 0;
-    if (!doc->bad &&
+    doc->pending = 0;
+    if (!doc->malformed &&
         (!buf_ok(&doc->text) ||
          !doc->kind->element(doc->s3->state, without_prefix(name), buf_text(&doc->text))))
         reject(doc);
@@ -100,8 +100,8 @@ static void closed(void *arg, const char *name)
 }
 
 /* So there are no entities. */
-static void has_doctype(void *arg, const char *name UNUSED, const char *system UNUSED,
-                        const char *public UNUSED, int subset UNUSED)
+static void doctype_started(void *arg, const char *name UNUSED, const char *system UNUSED,
+                            const char *public UNUSED, int subset UNUSED)
 {
     reject(arg);
 }
@@ -133,11 +133,12 @@ static void document_free(struct document *doc)
     free(doc);
 }
 
-static void ended(void *arg, enum status st)
+static void body_ended(void *arg, enum status st)
 {
     struct document *doc = arg;
     bool absent = !doc->bytes && doc->kind->may_be_empty;
-    if (!st && (doc->bad || (!absent && XML_Parse(doc->parser, "", 0, XML_TRUE) != XML_STATUS_OK)))
+    if (!st &&
+        (doc->malformed || (!absent && XML_Parse(doc->parser, "", 0, XML_TRUE) != XML_STATUS_OK)))
         s3_refuse(doc->s3, S3_MalformedXML, doc->kind->expected);
     else if (st || (st = check_md5(doc)))
         s3_fail(doc->s3, st, NULL);
@@ -146,27 +147,27 @@ static void ended(void *arg, enum status st)
     document_free(doc);
 }
 
-static size_t came(void *arg, const char *data, size_t len)
+static size_t body_received(void *arg, const char *data, size_t len)
 {
     struct document *doc = arg;
     md5_update(doc->md5, data, len);
     if (doc->kind->kept)
         buf_add(&doc->s3->document, data, len);
     doc->bytes += len;
-    doc->unended += len;
+    doc->pending += len;
     if (doc->bytes > doc->bytes_max ||
         XML_Parse(doc->parser, data, (int)len, XML_FALSE) != XML_STATUS_OK ||
-        doc->unended > TOKEN_MAX) {
-        doc->bad = true;
-        ended(doc, ST_OK);
+        doc->pending > TOKEN_MAX) {
+        doc->malformed = true;
+        body_ended(doc, ST_OK);
     }
     return len;
 }
 
 void s3_read_document(struct s3 *s3, const struct s3_document *kind)
 {
-    static const struct http_body_sink sink = {came, ended};
-    size_t bytes_max = kind->bytes_max ? kind->bytes_max : BYTES_USUAL;
+    static const struct http_body_sink sink = {body_received, body_ended};
+    size_t bytes_max = kind->bytes_max ? kind->bytes_max : BYTES_DEFAULT;
     if (!s3_open_payload(s3, kind->checksums))
         return;
     struct http_source *source = payload_source(s3->payload);
@@ -184,8 +185,8 @@ void s3_read_document(struct s3 *s3, const struct s3_document *kind)
     doc->kind = kind;
     doc->bytes_max = bytes_max;
     XML_SetUserData(doc->parser, doc);
-    XML_SetElementHandler(doc->parser, opened, closed);
-    XML_SetCharacterDataHandler(doc->parser, said);
-    XML_SetStartDoctypeDeclHandler(doc->parser, has_doctype);
+    XML_SetElementHandler(doc->parser, element_started, element_ended);
+    XML_SetCharacterDataHandler(doc->parser, text_received);
+    XML_SetStartDoctypeDeclHandler(doc->parser, doctype_started);
     source->read(source, &sink, doc);
 }

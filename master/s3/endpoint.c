@@ -43,39 +43,39 @@ static bool is_allowed(const struct s3 *s3)
     return !s3->bucket_len || account_sees(s3->signer.account, s3->key.bytes, s3->bucket_len);
 }
 
-static void endpoint_ready(void *arg, enum status st)
+static void start_operation(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (s3_check(s3, st, NULL))
         s3->operation->start(s3);
 }
 
-static void endpoint_entered(struct s3 *s3, enum status st)
+static void bucket_checked(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
-    else if (!st && s3->operation->needs & VALUE)
-        stored_check(s3->worker, &s3->key, endpoint_ready, s3);
+    else if (!st && s3->operation->needs & OBJECT_EXISTS)
+        stored_check(s3->worker, &s3->key, start_operation, s3);
     else
-        endpoint_ready(s3, st);
+        start_operation(s3, st);
 }
 
-static void endpoint_trusted(void *arg, enum status st)
+static void shards_confirmed(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (st || s3->operation->needs & NO_BUCKET)
-        endpoint_entered(s3, st);
+        bucket_checked(s3, st);
     else
-        s3_find_bucket_eager(s3, &s3->key, !s3_reads(s3), endpoint_entered);
+        s3_find_bucket_eager(s3, &s3->key, !s3_reads(s3), bucket_checked);
 }
 
-static void endpoint_passed(void *arg, enum status st)
+static void index_current(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (st)
-        endpoint_entered(s3, st);
+        bucket_checked(s3, st);
     else
-        shards_await_trust(s3->worker, endpoint_trusted, s3);
+        shards_await_trust(s3->worker, shards_confirmed, s3);
 }
 
 /* 0: it runs at this one. */
@@ -88,7 +88,7 @@ static unsigned other_shard(const struct s3 *s3)
     return s3->operation->needs & AT_KEY ? shards_other(shards, &s3->key) : 0;
 }
 
-static void pass_gate(struct s3 *s3)
+static void serve_or_forward(struct s3 *s3)
 {
     const struct master *master = s3->worker->master;
     struct cluster *cluster = master->cluster;
@@ -98,12 +98,12 @@ static void pass_gate(struct s3 *s3)
     } else if (cluster && cluster_why_void(cluster)) {
         s3_fail(s3, ST_LAGGING, cluster_why_void(cluster));
     } else if (!cluster || !s3_reads(s3) || master->config->stale_reads) {
-        endpoint_passed(s3, ST_OK);
+        index_current(s3, ST_OK);
     } else if (cluster_is_attaching(cluster)) {
         s3_fail(s3, ST_LAGGING, NULL);
     } else {
-        s3->wait = (struct read_index_wait){
-            .loop = s3->worker->loop, .through = endpoint_passed, .arg = s3};
+        s3->wait =
+            (struct read_index_wait){.loop = s3->worker->loop, .through = index_current, .arg = s3};
         read_index_pass(cluster, &s3->wait, 0);
     }
 }
@@ -170,7 +170,7 @@ static void endpoint_open(struct s3 *s3)
         s3_refuse(s3, S3_NoSuchVersion, NULL);
     } else {
         warn_of_encryption(s3);
-        pass_gate(s3);
+        serve_or_forward(s3);
     }
 }
 

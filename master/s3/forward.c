@@ -33,19 +33,19 @@
 enum {
     WATCH_MS = 500,
     STALL_MS = 300000, /* longer than the writer waits for a key and for its volumes */
-    ANSWER_MAX = 16 * 1024 * 1024
+    RESPONSE_MAX = 16 * 1024 * 1024
 };
 
 struct forward {
     struct s3 *s3;
     unsigned shard; /* 0: this one */
-    char writer[SHARD_ADDRESS];
+    char address[SHARD_ADDRESS];
     struct http_call *call;
     struct loop_timer *watch;
     struct buf piece; /* of the body */
     size_t sent;      /* of that */
     bool ended;
-    struct buf answer;
+    struct buf response;
 };
 
 static void forward_clear(void *state)
@@ -55,10 +55,10 @@ static void forward_clear(void *state)
         http_call_cancel(forward->call);
     loop_timer_free(forward->watch);
     buf_free(&forward->piece);
-    buf_free(&forward->answer);
+    buf_free(&forward->response);
 }
 
-static size_t body_came(void *arg, const char *data, size_t len)
+static size_t body_received(void *arg, const char *data, size_t len)
 {
     struct forward *forward = arg;
     if (!forward->call || forward->sent < forward->piece.len)
@@ -77,7 +77,7 @@ static void body_ended(void *arg, enum status st)
         http_call_resume(forward->call);
 }
 
-static size_t body_wanted(void *arg, char *to, size_t max)
+static size_t supply_body(void *arg, char *to, size_t max)
 {
     struct forward *forward = arg;
     size_t left = forward->piece.len - forward->sent;
@@ -93,16 +93,16 @@ static size_t body_wanted(void *arg, char *to, size_t max)
     return len;
 }
 
-static bool answer_came(void *arg, const char *data, size_t len)
+static bool response_received(void *arg, const char *data, size_t len)
 {
     struct forward *forward = arg;
     if (!http_call_header(forward->call, "Content-Length"))
         s3_may_take_long(forward->s3);
-    buf_add(&forward->answer, data, len);
-    return buf_ok(&forward->answer) && forward->answer.len < ANSWER_MAX;
+    buf_add(&forward->response, data, len);
+    return buf_ok(&forward->response) && forward->response.len < RESPONSE_MAX;
 }
 
-static void pass_field(void *req, const char *name, const char *value)
+static void copy_header(void *req, const char *name, const char *value)
 {
     if (!strcasecmp(name, "ETag") || !strcasecmp(name, "Location") ||
         !strncasecmp(name, "x-amz-checksum-", strlen("x-amz-checksum-")))
@@ -113,17 +113,17 @@ static void give_up(struct forward *forward, const char *what)
 {
     char why[HEALTH_TEXT];
     if (forward->shard)
-        (void)snprintf(why, sizeof why, "shard %u (%s) %s", forward->shard, forward->writer, what);
+        (void)snprintf(why, sizeof why, "shard %u (%s) %s", forward->shard, forward->address, what);
     else
-        (void)snprintf(why, sizeof why, "the master that writes, %s, %s", forward->writer, what);
+        (void)snprintf(why, sizeof why, "the master that writes, %s, %s", forward->address, what);
     s3_fail(forward->s3, ST_NOT_LEADER, why);
 }
 
-static void answered(void *arg, struct http_call *call, enum status st)
+static void call_done(void *arg, struct http_call *call, enum status st)
 {
     struct forward *forward = arg;
     struct s3 *s3 = forward->s3;
-    const char *text = buf_text(&forward->answer);
+    const char *text = buf_text(&forward->response);
     forward->call = NULL;
     loop_timer_clear(forward->watch);
     if (st || !http_call_header(call, "x-amz-request-id")) {
@@ -139,7 +139,7 @@ static void answered(void *arg, struct http_call *call, enum status st)
     buf_add(&s3->xml, text, id ? (size_t)(id - text) : strlen(text));
     if (id)
         buf_addf(&s3->xml, "<RequestId>%s</RequestId></Error>", http_request_id(s3->req));
-    http_call_each_header(call, pass_field, s3->req);
+    http_call_each_header(call, copy_header, s3->req);
     s3_answer(s3, http_call_status(call));
 }
 
@@ -150,13 +150,13 @@ static bool is_lost(const struct forward *forward)
     char now[SHARD_ADDRESS];
     if (!forward->shard)
         return cluster_may_write(master->cluster) ||
-               (cluster_leader(master->cluster, now) && strcmp(now, forward->writer) != 0);
+               (cluster_leader(master->cluster, now) && strcmp(now, forward->address) != 0);
     bool up = shards_address(master->shards, forward->shard, now);
-    return now[0] && (!up || strcmp(now, forward->writer) != 0);
+    return now[0] && (!up || strcmp(now, forward->address) != 0);
 }
 
 /* A writer that is frozen is missed long before STALL_MS are over. */
-static void watched(void *arg)
+static void check_destination(void *arg)
 {
     struct forward *forward = arg;
     if (!is_lost(forward))
@@ -167,12 +167,12 @@ static void watched(void *arg)
         give_up(forward, "was replaced before it answered; try again");
 }
 
-static struct http_call *call_writer(struct forward *forward)
+static struct http_call *start_call(struct forward *forward)
 {
     const struct s3 *s3 = forward->s3;
     const struct http_head *head = s3->sent;
     struct buf url = BUF_INIT, lines = BUF_INIT;
-    buf_addf(&url, "%s%s" S3_FORWARDED "%.*s?%.*s", url_scheme(), forward->writer,
+    buf_addf(&url, "%s%s" S3_FORWARDED "%.*s?%.*s", url_scheme(), forward->address,
              (int)head->path_len, head->path, (int)head->query_len, head->query);
     for (size_t i = 0; i < head->header_count; i++)
         buf_addf(&lines, "%s" WRAP "%s: %s", i ? "\r\n" : "", head->fields[i].name,
@@ -180,15 +180,15 @@ static struct http_call *call_writer(struct forward *forward)
     if (s3->hops || shards_active(s3->worker->master->shards))
         buf_addf(&lines, "%s" HOPS ": %u\r\n" BUCKET ": /%s", lines.len ? "\r\n" : "", s3->hops + 1,
                  s3->host_bucket);
-    const char *const fields[] = {lines.data, NULL};
+    const char *const headers[] = {lines.data, NULL};
     const struct http_call_spec spec = {.method = head->method_name,
                                         .url = url.data,
-                                        .fields = fields,
+                                        .fields = headers,
                                         .has_body = !http_request_no_length(s3->req),
                                         .body_length = http_request_body_length(s3->req),
-                                        .read = body_wanted,
-                                        .write = answer_came,
-                                        .done = answered,
+                                        .read = supply_body,
+                                        .write = response_received,
+                                        .done = call_done,
                                         .arg = forward,
                                         .stall_ms = STALL_MS};
     struct http_call *call =
@@ -200,20 +200,20 @@ static struct http_call *call_writer(struct forward *forward)
 
 static void begin(struct forward *forward, unsigned shard)
 {
-    static const struct http_body_sink sink = {body_came, body_ended};
+    static const struct http_body_sink sink = {body_received, body_ended};
     struct s3 *s3 = forward->s3;
     struct master *master = s3->worker->master;
     char text[HEALTH_TEXT], why[SHARDS_WHY];
     forward->shard = shard;
     if (s3->hops >= SHARD_RPC_HOPS) {
         s3_fail(s3, ST_SHARD_UNAVAILABLE, NULL);
-    } else if (shard && !shards_address(master->shards, shard, forward->writer)) {
+    } else if (shard && !shards_address(master->shards, shard, forward->address)) {
         s3_fail(s3, ST_SHARD_UNAVAILABLE, shards_why(master->shards, shard, why));
     } else if (!shard && ((s3->unwrapped && !s3->hops) ||
-                          !cluster_leader(master->cluster, forward->writer))) {
+                          !cluster_leader(master->cluster, forward->address))) {
         s3_fail(s3, ST_NOT_LEADER, health_explain(master, ST_NOT_LEADER, text));
-    } else if (!(forward->watch = loop_timer_new(s3->worker->loop, watched, forward)) ||
-               !(forward->call = call_writer(forward))) {
+    } else if (!(forward->watch = loop_timer_new(s3->worker->loop, check_destination, forward)) ||
+               !(forward->call = start_call(forward))) {
         s3_fail(s3, ST_NO_MEMORY, NULL);
     } else {
         loop_timer_set(forward->watch, WATCH_MS);
@@ -243,7 +243,7 @@ static void located(void *arg, enum status st, unsigned shard)
 
 void s3_follow(struct s3 *s3, const struct key *key)
 {
-    const struct key sought = *key; /* it may be a part of the state */
+    const struct key key_copy = *key; /* it may be a part of the state */
     bool was_read = s3->payload && payload_is_begun(s3->payload);
     if (was_read && (int64_t)s3->document.len != http_request_body_length(s3->req)) {
         s3_fail(s3, ST_WRONG_SHARD, "the key has moved to another shard meanwhile; try again");
@@ -255,7 +255,7 @@ void s3_follow(struct s3 *s3, const struct key *key)
     forward->ended = was_read;
     forward->piece = s3->document;
     s3->document = (struct buf)BUF_INIT;
-    shards_locate(s3->worker, &sought, located, forward);
+    shards_locate(s3->worker, &key_copy, located, forward);
 }
 
 /* --- at the next master --- */
@@ -265,12 +265,12 @@ bool s3_is_wrapped(const struct worker *worker, const struct http_request *req)
 {
     const struct master *master = worker->master;
     const struct http_head *head = http_request_head(req);
-    bool in_group = master->config->s3 && master->cluster;
-    if ((!in_group && !shards_active(master->shards)) ||
+    bool clustered = master->config->s3 && master->cluster;
+    if ((!clustered && !shards_active(master->shards)) ||
         strncmp(head->path, S3_FORWARDED "/", strlen(S3_FORWARDED "/")) != 0)
         return false;
     if (!http_head_header(head, HOPS))
-        return in_group;
+        return clustered;
     return !master->credentials || (secret_is_set() && !secret_refusal(head, TICKET_FOR_MASTER));
 }
 
@@ -291,10 +291,10 @@ bool s3_unwrap(struct s3 *s3)
     head->path_len -= strlen(S3_FORWARDED);
     head->header_count = 0;
     for (size_t i = 0; i < s3->head->header_count; i++) {
-        const struct http_header *field = &s3->head->fields[i];
-        if (!strncmp(field->name, WRAP, strlen(WRAP)))
+        const struct http_header *header = &s3->head->fields[i];
+        if (!strncmp(header->name, WRAP, strlen(WRAP)))
             head->fields[head->header_count++] =
-                (struct http_header){field->name + strlen(WRAP), field->value};
+                (struct http_header){header->name + strlen(WRAP), header->value};
     }
     s3->head = s3->sent = s3->unwrapped = head;
     return true;

@@ -18,7 +18,7 @@
 
 /* Parameters that say what a field of the answer is to be. */
 static const struct {
-    const char *parameter, *field;
+    const char *parameter, *header;
 } overrides[] = {
     {"response-content-type", "Content-Type"},
     {"response-cache-control", "Cache-Control"},
@@ -30,50 +30,50 @@ static const struct {
 enum { OVERRIDES = sizeof overrides / sizeof overrides[0] };
 
 /* The state of a request with a partNumber. */
-struct part {
+struct part_request {
     struct s3 *s3;
     uint64_t number;
     char range[48];
 };
 
 /* A value that came whole is its own first part. */
-static enum status narrow(void *arg, const struct stored *value, struct conditions *conditions)
+static enum status narrow(void *arg, const struct stored *object, struct conditions *conditions)
 {
     struct s3 *s3 = arg;
-    struct part *part = s3->state;
+    struct part_request *part = s3->state;
     conditions->if_match = s3_quoted(conditions->if_match, s3->match);
     conditions->if_none_match = s3_quoted(conditions->if_none_match, s3->none_match);
     if (!part)
         return ST_OK;
-    struct joined at = joined_of(&value->meta);
-    if (part->number == 1 && at.count <= 1)
+    struct joined cursor = joined_of(&object->meta);
+    if (part->number == 1 && cursor.count <= 1)
         return ST_OK;
-    if (!joined_seek(&at, part->number))
-        return part->number > at.count ? ST_BAD_REQUEST : ST_NOT_IMPLEMENTED;
-    (void)snprintf(part->range, sizeof part->range, "bytes=%" PRIu64 "-%" PRIu64, at.offset,
-                   at.offset + at.size - 1);
+    if (!joined_seek(&cursor, part->number))
+        return part->number > cursor.count ? ST_BAD_REQUEST : ST_NOT_IMPLEMENTED;
+    (void)snprintf(part->range, sizeof part->range, "bytes=%" PRIu64 "-%" PRIu64, cursor.offset,
+                   cursor.offset + cursor.size - 1);
     conditions->range = part->range;
-    return at.size ? ST_OK : ST_RANGE;
+    return cursor.size ? ST_OK : ST_RANGE;
 }
 
-static bool is_overridden(const struct s3 *s3, const char *field)
+static bool is_overridden(const struct s3 *s3, const char *header)
 {
     for (size_t i = 0; i < OVERRIDES; i++)
-        if (!strcmp(field, overrides[i].field))
+        if (!strcmp(header, overrides[i].header))
             return s3_has(s3, overrides[i].parameter);
     return false;
 }
 
-static void describe(void *arg, const struct stored *value, char *lines, int status)
+static void add_headers(void *arg, const struct stored *object, char *lines, int status)
 {
     const struct s3 *s3 = arg;
     const char *mode = s3_header(s3, "x-amz-checksum-mode");
-    uint64_t parts = s3->state ? joined_of(&value->meta).count : 0;
+    uint64_t parts = s3->state ? joined_of(&object->meta).count : 0;
     if (parts)
         http_reply_headerf(s3->req, "x-amz-mp-parts-count", "%" PRIu64, parts);
     if (status == 200 && mode && !strcasecmp(mode, "ENABLED")) {
-        const struct stored_checksum kept = stored_checksum_of(lines);
-        s3_checksum_headers(s3, &kept.value);
+        const struct stored_checksum saved = stored_checksum_of(lines);
+        s3_checksum_headers(s3, &saved.value);
     }
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);) {
         if (!stored_headers_is_internal(name) && !stored_checksum_is_line(name) &&
@@ -85,12 +85,12 @@ static void describe(void *arg, const struct stored *value, char *lines, int sta
     for (size_t i = 0; s3->head->query_len && i < OVERRIDES; i++) {
         struct buf text = BUF_INIT;
         if (s3_text(s3, overrides[i].parameter, &text) && text.len)
-            http_reply_header(s3->req, overrides[i].field, text.data);
+            http_reply_header(s3->req, overrides[i].header, text.data);
         buf_free(&text);
     }
 }
 
-static void over(void *arg, enum status st)
+static void relay_done(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (!st)
@@ -134,12 +134,12 @@ static bool check_overrides(struct s3 *s3)
 
 void s3_get_object(struct s3 *s3)
 {
-    static const struct relay_endpoint door = {
-        .narrow = narrow, .describe = describe, .over = over};
+    static const struct relay_endpoint endpoint = {
+        .narrow = narrow, .describe = add_headers, .over = relay_done};
     if (!check_overrides(s3))
         return;
     if (s3_has(s3, "partNumber")) {
-        struct part *part = s3_state(s3, sizeof *part, NULL);
+        struct part_request *part = s3_state(s3, sizeof *part, NULL);
         if (!part)
             return;
         if (!input_number(s3->req, "partNumber", &part->number) || !part->number ||
@@ -148,5 +148,5 @@ void s3_get_object(struct s3 *s3)
             return;
         }
     }
-    relay_start(s3->worker, s3->req, &s3->key, &door, s3);
+    relay_start(s3->worker, s3->req, &s3->key, &endpoint, s3);
 }

@@ -16,10 +16,10 @@ enum {
 
 _Static_assert(KIND + 1 + OBJECT_MAX + UPLOAD_TAIL + PART_TAIL <= KEY_CAPACITY, "a part has a key");
 
-void names_bucket(struct key *to, const struct key *of)
+void names_bucket(struct key *to, const struct key *key)
 {
     to->len = (size_t)snprintf(to->bytes, sizeof to->bytes, NAMES_BUCKETS "%.*s",
-                               (int)strcspn(of->bytes + 1, "/") + 1, of->bytes);
+                               (int)strcspn(key->bytes + 1, "/") + 1, key->bytes);
 }
 
 bool names_new_id(char id[UPLOAD_ID + 1])
@@ -38,12 +38,12 @@ uint64_t names_time(const char *id)
     return strtoull(memcpy(digits, id, TIME_DIGITS), NULL, 16);
 }
 
-bool names_upload(struct key *to, const struct key *of, const char *id)
+bool names_upload(struct key *to, const struct key *key, const char *id)
 {
     if (strspn(id, "0123456789abcdef") != UPLOAD_ID || id[UPLOAD_ID])
         return false;
     to->len = (size_t)snprintf(to->bytes, sizeof to->bytes, NAMES_UPLOADS "%.*s\1%.*s", OBJECT_MAX,
-                               of->bytes, UPLOAD_ID, id);
+                               key->bytes, UPLOAD_ID, id);
     return true;
 }
 
@@ -54,10 +54,10 @@ void names_part(struct key *to, const struct key *upload, unsigned number)
     to->len += (size_t)snprintf(to->bytes + to->len, sizeof to->bytes - to->len, "/%05u", number);
 }
 
-bool names_upload_of(struct key *to, const char *own, size_t len)
+bool names_upload_of(struct key *to, const char *internal, size_t len)
 {
     if (len <= KIND + UPLOAD_TAIL + 1 ||
-        key_from_bytes(to, own, own[KIND] == NAMES_PARTS[KIND] ? len - PART_TAIL : len))
+        key_from_bytes(to, internal, internal[KIND] == NAMES_PARTS[KIND] ? len - PART_TAIL : len))
         return false;
     to->bytes[KIND] = NAMES_UPLOADS[KIND];
     return to->bytes[to->len - UPLOAD_TAIL] == '\1';

@@ -23,14 +23,14 @@
 enum { UPLOAD_ID = 32, UPLOAD_TAIL = 1 + UPLOAD_ID, PART_TAIL = 6, PARTS_MAX = 10000 };
 
 /* `of` is a key in a bucket. False: that is no id. */
-void names_bucket(struct key *to, const struct key *of);
-bool names_upload(struct key *to, const struct key *of, const char *id) MUST_CHECK;
+void names_bucket(struct key *to, const struct key *key);
+bool names_upload(struct key *to, const struct key *key, const char *id) MUST_CHECK;
 void names_part(struct key *to, const struct key *upload, unsigned number);
 
 bool names_new_id(char id[UPLOAD_ID + 1]) MUST_CHECK;
 uint64_t names_time(const char *id); /* unix milliseconds */
 /* The mark of the upload that a part or a mark is of. False: it is neither. */
-bool names_upload_of(struct key *to, const char *own, size_t len) MUST_CHECK;
+bool names_upload_of(struct key *to, const char *internal, size_t len) MUST_CHECK;
 unsigned names_number(const char *part, size_t len);
 
 #endif

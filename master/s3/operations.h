@@ -16,7 +16,7 @@ void s3_head_bucket(struct s3 *s3);
 void s3_delete_bucket(struct s3 *s3);
 /* Whether the bucket of a key exists: ST_OK, ST_NOT_FOUND; perhaps before it returns. `marks`, for
  * the request's own: it is to stay when its keys have gone. */
-void s3_find_bucket_eager(struct s3 *s3, const struct key *of, bool marks,
+void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
                           void (*found)(struct s3 *s3, enum status st));
 /* s3_fail() that tells a missing key from a missing bucket. */
 void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st);

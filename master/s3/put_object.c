@@ -29,32 +29,32 @@
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
-enum { USERS_MAX = 2048 }; /* bytes of the names and values of the user's metadata */
+enum { USER_METADATA_MAX = 2048 }; /* bytes of the names and values of the user's metadata */
 
 struct writing {
     struct s3 *s3;
     enum { OBJECT, PART, UPLOAD } kind;
     struct key key; /* that is written */
     struct put_operation put;
-    struct buf fields;
-    bool copies;
+    struct buf headers;
+    bool is_copy;
     struct stored original;
     enum reader_failure failure;
-    struct reader_spec range;       /* what is copied from it */
-    struct stored upload;           /* the marker, if a part is copied */
-    struct checksum_request named;  /* by a request without a body */
-    struct checksum_value checksum; /* of a copy */
-    char md5[MD5_HEX + 1];          /* of a part that was stored */
+    struct reader_spec range;          /* what is copied from it */
+    struct stored upload;              /* the marker, if a part is copied */
+    struct checksum_request requested; /* by a request without a body */
+    struct checksum_value checksum;    /* of a copy */
+    char md5[MD5_HEX + 1];             /* of a part that was stored */
 };
 
 static void writing_clear(void *state)
 {
     struct writing *writing = state;
-    if (writing->copies)
+    if (writing->is_copy)
         reader_free(writing->put.source);
     stored_free(&writing->original);
     stored_free(&writing->upload);
-    buf_free(&writing->fields);
+    buf_free(&writing->headers);
 }
 
 /* --- the end --- */
@@ -64,11 +64,11 @@ static const struct checksum_value *checksum_of(const struct writing *writing)
     return writing->s3->payload ? payload_checksum(writing->s3->payload) : &writing->checksum;
 }
 
-static void answer(const struct writing *writing, const char *md5)
+static void respond(const struct writing *writing, const char *md5)
 {
     struct s3 *s3 = writing->s3;
     const struct checksum_value *checksum = checksum_of(writing);
-    enum checksum_algorithm algorithm = writing->named.value.algorithm;
+    enum checksum_algorithm algorithm = writing->requested.value.algorithm;
     if (writing->kind == UPLOAD) {
         s3_xml_begin(s3, "InitiateMultipartUploadResult");
         s3_xml_bucket(s3, "Bucket");
@@ -78,9 +78,9 @@ static void answer(const struct writing *writing, const char *md5)
             http_reply_header(s3->req, CHECKSUM_HEADERS "algorithm", checksum_name(algorithm));
             http_reply_header(
                 s3->req, CHECKSUM_HEADERS "type",
-                checksum_type_name(checksum_type_for(algorithm, writing->named.type)));
+                checksum_type_name(checksum_type_for(algorithm, writing->requested.type)));
         }
-    } else if (writing->copies) {
+    } else if (writing->is_copy) {
         s3_xml_begin(s3, writing->kind == PART ? "CopyPartResult" : "CopyObjectResult");
         s3_xml_time(s3, "LastModified", loop_wall_ms());
         buf_addf(&s3->xml, "<ETag>\"%s\"</ETag>", md5);
@@ -105,7 +105,7 @@ static void part_checked(void *arg, enum status st)
     if (st == ST_NOT_FOUND && s3_name_upload(s3, &upload)) /* it ended while this part came */
         expiry_upload_ended(s3->worker->master->expiry, &upload);
     if (s3_is_open(s3, st))
-        answer(writing, writing->md5);
+        respond(writing, writing->md5);
 }
 
 /* An error is answered at once: the source may still have bytes for the PUT, which is gone. */
@@ -125,9 +125,9 @@ static void stored(void *arg, enum status st, const char *why, const char *md5)
     } else if (st == ST_UNAVAILABLE && writing->failure) {
         s3_fail(s3, st, writing->failure == READER_LOST ? STORED_LOST : STORED_OUT_OF_REACH);
     } else if (st) {
-        s3_fail_writing(s3, st == ST_DIGEST && writing->copies ? ST_CORRUPT : st, why);
+        s3_fail_writing(s3, st == ST_DIGEST && writing->is_copy ? ST_CORRUPT : st, why);
     } else {
-        answer(writing, md5);
+        respond(writing, md5);
     }
 }
 
@@ -196,22 +196,22 @@ static enum status add_encodings(struct buf *lines, const char *list)
 static const char *add_checksum_header(void *arg)
 {
     struct writing *writing = arg;
-    stored_checksum_add(&writing->fields, checksum_of(writing), NULL);
-    writing->put.fields = writing->fields.data;
+    stored_checksum_add(&writing->headers, checksum_of(writing), NULL);
+    writing->put.fields = writing->headers.data;
     return writing->put.fields;
 }
 
 /* An upload that could not be completed for want of room for one more line is refused now. */
-static enum status take_fields(struct writing *writing)
+static enum status collect_headers(struct writing *writing)
 {
     const struct http_head *head = writing->s3->head;
-    struct buf *lines = &writing->fields;
+    struct buf *lines = &writing->headers;
     enum status st = ST_OK;
-    size_t users = 0;
+    size_t user_bytes = 0;
     for (const struct http_header *at = head->fields; at < head->fields + head->header_count && !st;
          at++) {
         if (stored_headers_is_user_metadata(at->name))
-            users += strlen(at->name) - strlen(STORED_USER_PREFIX) + strlen(at->value);
+            user_bytes += strlen(at->name) - strlen(STORED_USER_PREFIX) + strlen(at->value);
         if (!strcasecmp(at->name, "Content-Encoding"))
             st = add_encodings(lines, at->value);
         else if (!stored_headers_is_internal(at->name))
@@ -222,30 +222,32 @@ static enum status take_fields(struct writing *writing)
         st = stored_headers_add(lines, STORED_MULTIPART, MD5_OF_NOTHING "-10000 " MD5_OF_NOTHING);
     buf_truncate(lines, len);
     if (!st && writing->kind == UPLOAD)
-        st = stored_checksum_add_choice(lines, writing->named.value.algorithm, writing->named.type);
+        st = stored_checksum_add_choice(lines, writing->requested.value.algorithm,
+                                        writing->requested.type);
     (void)add_checksum_header(writing);
     writing->put.type = http_head_header(head, "Content-Type");
-    if (users > USERS_MAX || (writing->put.type && strlen(writing->put.type) > META_TYPE_MAX))
+    if (user_bytes > USER_METADATA_MAX ||
+        (writing->put.type && strlen(writing->put.type) > META_TYPE_MAX))
         return ST_METADATA_TOO_LARGE;
     return st || buf_ok(lines) ? st : ST_NO_MEMORY;
 }
 
 /* A part has no stored headers except its checksum. */
-static enum status take_part_fields(struct writing *writing)
+static enum status collect_part_headers(struct writing *writing)
 {
     (void)add_checksum_header(writing);
-    return buf_ok(&writing->fields) ? ST_OK : ST_NO_MEMORY;
+    return buf_ok(&writing->headers) ? ST_OK : ST_NO_MEMORY;
 }
 
 /* The index keeps the checksum even if the volumes have no space for it. */
-static void note_checksum(void *arg, struct buf *lines)
+static void add_index_checksum(void *arg, struct buf *lines)
 {
     stored_checksum_add_to_index(lines, checksum_of(arg));
 }
 
 /* --- where the bytes come from --- */
 
-static void take_body(struct writing *writing)
+static void store_body(struct writing *writing)
 {
     struct s3 *s3 = writing->s3;
     const char *md5 = s3_header(s3, "Content-MD5");
@@ -257,20 +259,21 @@ static void take_body(struct writing *writing)
         writing->put.source = payload_source(s3->payload);
         if (checksum_of(writing)->algorithm && !checksum_of(writing)->base64[0])
             writing->put.last_headers = add_checksum_header;
-        store(writing, writing->kind == PART ? take_part_fields(writing) : take_fields(writing));
+        store(writing,
+              writing->kind == PART ? collect_part_headers(writing) : collect_headers(writing));
     }
 }
 
-static bool object_satisfies(const struct stored *of, const struct conditions *conditions)
+static bool object_satisfies(const struct stored *object, const struct conditions *conditions)
 {
     char etag[META_ETAG];
     uint64_t offset, length;
-    meta_etag(&of->meta, of->rec.md5, etag);
-    return conditions_status(conditions, etag, (time_t)(of->meta.time_ms / 1000), of->meta.size,
-                             &offset, &length) == 200;
+    meta_etag(&object->meta, object->rec.md5, etag);
+    return conditions_status(conditions, etag, (time_t)(object->meta.time_ms / 1000),
+                             object->meta.size, &offset, &length) == 200;
 }
 
-static bool conditions_hold(struct s3 *s3, const struct stored *of)
+static bool conditions_hold(struct s3 *s3, const struct stored *object)
 {
     const struct conditions conditions = {
         .if_match = s3_quoted(s3_header(s3, "x-amz-copy-source-if-match"), s3->match),
@@ -279,7 +282,7 @@ static bool conditions_hold(struct s3 *s3, const struct stored *of)
         .if_modified_since = s3_header(s3, "x-amz-copy-source-if-modified-since"),
         .if_unmodified_since = s3_header(s3, "x-amz-copy-source-if-unmodified-since"),
     };
-    return object_satisfies(of, &conditions);
+    return object_satisfies(object, &conditions);
 }
 
 /* "bytes=FIRST-LAST", and no other form. */
@@ -305,23 +308,23 @@ static void copy(void *arg, enum status st)
 {
     struct writing *writing = arg;
     struct s3 *s3 = writing->s3;
-    const struct stored *of = &writing->original;
-    const struct checksum_value *named = &writing->named.value;
+    const struct stored *object = &writing->original;
+    const struct checksum_value *requested = &writing->requested.value;
     if (!s3_check(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL))
         return;
-    if (named->base64[0] && !checksum_matches(named, &writing->checksum)) {
+    if (requested->base64[0] && !checksum_matches(requested, &writing->checksum)) {
         s3_refuse(s3, S3_BadDigest, "the bytes to be copied do not match the request's checksum");
         return;
     }
-    if (writing->range.length == of->meta.size)
-        memcpy(writing->put.md5, of->rec.md5, MD5_HEX);
+    if (writing->range.length == object->meta.size)
+        memcpy(writing->put.md5, object->rec.md5, MD5_HEX);
     if (writing->kind == PART)
-        st = take_part_fields(writing);
+        st = collect_part_headers(writing);
     else if (directive_is(s3, "REPLACE"))
-        st = take_fields(writing);
+        st = collect_headers(writing);
     else
-        st = copy_object_headers(&writing->put, of, &writing->checksum, &writing->fields);
-    writing->put.original = of;
+        st = copy_object_headers(&writing->put, object, &writing->checksum, &writing->headers);
+    writing->put.original = object;
     writing->range.failure = &writing->failure;
     writing->put.source = reader_new(&writing->range);
     store(writing, writing->put.source ? st : ST_NO_MEMORY);
@@ -331,13 +334,14 @@ static void copy(void *arg, enum status st)
  * additional time unless the original has that very checksum. */
 static void choose_checksum(struct writing *writing, enum checksum_algorithm inherited)
 {
-    const struct stored *of = &writing->original;
-    const struct checksum_value has = stored_checksum_of(of->meta.fields).value;
-    enum checksum_algorithm named = writing->named.value.algorithm;
-    enum checksum_algorithm algorithm = named ? named : inherited;
+    const struct stored *object = &writing->original;
+    const struct checksum_value existing = stored_checksum_of(object->meta.fields).value;
+    enum checksum_algorithm requested = writing->requested.value.algorithm;
+    enum checksum_algorithm algorithm = requested ? requested : inherited;
     s3_may_take_long(writing->s3);
-    if (has.algorithm == algorithm && !has.parts && writing->range.length == of->meta.size)
-        writing->checksum = has;
+    if (existing.algorithm == algorithm && !existing.parts &&
+        writing->range.length == object->meta.size)
+        writing->checksum = existing;
     if (!algorithm || writing->checksum.base64[0])
         copy(writing, ST_OK);
     else if (s3_compute_checksum(&writing->range, algorithm, &writing->checksum, copy, writing))
@@ -355,27 +359,27 @@ static void original_found(void *arg, enum status st)
 {
     struct writing *writing = arg;
     struct s3 *s3 = writing->s3;
-    const struct stored *of = &writing->original;
+    const struct stored *object = &writing->original;
     const char *range = writing->kind == PART ? s3_header(s3, "x-amz-copy-source-range") : NULL;
     writing->range = (struct reader_spec){.worker = s3->worker,
                                           .request = http_request_id(s3->req),
-                                          .value = of,
-                                          .length = of->meta.size};
+                                          .value = object,
+                                          .length = object->meta.size};
     enum s3_error error = range ? read_range(range, &writing->range) : S3_OK;
-    if (st || !conditions_hold(s3, of)) {
-        s3_fail_reading(s3, &of->key, st ? st : ST_CONDITION);
+    if (st || !conditions_hold(s3, object)) {
+        s3_fail_reading(s3, &object->key, st ? st : ST_CONDITION);
     } else if (error) {
         s3_refuse(s3, error, "x-amz-copy-source-range must be bytes=FIRST-LAST, within the value");
     } else if (!directive_is(s3, "REPLACE") && !directive_is(s3, "COPY")) {
         s3_refuse(s3, S3_InvalidArgument, "x-amz-metadata-directive must be COPY or REPLACE");
-    } else if (directive_is(s3, "COPY") && !writing->named.value.algorithm &&
-               !strcmp(of->key.bytes, writing->key.bytes)) {
+    } else if (directive_is(s3, "COPY") && !writing->requested.value.algorithm &&
+               !strcmp(object->key.bytes, writing->key.bytes)) {
         s3_refuse(s3, S3_InvalidRequest,
                   "a copy onto itself needs x-amz-metadata-directive: REPLACE");
     } else if (writing->kind == PART && s3_name_upload(s3, &writing->upload.key)) {
         stored_find(s3->worker, &writing->upload, upload_found, writing);
     } else {
-        choose_checksum(writing, stored_checksum_of(of->meta.fields).value.algorithm);
+        choose_checksum(writing, stored_checksum_of(object->meta.fields).value.algorithm);
     }
 }
 
@@ -387,7 +391,7 @@ static void find_original(struct writing *writing, const char *source)
     struct buf path = BUF_INIT;
     const char *version = strstr(source, "?versionId=");
     size_t bucket_len = 0;
-    writing->copies = true;
+    writing->is_copy = true;
     if (*source != '/' && strncasecmp(source, "%2F", 3) != 0)
         buf_addc(&path, '/');
     buf_add(&path, source, version ? (size_t)(version - source) : strlen(source));
@@ -405,19 +409,19 @@ static void find_original(struct writing *writing, const char *source)
 
 static void write_marker(struct writing *writing)
 {
-    const struct checksum_request *named = &writing->named;
-    enum checksum_algorithm algorithm = named->value.algorithm;
-    if (named->value.base64[0])
+    const struct checksum_request *requested = &writing->requested;
+    enum checksum_algorithm algorithm = requested->value.algorithm;
+    if (requested->value.base64[0])
         s3_refuse(writing->s3, S3_InvalidRequest,
                   "CreateMultipartUpload cannot verify a checksum; name only the algorithm here, "
                   "and send the checksum with CompleteMultipartUpload");
-    else if (named->type && !algorithm)
+    else if (requested->type && !algorithm)
         s3_refuse(writing->s3, S3_InvalidRequest,
                   "x-amz-checksum-type needs x-amz-checksum-algorithm as well");
-    else if (named->type == CHECKSUM_FULL_OBJECT && !checksum_is_crc(algorithm))
+    else if (requested->type == CHECKSUM_FULL_OBJECT && !checksum_is_crc(algorithm))
         s3_refuse(writing->s3, S3_InvalidRequest, S3_FULL_OBJECT_NEEDS_CRC);
     else
-        store(writing, take_fields(writing));
+        store(writing, collect_headers(writing));
 }
 
 /* Makes a new struct writing the state of the request. Returns NULL if the request has failed. */
@@ -439,10 +443,10 @@ static void begin(struct s3 *s3, unsigned kind, const struct key *key)
     if (!writing)
         return;
     writing->key = *key;
-    writing->put.note = note_checksum;
+    writing->put.note = add_index_checksum;
     if (!source)
-        take_body(writing);
-    else if (s3_read_checksum(s3, &writing->named))
+        store_body(writing);
+    else if (s3_read_checksum(s3, &writing->requested))
         find_original(writing, source);
 }
 
@@ -463,7 +467,7 @@ static void create_upload(void *arg, enum status st)
         s3_fail(s3, st ? st : ST_EXISTS, NULL);
     else if (!names_new_id(id) || !names_upload(&writing->key, &s3->key, id))
         s3_fail(s3, ST_IO, "the kernel gives no random bytes");
-    else if (s3_read_checksum(s3, &writing->named))
+    else if (s3_read_checksum(s3, &writing->requested))
         write_marker(writing);
 }
 

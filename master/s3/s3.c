@@ -104,12 +104,12 @@ bool s3_text(const struct s3 *s3, const char *name, struct buf *out)
     return !input_text(s3->req, name, out) && strlen(buf_text(out)) == out->len;
 }
 
-const char *s3_quoted(const char *tags, char room[META_ETAG])
+const char *s3_quoted(const char *tags, char buffer[META_ETAG])
 {
     if (!tags || strpbrk(tags, "\"*,"))
         return tags;
-    (void)snprintf(room, META_ETAG, "\"%s\"", tags);
-    return room;
+    (void)snprintf(buffer, META_ETAG, "\"%s\"", tags);
+    return buffer;
 }
 
 bool s3_may(const struct s3 *s3, enum right right, const struct key *key)
@@ -246,10 +246,10 @@ void s3_answer(struct s3 *s3, int status)
     if (s3->root)
         add_tag(xml, "</", s3->root);
     if (s3->started) {
-        bool whole = buf_ok(xml) && status == 200;
-        if (whole)
+        bool complete = buf_ok(xml) && status == 200;
+        if (complete)
             http_reply_piece(s3->req, xml->data, xml->len, NULL, NULL);
-        http_reply_end(s3->req, whole);
+        http_reply_end(s3->req, complete);
     } else if (xml->len && buf_extend(xml, BEFORE)) {
         memmove(xml->data + BEFORE, xml->data, xml->len - BEFORE);
         memcpy(xml->data, S3_DECLARATION, BEFORE);

@@ -74,7 +74,7 @@ bool s3_is_conditional(const struct s3 *s3);
 bool s3_has(const struct s3 *s3, const char *name);
 bool s3_text(const struct s3 *s3, const char *name, struct buf *out) MUST_CHECK;
 /* Entity tags as HTTP wants them: S3 takes one without its quotes, too. NULL stays NULL. */
-const char *s3_quoted(const char *tags, char room[META_ETAG]);
+const char *s3_quoted(const char *tags, char buffer[META_ETAG]);
 bool s3_may(const struct s3 *s3, enum right right, const struct key *key);
 
 /* --- Elements of the answer --- */
