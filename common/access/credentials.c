@@ -103,16 +103,16 @@ static unsigned parse_permission(const char *word)
 static const char *add_prefix(struct account *a, const char *word)
 {
     if (parse_permission(word) || *word == ',')
-        return "rights are joined by commas, as in read,write; a prefix of that name needs its '/'";
+        return "separate permissions with commas, as in read,write; if this is a prefix, start it "
+               "with '/'";
     if (strpbrk(word, "*,;\"\\") || word[strlen(word) - 1] == '\'' || strstr(word, "://"))
-        return "prefixes are plain beginnings of keys, as /bucket/folder/, with blanks between "
-               "them: no s3://, quotes, '*', ',', ';' or '\\' (escape what belongs to one: %2A, "
-               "%2C, %20)";
+        return "write prefixes like /bucket/folder/, separated by spaces and without s3://, "
+               "quotes, '*', ',', ';' or '\\' (percent-encode such characters: %2A, %2C, %20)";
     char prefix[KEY_MAX + 1] = "/";
     word += *word == '/';
     long len = key_decode(prefix + 1, KEY_MAX - 1, word, strlen(word));
     if (len < 0 || memchr(prefix + 1, 0, (size_t)len))
-        return "a prefix is longer than a key, or has a bad escape (a '%' is written %25)";
+        return "a prefix is too long, or has an invalid escape (write '%' as %25)";
     buf_add(&a->prefixes, prefix, (size_t)len + 2);
     return buf_ok(&a->prefixes) ? NULL : status_text(ST_NO_MEMORY);
 }
@@ -124,7 +124,7 @@ static const char *add_prefixes(struct account *a, char *at)
     bool unfinished = false;
     for (char *word = next_word(&at); !error && *word && *word != '#'; word = next_word(&at)) {
         if (unfinished && *word != '/')
-            return "a blank within a prefix is written %20; a further prefix begins with '/'";
+            return "write a space in a prefix as %20, or start the next prefix with '/'";
         error = add_prefix(a, word);
         unfinished = word[strlen(word) - 1] != '/';
     }
@@ -140,17 +140,18 @@ static const char *parse_account(struct account *a)
     if (!*permissions)
         return "expected ACCESS-KEY SECRET RIGHTS [PREFIX...]";
     if (strpbrk(a->name, "/:,\""))
-        return "an access key cannot have '/', ':', ',' or quotes in it";
+        return "an access key cannot contain '/', ':', ',' or quotes";
     if (strchr("\"'", *a->secret) && a->secret[strlen(a->secret) - 1] == *a->secret)
-        return "a secret is written without quotes";
+        return "write the secret key without quotes";
     if (strcasecmp(a->name, ANONYMOUS) == 0)
         a->name = ANONYMOUS;
     if (account_is_anonymous(a) != (strcmp(a->secret, "-") == 0))
-        return "anonymous, and no other access key, has '-' in place of a secret";
+        return "the secret key must be '-' for anonymous, and only for anonymous";
     while (permissions) {
         unsigned named = parse_permission(strsep(&permissions, ","));
         if (!named)
-            return "the third word must be rights: read, write or admin, joined by commas";
+            return "the third word must list permissions: read, write or admin, separated by "
+                   "commas";
         a->permissions |= named;
         if (permissions && !*permissions) /* a blank behind the comma */
             permissions = next_word(&at);
@@ -189,7 +190,7 @@ static const char *add_account(void **accounts, const char *line)
 static enum status parse(void **accounts, struct buf *text, const char *path, struct buf *why)
 {
     if (strlen(buf_text(text)) != text->len) {
-        buf_addf(why, "%s is not text: it has a NUL byte", path);
+        buf_addf(why, "%s is not a text file: it contains a NUL byte", path);
         return ST_BAD_REQUEST;
     }
     const char *line_end = strchr(buf_text(text), '\n') ? "\n" : "\r";
@@ -204,7 +205,7 @@ static enum status parse(void **accounts, struct buf *text, const char *path, st
     }
     if (*accounts)
         return ST_OK;
-    buf_addf(why, "%s has no line ACCESS-KEY SECRET RIGHTS [PREFIX...]", path);
+    buf_addf(why, "%s has no accounts; add a line ACCESS-KEY SECRET RIGHTS [PREFIX...]", path);
     return ST_BAD_REQUEST;
 }
 

@@ -160,16 +160,18 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
         s.kind = ticket_kinds[server];
         s.headers = NULL;
     } else {
-        return "it takes signed requests only; give masters and the tool the same --secret FILE, "
-               "and read through a master";
+        return "this server accepts only signed requests; give the masters and the larder command "
+               "the same --secret FILE, and read through a master";
     }
     s.until = strtoull(given, NULL, 10);
     if (!prove(&s, expected) || !crypto_equal(given, expected, PROOF_SIZE))
-        return signature ? "it has another secret, or a proxy changes requests; give all programs "
+        return signature ? "this server has a different cluster secret, or a proxy modified the "
+                           "request; give all programs "
                            "the same --secret FILE"
                          : "the ticket in the URL is not for this request; ask the master again";
     if (s.until < now || s.until > latest)
-        return signature ? "its clock is more than 15 minutes from the sender's; set both"
+        return signature ? "the clocks of this server and the sender differ by more than 15 "
+                           "minutes; synchronize them"
                          : "the ticket in the URL has expired; ask the master again";
     return NULL;
 }

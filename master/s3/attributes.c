@@ -117,7 +117,8 @@ void s3_get_attributes(struct s3 *s3)
     attributes->max_parts = LISTED_MAX;
     if ((after && !input_is_number(after, &attributes->after)) ||
         (max_parts && !input_is_number(max_parts, &attributes->max_parts)))
-        s3_refuse(s3, S3_InvalidArgument, "x-amz-max-parts and -part-number-marker take numbers");
+        s3_refuse(s3, S3_InvalidArgument,
+                  "x-amz-max-parts and x-amz-part-number-marker must be numbers");
     else
         stored_find(s3->worker, &attributes->object, object_found, attributes);
 }

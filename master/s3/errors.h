@@ -6,50 +6,50 @@
 
 /*  X(code, HTTP status, text for people where there is no better one) */
 #define S3_ERRORS(X)                                                                               \
-    X(AccessDenied, 403, "this access key has no right to it")                                     \
-    X(AuthorizationHeaderMalformed, 400, "the signature cannot be read")                           \
+    X(AccessDenied, 403, "this access key does not have permission")                               \
+    X(AuthorizationHeaderMalformed, 400, "the signature is malformed")                             \
     X(BadDigest, 400, "the body does not match its checksum")                                      \
-    X(BucketNotEmpty, 409, "the bucket has keys: delete them first")                               \
-    X(EntityTooLarge, 400, "the value is larger than this store takes")                            \
-    X(EntityTooSmall, 400, "each part but the last must have 5 MiB at least")                      \
-    X(IncompleteBody, 400, "the body is not as long as was announced")                             \
+    X(BucketNotEmpty, 409, "the bucket is not empty; delete its objects first")                    \
+    X(EntityTooLarge, 400, "the object exceeds this store's size limit")                           \
+    X(EntityTooSmall, 400, "each part except the last must be at least 5 MiB")                     \
+    X(IncompleteBody, 400, "the body does not have the announced length")                          \
     X(InsufficientStorage, 507, "no space left")                                                   \
     X(InternalError, 500, "see the master's log")                                                  \
-    X(InvalidAccessKeyId, 403, "the access key is not known")                                      \
+    X(InvalidAccessKeyId, 403, "the access key is unknown")                                        \
     X(InvalidArgument, 400, "a number, a token or an escape in the query is malformed")            \
     X(InvalidBucketName, 400,                                                                      \
-      "a bucket's name has 3 to 63 of a-z, 0-9, '.' and '-', like a host's, and is not 'admin'")   \
-    X(InvalidDigest, 400, "Content-MD5 is no MD5 in base64")                                       \
-    X(InvalidPart, 400, "a part was not uploaded, or has another ETag")                            \
-    X(InvalidPartOrder, 400, "the parts must be named in the order of their numbers")              \
-    X(InvalidRange, 416, "the range is outside of the value")                                      \
+      "a bucket name must be a host name of 3 to 63 characters (a-z, 0-9, '.', '-'), not 'admin'") \
+    X(InvalidDigest, 400, "Content-MD5 is not an MD5 digest in base64")                            \
+    X(InvalidPart, 400, "a part was not uploaded, or has a different ETag")                        \
+    X(InvalidPartOrder, 400, "the parts must be listed in ascending order")                        \
+    X(InvalidRange, 416, "the range is outside the object")                                        \
     X(InvalidRequest, 400, "the request is malformed")                                             \
-    X(InvalidURI, 400, "the path has a NUL or a broken escape")                                    \
-    X(KeyTooLongError, 400, "a key has 1024 bytes at most")                                        \
-    X(MalformedXML, 400, "the body is not the XML that this operation takes")                      \
+    X(InvalidURI, 400, "the path contains a NUL byte or an invalid escape")                        \
+    X(KeyTooLongError, 400, "the key is longer than 1024 bytes")                                   \
+    X(MalformedXML, 400, "the body is not valid XML for this operation")                           \
     X(MetadataTooLarge, 400,                                                                       \
       "the headers to store are too large. The limits are 2 KiB in 64 x-amz-meta- headers, "       \
       "255 bytes for Content-Type, and 2 KiB for Cache-Control and the other standard headers")    \
-    X(MissingContentLength, 411, "a value must come with a Content-Length, or chunked")            \
+    X(MissingContentLength, 411, "send a Content-Length header, or use chunked encoding")          \
     X(NoSuchBucket, 404, "there is no such bucket")                                                \
-    X(NoSuchBucketPolicy, 404, "none is set")                                                      \
-    X(NoSuchCORSConfiguration, 404, "none is set")                                                 \
+    X(NoSuchBucketPolicy, 404, "this setting is not configured")                                   \
+    X(NoSuchCORSConfiguration, 404, "this setting is not configured")                              \
     X(NoSuchKey, 404, "there is no such key")                                                      \
-    X(NoSuchLifecycleConfiguration, 404, "none is set")                                            \
-    X(NoSuchPublicAccessBlockConfiguration, 404, "none is set")                                    \
-    X(NoSuchTagSet, 404, "none is set")                                                            \
+    X(NoSuchLifecycleConfiguration, 404, "this setting is not configured")                         \
+    X(NoSuchPublicAccessBlockConfiguration, 404, "this setting is not configured")                 \
+    X(NoSuchTagSet, 404, "this setting is not configured")                                         \
     X(NoSuchUpload, 404, "there is no such upload: it was completed or aborted, or has expired")   \
-    X(NoSuchVersion, 404, "a key has one version here, 'null'")                                    \
-    X(NoSuchWebsiteConfiguration, 404, "none is set")                                              \
-    X(NotImplemented, 501, "larder does not do that: larder-s3(7) says what it does")              \
-    X(ObjectLockConfigurationNotFoundError, 404, "none is set")                                    \
-    X(OwnershipControlsNotFoundError, 404, "none is set")                                          \
-    X(PreconditionFailed, 412, "the condition does not hold")                                      \
-    X(ReplicationConfigurationNotFoundError, 404, "none is set")                                   \
+    X(NoSuchVersion, 404, "larder has no versioning; the only version is 'null'")                  \
+    X(NoSuchWebsiteConfiguration, 404, "this setting is not configured")                           \
+    X(NotImplemented, 501, "larder does not support this request; see larder-s3(7)")               \
+    X(ObjectLockConfigurationNotFoundError, 404, "this setting is not configured")                 \
+    X(OwnershipControlsNotFoundError, 404, "this setting is not configured")                       \
+    X(PreconditionFailed, 412, "a condition of the request is not met")                            \
+    X(ReplicationConfigurationNotFoundError, 404, "this setting is not configured")                \
     X(RequestTimeTooSkewed, 403, "the clocks of client and master differ too much")                \
     X(RequestTimeout, 400, "the client took too long")                                             \
-    X(ServerSideEncryptionConfigurationNotFoundError, 404, "none is set")                          \
-    X(ServiceUnavailable, 503, "try again later; 'larder status' says what is wrong")              \
+    X(ServerSideEncryptionConfigurationNotFoundError, 404, "this setting is not configured")       \
+    X(ServiceUnavailable, 503, "try again later; 'larder status' shows the cause")                 \
     X(SignatureDoesNotMatch, 403, "the signature is wrong")                                        \
     X(SlowDown, 503, "too many requests at once; try again")                                       \
     X(XAmzContentSHA256Mismatch, 400, "the body does not match x-amz-content-sha256")

@@ -115,7 +115,7 @@ static void give_up(struct forward *forward, const char *what)
     if (forward->shard)
         (void)snprintf(why, sizeof why, "shard %u (%s) %s", forward->shard, forward->address, what);
     else
-        (void)snprintf(why, sizeof why, "the master that writes, %s, %s", forward->address, what);
+        (void)snprintf(why, sizeof why, "the leader (%s) %s", forward->address, what);
     s3_fail(forward->s3, ST_NOT_LEADER, why);
 }
 
@@ -128,8 +128,8 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     loop_timer_clear(forward->watch);
     if (st || !http_call_header(call, "x-amz-request-id")) {
         give_up(forward, st || forward->shard || http_call_status(call) >= 500
-                             ? "has not answered; try again"
-                             : "does not take the request: does it run with --s3?");
+                             ? "did not respond; try again"
+                             : "did not accept the request; make sure that it runs with --s3");
         return;
     }
     if (!strncmp(text, S3_DECLARATION, strlen(S3_DECLARATION)))
@@ -162,9 +162,9 @@ static void check_destination(void *arg)
     if (!is_lost(forward))
         loop_timer_set(forward->watch, WATCH_MS);
     else if (forward->shard)
-        give_up(forward, "has not answered; try again");
+        give_up(forward, "did not respond; try again");
     else
-        give_up(forward, "was replaced before it answered; try again");
+        give_up(forward, "was replaced before it responded; try again");
 }
 
 static struct http_call *start_call(struct forward *forward)
@@ -246,7 +246,7 @@ void s3_follow(struct s3 *s3, const struct key *key)
     const struct key key_copy = *key; /* it may be a part of the state */
     bool was_read = s3->payload && payload_is_begun(s3->payload);
     if (was_read && (int64_t)s3->document.len != http_request_body_length(s3->req)) {
-        s3_fail(s3, ST_WRONG_SHARD, "the key has moved to another shard meanwhile; try again");
+        s3_fail(s3, ST_WRONG_SHARD, "the key moved to another shard during the request; try again");
         return;
     }
     struct forward *forward = s3_state(s3, sizeof *forward, forward_clear);

@@ -96,9 +96,11 @@ static void relay_done(void *arg, enum status st)
     if (!st)
         s3_free(s3);
     else if (st == ST_BAD_REQUEST)
-        s3_refuse(s3, S3_InvalidPart, "the value has fewer parts");
+        s3_refuse(s3, S3_InvalidPart, "partNumber is greater than the object's number of parts");
     else if (st == ST_NOT_IMPLEMENTED)
-        s3_fail(s3, st, "where its parts end was not kept: ask for a Range, not a partNumber");
+        s3_fail(
+            s3, st,
+            "the sizes of this object's parts were not stored; use Range instead of partNumber");
     else
         s3_fail_reading(s3, &s3->key, st);
 }
@@ -144,7 +146,8 @@ void s3_get_object(struct s3 *s3)
             return;
         if (!input_number(s3->req, "partNumber", &part->number) || !part->number ||
             s3_header(s3, "Range")) {
-            s3_refuse(s3, S3_InvalidArgument, "partNumber must be 1 to 10000, and without a Range");
+            s3_refuse(s3, S3_InvalidArgument,
+                      "partNumber must be 1 to 10000, and cannot be combined with Range");
             return;
         }
     }

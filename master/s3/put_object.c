@@ -369,13 +369,13 @@ static void original_found(void *arg, enum status st)
     if (st || !conditions_hold(s3, object)) {
         s3_fail_reading(s3, &object->key, st ? st : ST_CONDITION);
     } else if (error) {
-        s3_refuse(s3, error, "x-amz-copy-source-range must be bytes=FIRST-LAST, within the value");
+        s3_refuse(s3, error, "x-amz-copy-source-range must be bytes=FIRST-LAST, within the object");
     } else if (!directive_is(s3, "REPLACE") && !directive_is(s3, "COPY")) {
         s3_refuse(s3, S3_InvalidArgument, "x-amz-metadata-directive must be COPY or REPLACE");
     } else if (directive_is(s3, "COPY") && !writing->requested.value.algorithm &&
                !strcmp(object->key.bytes, writing->key.bytes)) {
         s3_refuse(s3, S3_InvalidRequest,
-                  "a copy onto itself needs x-amz-metadata-directive: REPLACE");
+                  "copying an object onto itself requires x-amz-metadata-directive: REPLACE");
     } else if (writing->kind == PART && s3_name_upload(s3, &writing->upload.key)) {
         stored_find(s3->worker, &writing->upload, upload_found, writing);
     } else {
@@ -466,7 +466,7 @@ static void create_upload(void *arg, enum status st)
     if (st != ST_NOT_FOUND)
         s3_fail(s3, st ? st : ST_EXISTS, NULL);
     else if (!names_new_id(id) || !names_upload(&writing->key, &s3->key, id))
-        s3_fail(s3, ST_IO, "the kernel gives no random bytes");
+        s3_fail(s3, ST_IO, "cannot create an upload ID: no random bytes are available");
     else if (s3_read_checksum(s3, &writing->requested))
         write_marker(writing);
 }

@@ -129,7 +129,7 @@ static void acl_read(void *state)
     const struct acl *acl = state;
     if (acl->differs)
         s3_refuse(acl->s3, S3_NotImplemented,
-                  "there are no access lists: rights are given in the file of --credentials");
+                  "larder has no ACLs; set permissions in the master's --credentials file");
     else if (is_public(acl->s3))
         s3_refuse(acl->s3, S3_NotImplemented,
                   "A private ACL would have no effect, because anonymous clients would keep their "
