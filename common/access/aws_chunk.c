@@ -1,4 +1,12 @@
-/* HEX[;chunk-signature=S] CRLF bytes CRLF ... 0[;chunk-signature=S] CRLF [name:value CRLF]... CRLF
+/*
+ * Decodes aws-chunked framing one byte at a time. A body has this form, in which the last chunk has
+ * size 0:
+ *
+ *   HEX-SIZE[;chunk-signature=S] CRLF DATA CRLF
+ *   ...
+ *   0[;chunk-signature=S] CRLF
+ *   [name:value CRLF]...
+ *   CRLF
  */
 #include "common/access/aws_chunk.h"
 

@@ -1,6 +1,9 @@
 /*
- * Decoder of aws-chunked, the framing within a body. Unlike http_chunk.h it tells of signatures and
- * trailers, and allows the bare LF and the empty lines that minio-go puts between trailers. Pure.
+ * A decoder for aws-chunked, the framing that S3 clients use inside a request body to add
+ * signatures and trailing checksums. It does no I/O and allocates no memory.
+ *
+ * Unlike the decoder in http_chunk.h, this one reports signatures and trailers. It also accepts the
+ * bare LF and the empty lines that minio-go puts between trailers.
  */
 #ifndef LARDER_COMMON_AWS_CHUNK_H
 #define LARDER_COMMON_AWS_CHUNK_H
@@ -11,10 +14,11 @@
 
 #include "common/base/attr.h"
 
-/* All zero at the first byte of a body. */
+/* The state of the decoder. It must be zero at the start of a body. */
 struct aws_chunk {
-    uint64_t left; /* bytes of the value that come next: the caller takes them, and counts down */
-    const char *name, *value; /* of the last event, until the next call */
+    /* The number of data bytes that come next. The caller consumes them and decrements this. */
+    uint64_t left;
+    const char *name, *value; /* The strings of the last event, valid until the next call. */
     int state;
     unsigned trailers;
     size_t line_len;
@@ -23,14 +27,15 @@ struct aws_chunk {
 
 enum aws_chunk_event {
     AWS_CHUNK_MORE,
-    AWS_CHUNK_OVER,    /* a chunk, also the empty last one; `value` is its signature, or "" */
-    AWS_CHUNK_TRAILER, /* `name` and `value` */
-    AWS_CHUNK_BAD      /* and so for all further bytes */
+    /* A chunk has ended, possibly the empty last one. `value` is its signature, or "". */
+    AWS_CHUNK_OVER,
+    AWS_CHUNK_TRAILER, /* A trailer has been read into `name` and `value`. */
+    AWS_CHUNK_BAD      /* The framing is invalid. All later calls return this too. */
 };
 
-/* Takes a byte of the framing: only while `left` is 0. */
+/* Processes one byte of framing. Call it only while `left` is 0. */
 enum aws_chunk_event aws_chunk_next(struct aws_chunk *chunk, char byte) MUST_CHECK;
-/* Whether the body may end here. */
+/* Returns whether the body may end at this point. */
 bool aws_chunk_complete(const struct aws_chunk *chunk) MUST_CHECK;
 
 #endif

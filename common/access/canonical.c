@@ -1,4 +1,8 @@
-/* Two requests that mean different things to a handler must not have the same text here. */
+/*
+ * Builds the canonical text of a request, which is what an S3 signature covers. Two requests that
+ * mean different things to a handler must never have the same canonical text, or a signature for
+ * one would be valid for the other.
+ */
 #include "common/access/canonical.h"
 
 #include <ctype.h>
@@ -11,7 +15,7 @@
 
 enum { PARAMETERS_MAX = 100 };
 
-/* The parameters that version 2 signs. */
+/* The query parameters that a version 2 signature covers. */
 static const char subresources[] =
     "accelerate;acl;analytics;cors;delete;inventory;lifecycle;location;logging;metrics;"
     "notification;object-lock;partNumber;policy;replication;requestPayment;"
@@ -19,7 +23,7 @@ static const char subresources[] =
     "response-content-language;response-content-type;response-expires;restore;select;"
     "select-type;tagging;torrent;uploadId;uploads;versionId;versioning;versions;website";
 
-/* Sorted, and escaped in the one canonical way. */
+/* The parameters of a query, sorted and with canonical percent-encoding. */
 struct query {
     struct http_header parameters[PARAMETERS_MAX];
     size_t count;
@@ -37,8 +41,9 @@ bool canonical_lists(const char *names, const char *name)
     return false;
 }
 
-/* Writes a name or value and its NUL; returns where the next one goes, NULL for a bad escape. A
- * needless one in a name is bad: it would hide a signed parameter from key_query(). */
+/* Writes a name or value with canonical percent-encoding, followed by a NUL. Returns the position
+ * after the NUL, or NULL if an escape is invalid. An unnecessary escape in a name counts as
+ * invalid, because it would hide a signed parameter from key_query(). */
 static char *recode(char *to, const char *from, const char *end, bool is_name)
 {
     static const char digits[] = "0123456789ABCDEF";
@@ -89,7 +94,8 @@ static bool parse_query(struct query *query, const struct http_head *head)
     return true;
 }
 
-/* The values of all fields of a name. `squeeze`: a run of blanks becomes one. */
+/* Appends the values of all headers with this name, separated by commas. If `squeeze` is set, each
+ * run of spaces and tabs becomes one space. */
 static void add_values(struct buf *out, const struct http_head *head, const char *name, size_t len,
                        bool squeeze)
 {
@@ -136,7 +142,8 @@ enum status canonical_v4(struct buf *out, const struct http_head *head, const ch
                  head->query);
     else if (!add_target(out, head))
         return ST_BAD_REQUEST;
-    size_t count = 0, limit = out->len + HTTP_HEAD_MAX; /* against one long field named often */
+    /* The limit stops a request from inflating the text by listing one long header many times. */
+    size_t count = 0, limit = out->len + HTTP_HEAD_MAX;
     for (const char *name = names; *name; name += *name == ';') {
         if (++count > HTTP_HEADERS_MAX || out->len > limit)
             return ST_BAD_REQUEST;
@@ -159,7 +166,8 @@ static void add_decoded(struct buf *out, const char *value)
         buf_add(out, bytes, (size_t)len);
 }
 
-/* Of `first` and the x-amz- fields that sort behind `after`, the one that sorts first. */
+/* Returns the x-amz- entry of `headers` whose name sorts first among those greater than `after`.
+ * Returns `first`, which may be NULL, if no such entry sorts before it. */
 static const struct http_header *first_amz(const struct http_header *first,
                                            const struct http_header *headers, size_t count,
                                            const char *after)
@@ -180,7 +188,7 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
     const char *md5 = http_head_header(head, "Content-MD5");
     const char *type = http_head_header(head, "Content-Type");
     buf_addf(out, "%s\n%s\n%s\n%s\n", head->method_name, md5 ? md5 : "", type ? type : "", date);
-    /* A signed URL may carry its x-amz- fields as parameters. */
+    /* Add the x-amz- headers in sorted order. A presigned URL may carry them as parameters. */
     for (const char *name = "";;) {
         const struct http_header *header = first_amz(NULL, head->fields, head->header_count, name);
         const struct http_header *next = first_amz(header, query.parameters, query.count, name);
@@ -192,7 +200,8 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
         buf_addc(out, ':');
         if (next == header)
             add_values(out, head, name, strlen(name), false);
-        else if (strstr(next->value, "%0A")) /* it would pass for further fields */
+        /* A newline would look like the start of another header. */
+        else if (strstr(next->value, "%0A"))
             return ST_BAD_REQUEST;
         else
             add_decoded(out, next->value);
@@ -209,7 +218,7 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
         if (!canonical_lists(subresources, p->name))
             continue;
         if (strncmp(p->name, "response-", 9) != 0 && strstr(p->value, "%26"))
-            return ST_BAD_REQUEST; /* it would pass for further parameters */
+            return ST_BAD_REQUEST; /* An '&' would look like the start of another parameter. */
         buf_addf(out, "%c%s%s", added++ ? '&' : '?', p->name, *p->value ? "=" : "");
         add_decoded(out, p->value);
     }

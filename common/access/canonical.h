@@ -1,4 +1,7 @@
-/* The texts that S3's signatures are made of. Pure: they are appended to `out`. */
+/*
+ * Builds the canonical text of a request for S3's signature versions 4 and 2. The text is appended
+ * to `out`, and the functions have no other effect.
+ */
 #ifndef LARDER_COMMON_CANONICAL_H
 #define LARDER_COMMON_CANONICAL_H
 
@@ -6,18 +9,23 @@
 
 struct buf;
 
-/* Version 4's canonical request. `names`: the signed fields, with ';' between them. `as_sent`: path
- * and query stay as they are, as curl 7 signs them. ST_BAD_REQUEST: a bad escape, over 100
- * parameters or names; ST_NO_MEMORY. */
+/*
+ * Appends the canonical request of version 4. `names` lists the signed headers, separated by ';'.
+ * If `as_sent` is set, the path and query are not normalized, which is how curl 7 signs them.
+ *
+ * Returns ST_BAD_REQUEST for an invalid escape, or for more than 100 parameters or names. May also
+ * return ST_NO_MEMORY.
+ */
 enum status canonical_v4(struct buf *out, const struct http_head *head, const char *names,
                          const char *body_hash, bool as_sent) MUST_CHECK;
 
-/* Version 2's string to sign. `host_bucket` may be NULL. `slash`: with a '/' behind a path that is
- * only a bucket, as botocore signs it. The same errors. */
+/* Appends the string to sign of version 2. `host_bucket` is the bucket in the host name, or NULL.
+ * If `slash` is set, a path that names only a bucket gets a final '/', which is how botocore signs
+ * it. Returns the same errors as canonical_v4(). */
 enum status canonical_v2(struct buf *out, const struct http_head *head, const char *date,
                          const char *host_bucket, bool slash) MUST_CHECK;
 
-/* Whether `names`, with ';' between them, has that one, in any case of letters. */
+/* Returns whether `name` is in the ';'-separated list `names`, ignoring case. */
 bool canonical_lists(const char *names, const char *name) MUST_CHECK;
 
 #endif

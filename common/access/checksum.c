@@ -1,3 +1,4 @@
+/* Parses, formats and computes the checksums of S3's x-amz-checksum- headers. */
 #include "common/access/checksum.h"
 
 #include <endian.h>
@@ -104,7 +105,7 @@ bool checksum_matches(const struct checksum_value *expected, const struct checks
            (!expected->parts || expected->parts == actual->parts);
 }
 
-/* --- What a request names --- */
+/* --- Checksum headers of a request --- */
 
 /* Returns what follows CHECKSUM_HEADERS, or NULL if `name` is some other header. */
 static const char *header_suffix(const char *name)
@@ -122,7 +123,8 @@ static enum status read_algorithm(enum checksum_algorithm *algorithm, const char
     return *algorithm ? ST_OK : ST_BAD_REQUEST;
 }
 
-/* `text` is NULL if the checksum is announced as a trailer. */
+/* Records a checksum of the algorithm `name`. `text` is NULL if the checksum is announced as a
+ * trailer. */
 static enum status read_value(struct checksum_request *request, const char *name, const char *text,
                               const char **why)
 {
@@ -151,7 +153,7 @@ enum status checksum_read_request(struct checksum_request *request, const struct
     for (size_t i = 0; i < head->header_count && !st; i++) {
         const char *name = head->fields[i].name, *text = head->fields[i].value;
         const char *suffix = header_suffix(name);
-        if (!*text) /* some clients send options that are not set as empty headers */
+        if (!*text) /* Some clients send unset options as empty headers. */
             continue;
         if (!strcasecmp(name, "x-amz-trailer") ||
             (!strcasecmp(name, "Trailer") && header_suffix(text))) {
@@ -167,7 +169,8 @@ enum status checksum_read_request(struct checksum_request *request, const struct
             st = read_value(request, suffix, text, why);
         }
     }
-    if (!request->value.algorithm) /* As in S3, an actual checksum takes precedence. */
+    /* As in S3, the algorithm of an actual checksum takes precedence. */
+    if (!request->value.algorithm)
         request->value.algorithm = preferred;
     if (!st)
         *why = NULL;

@@ -1,4 +1,7 @@
-/* The checksums of S3's x-amz-checksum- headers: CRC32, CRC32C, CRC64NVME, SHA1 and SHA256. */
+/*
+ * Parses, formats and computes the checksums that S3 clients send in x-amz-checksum- headers. The
+ * algorithms are CRC32, CRC32C, CRC64NVME, SHA1 and SHA256.
+ */
 #ifndef LARDER_COMMON_CHECKSUM_H
 #define LARDER_COMMON_CHECKSUM_H
 
@@ -11,7 +14,7 @@
 
 struct http_head;
 
-#define CHECKSUM_HEADERS "x-amz-checksum-" /* followed by an algorithm */
+#define CHECKSUM_HEADERS "x-amz-checksum-" /* The common prefix of the header names. */
 
 enum checksum_algorithm {
     CHECKSUM_NONE,
@@ -29,45 +32,50 @@ enum checksum_type { CHECKSUM_UNSTATED, CHECKSUM_FULL_OBJECT, CHECKSUM_COMPOSITE
 
 enum { CHECKSUM_BASE64 = BASE64_LENGTH(SHA256_SIZE) + 1, CHECKSUM_TEXT = CHECKSUM_BASE64 + 11 };
 
-/* All zero means that there is no checksum. */
+/* A checksum in the form that S3 uses. A zeroed struct means that there is no checksum. */
 struct checksum_value {
     enum checksum_algorithm algorithm;
-    unsigned parts;               /* the number of parts if it is composite, otherwise 0 */
-    char base64[CHECKSUM_BASE64]; /* empty if only the algorithm is known */
+    unsigned parts;               /* The number of parts of a composite checksum, otherwise 0. */
+    char base64[CHECKSUM_BASE64]; /* The checksum, or "" if only the algorithm is known. */
 };
 
-const char *checksum_name(enum checksum_algorithm algorithm);   /* "CRC32" */
-const char *checksum_header(enum checksum_algorithm algorithm); /* "x-amz-checksum-crc32" */
-const char *checksum_type_name(enum checksum_type type);        /* "FULL_OBJECT" */
-/* Both ignore case, and return 0 for a name that they do not know. */
+const char *checksum_name(enum checksum_algorithm algorithm); /* For example, "CRC32". */
+/* For example, "x-amz-checksum-crc32". */
+const char *checksum_header(enum checksum_algorithm algorithm);
+const char *checksum_type_name(enum checksum_type type); /* For example, "FULL_OBJECT". */
+/* Look up an algorithm or a type by name, ignoring case. Both return 0 for an unknown name. */
 enum checksum_algorithm checksum_named(const char *name, size_t len);
 enum checksum_type checksum_type_named(const char *name, size_t len);
 /* Returns `stated`, or S3's default for a multipart upload if no type was stated. */
 enum checksum_type checksum_type_for(enum checksum_algorithm algorithm, enum checksum_type stated);
-/* Only the CRCs of parts can be combined into a full-object checksum. */
+/* Returns whether the algorithm is a CRC. Only CRCs of parts can be combined into a full-object
+ * checksum. */
 bool checksum_is_crc(enum checksum_algorithm algorithm);
 
-/* Reads "BASE64" or "BASE64-PARTS". Returns false, and changes nothing, if it is malformed. */
+/* Parses "BASE64" or "BASE64-PARTS". Returns false, and changes nothing, if the text is
+ * malformed. */
 bool checksum_parse(struct checksum_value *value, enum checksum_algorithm algorithm,
                     const char *text, size_t len) MUST_CHECK;
-/* Writes that form, and returns `text`. */
+/* Formats a checksum as "BASE64" or "BASE64-PARTS", and returns `text`. */
 const char *checksum_format(const struct checksum_value *value, char text[CHECKSUM_TEXT]);
-/* Clients may leave out the number of parts, so it is compared only if `named` has one. */
+/* Returns whether two checksums are equal. Clients may omit the number of parts, so it is compared
+ * only if `expected` has one. */
 bool checksum_matches(const struct checksum_value *expected, const struct checksum_value *actual);
 
-/* What the headers of a request say about checksums. */
+/* The contents of a request's checksum headers. */
 struct checksum_request {
-    struct checksum_value value; /* the request may name an algorithm without a checksum */
+    struct checksum_value value; /* The checksum, or only its algorithm. */
     enum checksum_type type;
-    bool trailing; /* the checksum follows the body */
+    bool trailing; /* The checksum is sent in a trailer, after the body. */
 };
 
-/* Returns ST_CHECKSUM for a malformed checksum or for more than one, and ST_BAD_REQUEST for an
- * unknown algorithm, type or trailer. `*why` is then set to a static message for the client. */
+/* Parses the checksum headers. Returns ST_CHECKSUM for a malformed checksum or for more than one,
+ * and ST_BAD_REQUEST for an unknown algorithm, type or trailer. `*why` is then set to a static
+ * message for the client. */
 enum status checksum_read_request(struct checksum_request *request, const struct http_head *head,
                                   const char **why) MUST_CHECK;
 
-/* A checksum that is being computed. If it is all zero, it ignores its input. */
+/* A checksum that is being computed. A zeroed struct ignores its input. */
 struct checksum {
     enum checksum_algorithm algorithm;
     unsigned parts;
@@ -75,11 +83,13 @@ struct checksum {
     struct crypto_hash *hash;
 };
 
-/* These two fail only with ST_NO_MEMORY. Call checksum_free() in any case. */
+/* Start and finish a computation. The only error is ST_NO_MEMORY. Call checksum_free() afterwards,
+ * even after an error. */
 enum status checksum_begin(struct checksum *sum, enum checksum_algorithm algorithm) MUST_CHECK;
 enum status checksum_end(struct checksum *sum, struct checksum_value *result) MUST_CHECK;
 void checksum_add(struct checksum *sum, const void *data, size_t len);
-/* Adds a part of `size` bytes by its checksum, which must have the same algorithm. */
+/* Adds a part of `size` bytes, given only its checksum. `part` must have the same algorithm as
+ * `sum`. */
 void checksum_add_part(struct checksum *sum, enum checksum_type type,
                        const struct checksum_value *part, uint64_t size);
 void checksum_free(struct checksum *sum);

@@ -1,4 +1,7 @@
-/* The file is read into a search tree of accounts, which then takes the place of the old one. */
+/*
+ * Parses the credentials file into a search tree of accounts. A reload builds a new tree and swaps
+ * it in under the lock, so lookups never see a partly loaded file.
+ */
 #include "common/access/credentials.h"
 
 #include <errno.h>
@@ -21,13 +24,14 @@ struct account {
     atomic_uint refs;
     unsigned permissions;
     const char *name, *secret;
-    struct buf prefixes; /* each with its NUL; empty: all keys */
+    /* The allowed key prefixes, each followed by a NUL. Empty if all keys are allowed. */
+    struct buf prefixes;
     char line[];
 };
 
 struct credentials {
     pthread_mutex_t lock;
-    void *accounts; /* of tsearch() */
+    void *accounts; /* The root of a tsearch() tree. */
     char path[];
 };
 
@@ -76,9 +80,10 @@ bool account_sees(const struct account *a, const char *prefix, size_t len)
     return !a || has_prefix(a, prefix, len, true);
 }
 
-/* --- The file. What returns a text returns the fault, or NULL. --- */
+/* --- Parsing the file. Functions that return a const string return an error, or NULL. --- */
 
-/* Cuts off the next word; "" at the end of the line. */
+/* Returns the next word, terminated in place, and advances *at. Returns "" at the end of the
+ * line. */
 static char *next_word(char **at)
 {
     while (text_space(*at))
@@ -117,7 +122,8 @@ static const char *add_prefix(struct account *a, const char *word)
     return buf_ok(&a->prefixes) ? NULL : status_text(ST_NO_MEMORY);
 }
 
-/* "/my files/" must not grant "/my" and "/files/". */
+/* Adds the prefixes on the rest of the line. Rejects "/my files/", which was probably meant as one
+ * prefix but would grant access to "/my" and "/files/". */
 static const char *add_prefixes(struct account *a, char *at)
 {
     const char *error = NULL;
@@ -153,7 +159,7 @@ static const char *parse_account(struct account *a)
             return "the third word must list permissions: read, write or admin, separated by "
                    "commas";
         a->permissions |= named;
-        if (permissions && !*permissions) /* a blank behind the comma */
+        if (permissions && !*permissions) /* A space follows the comma. */
             permissions = next_word(&at);
     }
     return add_prefixes(a, at);

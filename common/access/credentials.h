@@ -1,9 +1,12 @@
 /*
- * The file of --credentials: who may do what to which keys. Any thread.
+ * The accounts in the --credentials file. Each line gives an access key, its secret key, its
+ * permissions, and optionally the key prefixes to which those are limited:
  *
- *     # ACCESS-KEY SECRET RIGHTS [PREFIX...]
- *     backup    s3cr3t read,write /backups/ /my%20files/
- *     anonymous -      read       /public/
+ *   # ACCESS-KEY SECRET RIGHTS [PREFIX...]
+ *   backup    s3cr3t read,write /backups/ /my%20files/
+ *   anonymous -      read       /public/
+ *
+ * The functions may be called from any thread.
  */
 #ifndef LARDER_COMMON_CREDENTIALS_H
 #define LARDER_COMMON_CREDENTIALS_H
@@ -14,32 +17,37 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
-enum right { RIGHT_READ = 1, RIGHT_WRITE = 2, RIGHT_ADMIN = 4 }; /* admin includes the others */
+/* An admin account also has the other two permissions. */
+enum right { RIGHT_READ = 1, RIGHT_WRITE = 2, RIGHT_ADMIN = 4 };
 
 struct buf;
 struct credentials;
-/* A line of the file. Immutable and counted: it outlives a reload and credentials_free(). NULL is
- * the account of a store without credentials: it is called "larder", and may do everything. */
+/* One line of the file. An account is immutable and reference-counted, so it stays valid after a
+ * reload or credentials_free(). In a store without credentials, the account is NULL. That account
+ * is named "larder" and has every permission. */
 struct account;
 
-/* Both block. A failure appends file, line and cause to `why`, never a word of the file, and leaves
- * the accounts as they were. */
+/* Load or reload the file. Both block. On failure, they leave the accounts unchanged, and append
+ * the file name, line number and cause to `why`. The message never quotes the file, which contains
+ * secret keys. */
 enum status credentials_open(struct credentials **opened, const char *path,
                              struct buf *why) MUST_CHECK;
 enum status credentials_reload(struct credentials *c, struct buf *why) MUST_CHECK;
-void credentials_free(struct credentials *c); /* NULL is fine */
+void credentials_free(struct credentials *c); /* Accepts NULL. */
 
-/* The account of an access key, or for NULL the anonymous one, to be released. False: none. */
+/* Finds the account of an access key, or the anonymous account if `access_key` is NULL. Returns
+ * false if there is none. The caller must call account_release(). */
 bool credentials_find(struct credentials *c, const char *access_key,
                       struct account **found) MUST_CHECK;
 
 void account_release(struct account *a);
 const char *account_name(const struct account *a);
-const char *account_secret(const struct account *a); /* not of NULL */
+const char *account_secret(const struct account *a); /* `a` must not be NULL. */
 bool account_is_anonymous(const struct account *a) MUST_CHECK;
-/* Whether it has the right to a key, or to all keys with that beginning; with the leading '/'. */
+/* Returns whether the account has the permission for `key`, and thus for all keys that start with
+ * it. `key` includes the leading '/'. */
 bool account_may(const struct account *a, enum right right, const char *key, size_t len) MUST_CHECK;
-/* Whether it has any right to some key that begins so. */
+/* Returns whether the account has any permission for at least one key that starts with `prefix`. */
 bool account_sees(const struct account *a, const char *prefix, size_t len) MUST_CHECK;
 
 #endif

@@ -1,3 +1,7 @@
+/*
+ * Parses the Content-Digest, Repr-Digest and Digest headers of a request, and verifies the body
+ * against them.
+ */
 #include "common/access/digests.h"
 
 #include <endian.h>
@@ -11,7 +15,7 @@
 
 #define BASE64_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-/* S3 has no header for these two, so they are numbered after its algorithms. */
+/* SHA-512 and MD5 have no x-amz-checksum- header, so they are numbered after the S3 algorithms. */
 enum { DIGEST_SHA512 = CHECKSUM_ALGORITHMS, DIGEST_MD5, DIGEST_ALGORITHMS };
 enum { DIGEST_TEXT = BASE64_LENGTH(SHA512_SIZE) + 1 };
 
@@ -29,7 +33,8 @@ static const struct {
 };
 
 struct digests {
-    char expected[DIGEST_ALGORITHMS][DIGEST_TEXT]; /* base64 without padding; empty if not named */
+    /* Each digest in base64 without padding, or "" if the request has none for that algorithm. */
+    char expected[DIGEST_ALGORITHMS][DIGEST_TEXT];
     struct checksum sums[CHECKSUM_ALGORITHMS];
     struct crypto_hash *sha512;
     struct md5 *md5;
@@ -37,8 +42,8 @@ struct digests {
 
 /* --- Parsing --- */
 
-/* Reads one value into `base64`. The two RFCs differ in the colons around it, and RFC 3230 writes
- * a CRC in hexadecimal. */
+/* Parses one digest of `size` bytes into `base64`, and returns false if it is malformed. RFC 9530
+ * puts colons around the digest. RFC 3230 does not, and writes a CRC in hexadecimal. */
 static bool read_value(char base64[DIGEST_TEXT], size_t size, const char *text)
 {
     size_t digits = (size * 8 + 5) / 6, len = strspn(text, "0123456789abcdefABCDEF");
@@ -58,10 +63,10 @@ static bool read_value(char base64[DIGEST_TEXT], size_t size, const char *text)
     if (colons && *text++ != ':')
         return false;
     text += strspn(text, " \t");
-    return !*text || *text == ',' || *text == ';'; /* Parameters have no meaning yet. */
+    return !*text || *text == ',' || *text == ';'; /* Parameters after a ';' are ignored. */
 }
 
-/* Reads a list of "ALGORITHM=VALUE". Sets `known` if it has one that can be verified. */
+/* Parses a list of "ALGORITHM=VALUE". Sets `*known` if the list has a supported algorithm. */
 static enum status read_list(struct digests *digests, const char *at, bool *known)
 {
     for (; *(at += strspn(at, ", \t")); at += strcspn(at, ",")) {
@@ -75,7 +80,7 @@ static enum status read_list(struct digests *digests, const char *at, bool *know
             if (!read_value(value, algorithms[i].size, at + len + 1))
                 return ST_BAD_REQUEST;
             if (digests->expected[i][0] && strcmp(digests->expected[i], value) != 0)
-                return ST_CHECKSUM; /* No body matches both. */
+                return ST_CHECKSUM; /* No body can match two different digests. */
             memcpy(digests->expected[i], value, strlen(value) + 1);
             *known = true;
         }
@@ -83,7 +88,7 @@ static enum status read_list(struct digests *digests, const char *at, bool *know
     return ST_OK;
 }
 
-/* Reads all lines of one header. `*made` is allocated at the first digest of the request. */
+/* Parses all headers with this name. `*out` is allocated when the first one is found. */
 static enum status read_header(struct digests **out, const struct http_head *head, const char *name,
                                const char **why)
 {

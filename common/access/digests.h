@@ -1,7 +1,7 @@
 /*
- * HTTP's own checksum headers: Content-Digest and Repr-Digest (RFC 9530), and Digest (RFC 3230).
- * All three describe the body of a request. Every algorithm that larder knows is verified. Others
- * are skipped, as the RFCs allow, if the same header also names a known one.
+ * Verifies a request body against HTTP's standard checksum headers: Content-Digest and Repr-Digest
+ * (RFC 9530), and Digest (RFC 3230). Every supported algorithm is verified. Other algorithms are
+ * skipped, as the RFCs allow, provided that the same header also names a supported one.
  */
 #ifndef LARDER_COMMON_DIGESTS_H
 #define LARDER_COMMON_DIGESTS_H
@@ -21,16 +21,18 @@ struct http_head;
     "larder cannot verify a digest in a trailer, so nothing was stored. Send Content-Digest, "     \
     "Repr-Digest or Digest as a header"
 
-/* Sets `*made` to NULL if the request names no digest. Returns ST_BAD_REQUEST or ST_CHECKSUM and
- * sets `*why` to a static message for the client, or returns ST_NO_MEMORY. */
+/* Parses the digest headers. Sets `*out` to NULL if the request has none. On ST_BAD_REQUEST or
+ * ST_CHECKSUM, sets `*why` to a static message for the client. May also return ST_NO_MEMORY. */
 enum status digests_new(struct digests **out, const struct http_head *head,
                         const char **why) MUST_CHECK;
-/* These three accept NULL. digests_check() returns ST_CHECKSUM if the bytes do not match. */
+/* These three functions accept NULL. digests_check() returns ST_CHECKSUM if the bytes that were
+ * added do not match. */
 void digests_add(struct digests *digests, const void *data, size_t len);
 enum status digests_check(struct digests *digests) MUST_CHECK;
 void digests_free(struct digests *digests);
 
-/* Does all of the above for a request that has no body. */
+/* Verifies the digest headers of a request that has no body. Returns the same errors as
+ * digests_new(). */
 enum status digests_check_empty(const struct http_head *head, const char **why) MUST_CHECK;
 
 #endif

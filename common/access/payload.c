@@ -1,5 +1,8 @@
-/* A sink of the request that feeds the caller's. Digests get what that has taken, and no more: the
- * rest comes again. */
+/*
+ * A payload sits between the HTTP request and the caller's sink. It strips the aws-chunked framing,
+ * passes the data on, and verifies the body at its end. Only the bytes that the sink has consumed
+ * are hashed, because the request offers the rest again.
+ */
 #include "common/access/payload.h"
 
 #include <stdlib.h>
@@ -11,27 +14,30 @@
 #include "common/access/digests.h"
 #include "common/access/signature.h"
 
-/* What the running SHA-256 will be held against. */
+/* How the running SHA-256 of the body will be verified. With signed chunks, the state changes to
+ * TRAILER_SIGNATURE at the first trailer, and to ALL_SIGNED at the signature of the trailers. */
 enum proof { NO_PROOF, BODY_HASH, CHUNK_SIGNATURES, TRAILER_SIGNATURE, ALL_SIGNED };
 
 struct payload {
     struct http_source source;
     struct http_request *req;
-    const struct http_body_sink *sink; /* NULL once it has heard the end */
+    /* The caller's sink, or NULL once its `end` has been called. */
+    const struct http_body_sink *sink;
     void *arg;
     bool begun;
-    bool *freed;        /* set during the sink's `data` */
-    uint64_t delivered; /* bytes that it has taken */
+    bool *freed; /* Set while the sink's `data` runs, to detect that it has freed the payload. */
+    uint64_t delivered; /* The number of bytes that the sink has consumed. */
     bool framed;
     struct aws_chunk chunk;
     enum proof proof;
     struct crypto_hash *hash;
     unsigned char body_hash[SHA256_SIZE];
     struct signer signer;
-    struct checksum_request expected; /* after the end, its value is the computed one */
+    /* The checksum from the request. At the end of the body, the computed one replaces it. */
+    struct checksum_request expected;
     struct checksum checksum;
     struct digests *digests;
-    const char *why; /* explains the status that the sink got at the end, or is NULL */
+    const char *why; /* An explanation of the error that the sink received, or NULL. */
 };
 
 static enum status check_signature(struct payload *p, bool trailer)
@@ -42,7 +48,8 @@ static enum status check_signature(struct payload *p, bool trailer)
     return signature_check_chunk(&p->signer, trailer, digest, p->chunk.value);
 }
 
-/* A checksum that was not announced has not been computed, so it cannot be verified. */
+/* Records the checksum in a trailer. Fails if its algorithm was not announced in the headers,
+ * because that checksum has not been computed. */
 static enum status read_trailing_checksum(struct payload *p, const char *name, const char *text)
 {
     struct checksum_value *expected = &p->expected.value, value;
@@ -187,7 +194,7 @@ static void source_resume(struct http_source *source)
         http_request_resume_body(p->req);
 }
 
-/* --- What the head announces --- */
+/* --- Headers that describe the body --- */
 
 static enum status read_proof(struct payload *p, const struct http_head *head)
 {
@@ -220,8 +227,9 @@ static enum status read_length(struct payload *p, const struct http_head *head)
     return ST_OK;
 }
 
-/* Whether the client has framed the body although x-amz-content-sha256 does not say so. Some
- * clients repeat a stored "aws-chunked" with a plain body, which they sign with its hash. */
+/* Returns whether the body appears to be aws-chunked although x-amz-content-sha256 is not a
+ * STREAMING- value. Content-Encoding alone is not enough if the body is signed with its hash,
+ * because some clients repeat a stored "aws-chunked" encoding with an unframed body. */
 static bool has_unannounced_framing(const struct payload *p, const struct http_head *head)
 {
     const char *decoded = http_head_header(head, "x-amz-decoded-content-length");

@@ -1,8 +1,10 @@
 /*
- * The body of a request, freed of aws-chunked and checked against its hash, signatures and
- * checksum. Bytes are passed on before they are checked, the last ones too: nothing may be
- * committed before the sink's `end`, which may also say ST_INCOMPLETE, ST_PAYLOAD_HASH,
- * ST_SIGNATURE or ST_CHECKSUM.
+ * A payload is the body of a request without its aws-chunked framing. It is verified against the
+ * hash, chunk signatures and checksums that the client sent.
+ *
+ * All bytes, including the last ones, reach the caller's sink before they are verified. The caller
+ * must therefore commit nothing until the sink's `end` reports success. Verification fails with
+ * ST_INCOMPLETE, ST_PAYLOAD_HASH, ST_SIGNATURE or ST_CHECKSUM.
  */
 #ifndef LARDER_COMMON_PAYLOAD_H
 #define LARDER_COMMON_PAYLOAD_H
@@ -13,24 +15,30 @@ struct checksum_value;
 struct payload;
 struct signer;
 
-/* Keeps neither `head` nor `signer`. `checksums` false: x-amz-checksum- fields are not about this
- * body. ST_PAYLOAD_HASH, ST_CHECKSUM, ST_INCOMPLETE for fields that no body can match;
- * ST_BAD_REQUEST if the headers contradict each other or name something unknown; ST_NO_MEMORY.
- * `*why` is set to a static message for the client, or to NULL if the status says it all. */
+/*
+ * Creates the payload of a request. It keeps no pointer to `head` or `signer`. Pass false for
+ * `checksums` if the x-amz-checksum- headers describe something other than this body.
+ *
+ * Returns ST_PAYLOAD_HASH, ST_CHECKSUM or ST_INCOMPLETE if no body could match the headers,
+ * ST_BAD_REQUEST if the headers contradict each other or name something unknown, or ST_NO_MEMORY.
+ * `*why` is set to a static message for the client, or to NULL if the status needs no explanation.
+ */
 enum status payload_new(struct payload **out, struct http_request *req,
                         const struct http_head *head, const struct signer *signer, bool checksums,
                         const char **why) MUST_CHECK;
-/* It never gives more bytes than its length. */
+/* Returns the source from which the body is read. It never delivers more bytes than its length. */
 struct http_source *payload_source(struct payload *p);
-/* Whether reading has begun. */
+/* Returns whether reading has started. */
 bool payload_is_begun(const struct payload *p) MUST_CHECK;
-/* The checksum of the body. If it is in a header it is known at once, although not yet verified;
- * otherwise its base64 is empty until the end. It lives as long as the payload. */
+/* Returns the checksum of the body, which is valid as long as the payload. A checksum from a header
+ * is available immediately, although it is not yet verified. Otherwise `base64` is empty until the
+ * body has ended. */
 const struct checksum_value *payload_checksum(const struct payload *p);
 /* Returns a static message that explains an ST_CHECKSUM at the end, or NULL. */
 const char *payload_why(const struct payload *p);
-/* Once reading has begun, only together with the answer or after it. A sink that answers from
- * within `data` frees it there. NULL is fine. */
+/* Frees the payload, and accepts NULL. Once reading has started, call it only when the response is
+ * sent, or later. A sink that responds from within its `data` callback may free the payload
+ * there. */
 void payload_free(struct payload *p);
 
 #endif

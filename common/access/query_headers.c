@@ -1,3 +1,4 @@
+/* Turns the query parameters of a presigned URL that stand for headers back into headers. */
 #include "common/access/query_headers.h"
 
 #include <stdlib.h>
@@ -6,14 +7,15 @@
 #include "common/format/key.h"
 #include "common/http/allow_list.h"
 
-/* Content-Type is in this list because a version 2 signature covers the header but not the
- * parameter. S3 requires the header, so clients send it. */
+/* The parameters that belong to a signature, and never become headers. Content-Type is listed
+ * because a version 2 signature covers the header but not the parameter. S3 requires the header, so
+ * clients send it. */
 static const char signature_parameters[] =
     "X-Amz-Algorithm X-Amz-Credential X-Amz-Date X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature "
     "X-Amz-Security-Token AWSAccessKeyId Expires Signature Content-Type content-type "
     "Content-Length content-length ";
 
-/* Some presigners copy these into the query. A real header takes precedence. */
+/* Headers that some presigners copy into the query. A real header takes precedence. */
 static const char defaults[] = "X-Amz-Content-Sha256 Content-MD5 content-md5 Cache-Control "
                                "Content-Disposition Content-Encoding Content-Language ";
 
@@ -25,7 +27,7 @@ static const char placeholder_algorithm[] = "x-amz-sdk-checksum-algorithm=CRC32 
 
 struct merged {
     struct http_head head;
-    char text[]; /* the decoded names and values */
+    char text[]; /* The decoded names and values. */
 };
 
 static bool is_header(const struct parameter *parameter)
@@ -40,8 +42,8 @@ bool query_headers_covers(const struct parameter *parameter)
     return is_header(parameter) || allow_list_has(signature_parameters, parameter);
 }
 
-/* Decodes a name or a value to `*space`, and advances that. Returns NULL if the text has a broken
- * escape or a control character. */
+/* Decodes a name or a value into `*space`, and advances `*space` past it. Returns NULL if the text
+ * has an invalid escape or a control character. */
 static char *decode(char **space, const char *from, size_t len)
 {
     char *text = *space;
@@ -72,8 +74,9 @@ static const char *trim(char *value)
     return value + strspn(value, " \t");
 }
 
-/* A version 2 signature covers only one of several values with the same name. Refusing different
- * values ensures that the one which takes effect is the one that was signed. */
+/* Adds a parameter to `head` as a header. A version 2 signature covers only one of several values
+ * with the same name. Different values are therefore refused, so that an unsigned one cannot take
+ * effect. */
 static enum status add_header(struct http_head *head, char **space,
                               const struct parameter *parameter)
 {

@@ -1,6 +1,6 @@
 /*
- * A presigned URL carries headers such as x-amz-meta-owner as query parameters, because whoever
- * uses the URL sends no special headers. This module turns them back into headers.
+ * A presigned URL carries headers such as x-amz-meta-owner as query parameters, because the client
+ * that uses the URL sends no special headers. This module turns them back into headers.
  */
 #ifndef LARDER_COMMON_QUERY_HEADERS_H
 #define LARDER_COMMON_QUERY_HEADERS_H

@@ -1,4 +1,8 @@
-/* Signatures and tickets are both a proof, UNTIL.HMAC, of a text that describes the request. */
+/*
+ * Signs and checks requests with the cluster secret. A request signature and a ticket both contain
+ * a proof of the form UNTIL.HMAC. UNTIL is the expiry time, and the HMAC covers a text that
+ * describes the request.
+ */
 #include "common/access/secret.h"
 
 #include <errno.h>
@@ -37,8 +41,9 @@ static const char *const ticket_kinds[] = {
 struct subject {
     const char *kind, *method, *path, *query;
     size_t path_len, query_len;
-    const struct http_head *headers; /* NULL: a ticket, which covers none */
-    uint64_t until;                  /* seconds since 1970 */
+    /* The request whose headers are covered, or NULL for a ticket. */
+    const struct http_head *headers;
+    uint64_t until; /* The expiry time, in seconds since 1970. */
 };
 
 static struct subject subject_of(const struct http_head *head)
@@ -61,7 +66,9 @@ static bool is_covered(const char *name)
            !strcasecmp(name, "Content-Type") || stored_headers_has(name);
 }
 
-/* The path is decoded, since clients escape a Location in ways of their own; so it comes last. */
+/* Computes the proof, and returns false for an invalid path or if memory runs out. The path is
+ * signed in decoded form, because clients re-encode a Location in different ways. It comes last in
+ * the text because it may then contain newlines. */
 static bool prove(const struct subject *s, char proof[PROOF_SIZE])
 {
     char path[HTTP_URI_MAX], hex[SHA256_HEX + 1];
@@ -89,7 +96,8 @@ static bool prove(const struct subject *s, char proof[PROOF_SIZE])
     return ok;
 }
 
-/* Where the query ends with a ticket: copies its proof, and shortens *len to what is before it. */
+/* Returns whether the last parameter of the query is a ticket. If so, copies its proof, and reduces
+ * *len to exclude the ticket. */
 static bool split_ticket(const char *query, size_t *len, char proof[PROOF_SIZE])
 {
     const char *separator = memrchr(query, '&', *len);
@@ -120,7 +128,8 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
         return;
     char proof[PROOF_SIZE];
     struct subject s = subject_of(request);
-    /* Else a reader could renew his for ever, between a volume and a master. */
+    /* The new ticket must not outlast the request's own. Otherwise a client could renew it forever,
+     * by being redirected between a volume server and a master. */
     if (split_ticket(s.query, &s.query_len, proof) && strtoull(proof, NULL, 10) < s.until)
         s.until = strtoull(proof, NULL, 10);
     s.kind = ticket_kinds[target];
@@ -178,7 +187,8 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
 
 /* --- The file --- */
 
-/* Returns the new length. */
+/* Removes all white space in place, and returns the new length. The result is not
+ * NUL-terminated. */
 static size_t drop_white_space(char *text)
 {
     size_t len = 0;
@@ -190,8 +200,9 @@ static size_t drop_white_space(char *text)
     return len;
 }
 
-/* Text is the same secret in whichever way an editor has saved it; other bytes count as they are.
- */
+/* Derives the HMAC key from the contents of the file. Returns an error message, or NULL. For a text
+ * file, the encoding and white space are ignored, so it does not matter how an editor saved it. A
+ * binary file is used unchanged. */
 static const char *derive_key(const struct buf *raw, unsigned char derived[SHA256_SIZE])
 {
     struct buf text = BUF_INIT;
@@ -209,7 +220,8 @@ static const char *derive_key(const struct buf *raw, unsigned char derived[SHA25
     return good ? NULL : status_text(ST_NO_MEMORY);
 }
 
-/* The advice never includes a command that writes the file, which may be the only copy. */
+/* Reads the file and derives the key. On failure, fills `why` and returns false. The advice never
+ * includes a command that writes the file, which may be the only copy of the secret. */
 static bool read_key(const char *path, unsigned char derived[SHA256_SIZE], char why[SECRET_WHY])
 {
     struct buf raw = BUF_INIT;
@@ -239,7 +251,7 @@ bool secret_setup(const char *path, char why[SECRET_WHY])
     return is_set;
 }
 
-/* A secret that came through a pipe cannot be read a second time. */
+/* Checks only regular files, because a secret that came through a pipe cannot be read again. */
 void secret_check_file(const char *path, struct buf *failures)
 {
     char why[SECRET_WHY];

@@ -1,7 +1,12 @@
 /*
- * The secret of --secret, by which the programs of a store know each other. A process has one or
- * none. It signs their own requests, and tickets: the last parameter of a redirect, which allows
- * that one request to whoever has it. larder-security(7) has both forms. Any thread.
+ * The cluster secret (--secret), with which the programs of a store authenticate each other. A
+ * process has at most one.
+ *
+ * The secret signs the requests that the programs send to each other. It also signs tickets. A
+ * ticket is the last query parameter of a redirect URL, and authorizes anyone who has the URL to
+ * make that request for a limited time. larder-security(7) describes both formats.
+ *
+ * After secret_setup(), the functions may be called from any thread.
  */
 #ifndef LARDER_COMMON_SECRET_H
 #define LARDER_COMMON_SECRET_H
@@ -15,24 +20,28 @@ struct http_head;
 
 enum { SECRET_WHY = 1024 };
 
-/* Where a ticket is good: a path on a volume could be a key at a master, too. */
+/* The kind of server that accepts a ticket. A ticket is limited to one kind, because a path on a
+ * volume server could also be a key on a master. */
 enum ticket_for { TICKET_FOR_VOLUME, TICKET_FOR_MASTER };
 
-/* Reads the file, before there are threads; the HTTP client signs from then on. NULL: there is no
- * secret. False: `why` says what is wrong, for people. */
+/* Reads the secret, and makes the HTTP client sign all later requests. Call it before starting any
+ * threads. Does nothing if `path` is NULL. On failure, returns false and puts a message in
+ * `why`. */
 bool secret_setup(const char *path, char why[SECRET_WHY]) MUST_CHECK;
 bool secret_is_set(void) MUST_CHECK;
-/* For a reload, which cannot change the secret. If the file no longer holds the secret in use, this
- * logs why and appends it to `failures` as an indented line. `path` may be NULL. It blocks. */
+/* Checks the file during a reload, which cannot change the secret. If the file no longer holds the
+ * secret in use, logs the reason and appends it to `failures` as an indented line. `path` may be
+ * NULL. This function blocks. */
 void secret_check_file(const char *path, struct buf *failures);
 
-/* Ends the URL to which the request `asked` is redirected with a ticket, where there is a secret.
- * It lasts no longer than one that came with the request. A failure is the buffer's. */
+/* Appends a ticket to the URL to which `request` is redirected, if there is a secret. The new
+ * ticket expires no later than a ticket in `request`. On failure, marks `url` as failed. */
 void secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request);
 
-/* Whether the request has a signature or a ticket, good or bad. */
+/* Returns whether the request has a signature or a ticket, without checking it. */
 bool secret_is_claimed(const struct http_head *head) MUST_CHECK;
-/* NULL where it has a good one; else what is wrong, for people. Needs a secret. */
+/* Returns NULL if the request has a valid signature or ticket, and otherwise a message for the
+ * client. The secret must be set. */
 const char *secret_refusal(const struct http_head *head, enum ticket_for server) MUST_CHECK;
 
 #endif

@@ -1,7 +1,9 @@
 /*
- * What a request claims is read from its head or query, its time is checked, and its signature is
- * made again with the account's secret. An unknown access key costs the same work as a wrong
- * secret.
+ * Authenticates requests. Each check reads the access key, time and signature from the
+ * Authorization header or the query. It checks the time, recomputes the signature with the
+ * account's secret key, and compares the two signatures.
+ *
+ * An unknown access key takes the same computation as a wrong secret key.
  */
 #include "common/access/signature.h"
 
@@ -28,11 +30,12 @@ struct check {
     const struct signature_context *context;
     struct signer *signer;
     time_t now;
-    char *scratch; /* for copies that are decoded or cut up */
+    char *scratch; /* Space for decoded parameters, or for a copy of the Authorization header. */
     size_t scratch_left;
 };
 
-/* NULL where it is missing or broken. */
+/* Returns a query parameter, decoded into the scratch space, or NULL if it is missing or
+ * malformed. */
 static char *parameter(struct check *c, const char *name)
 {
     char *value = c->scratch;
@@ -44,7 +47,8 @@ static char *parameter(struct check *c, const char *name)
     return value;
 }
 
-/* Leaves the signer without an account where the key is unknown: signature_check() refuses it. */
+/* Sets the signer's account, and returns its secret key. For an unknown access key, returns a dummy
+ * and leaves the account NULL, so that signature_check() refuses the request at the end. */
 static const char *find_secret(struct check *c, const char *access_key)
 {
     bool known = credentials_find(c->credentials, access_key, &c->signer->account);
@@ -89,7 +93,7 @@ static enum status read_header_time(const struct check *c, time_t *when)
 /* --- Version 4 --- */
 
 struct claim {
-    char *credential; /* ACCESS-KEY/SCOPE */
+    char *credential; /* The credential, in the form ACCESS-KEY/SCOPE. */
     char *names;
     const char *signature, *body_hash;
     time_t when;
@@ -113,7 +117,8 @@ static bool set_scope(struct signer *s, const char *scope)
     return true;
 }
 
-/* An HMAC of each part of the scope is the key for the next. */
+/* Derives the signing key from the secret key. The HMAC of each component of the scope is the key
+ * for the next one. */
 static bool derive_key(struct signer *s, const char *secret)
 {
     struct buf first = BUF_INIT;
@@ -129,7 +134,8 @@ static bool derive_key(struct signer *s, const char *secret)
     return ok;
 }
 
-/* Makes s->last. `chain`: the lines between the scope and the digest. */
+/* Signs a digest, and stores the signature in s->last. `chain` holds the lines that go between the
+ * scope and the digest. */
 static bool sign_digest(struct signer *s, const char *algorithm, const char *chain,
                         const unsigned char digest[SHA256_SIZE])
 {
@@ -215,7 +221,8 @@ static enum status check_v4(struct check *c, const struct claim *claim)
 
 static enum status check_v4_header(struct check *c, char *rest)
 {
-    /* curl 7 names no hash. It signs that of nothing, also for an upload; but that of --data. */
+    /* curl 7 sends no hash header. It signs the hash of an empty body, even for an upload. With
+     * --data, however, it signs the hash of the real body, which is reported as ST_BODY_SIGNED. */
     const char *hash = http_head_header(c->head, HASH_HEADER);
     struct claim claim = {.body_hash = hash ? hash : EMPTY_HASH};
     while (rest) {
@@ -343,7 +350,7 @@ static enum status check_v2_query(struct check *c)
     return c->now > until ? ST_EXPIRED : check_v2(c, access_key, signature, expires);
 }
 
-/* --- Basic, and the choice among them --- */
+/* --- Basic authentication, and choosing the scheme --- */
 
 static enum status check_basic(struct check *c, const char *encoded)
 {
@@ -356,7 +363,7 @@ static enum status check_basic(struct check *c, const char *encoded)
     const char *access_key = strsep(&given, ":");
     if (!given)
         return ST_AUTHORIZATION;
-    /* Digests are compared, so that the time does not tell the secret's length. */
+    /* Compare digests, so that the time taken does not reveal the length of the secret key. */
     const char *secret = find_secret(c, access_key);
     unsigned char a[SHA256_SIZE], b[SHA256_SIZE];
     if (!crypto_digest(CRYPTO_SHA256, given, strlen(given), a) ||

@@ -1,5 +1,8 @@
-/* Who has sent a request: S3's signatures of versions 4 and 2, in the head or in the query, and
- * HTTP's Basic. Any thread; nothing blocks. */
+/*
+ * Determines which account sent a request. It supports S3's signature versions 4 and 2, in a header
+ * or in the query, and HTTP Basic authentication. The functions do not block, and may be called
+ * from any thread.
+ */
 #ifndef LARDER_COMMON_SIGNATURE_H
 #define LARDER_COMMON_SIGNATURE_H
 
@@ -11,31 +14,37 @@
 
 #define UNSIGNED_PAYLOAD "UNSIGNED-PAYLOAD"
 
-/* All zero: the store is open. */
+/* The authenticated sender of a request. The struct is zero if the store has no credentials. */
 struct signer {
-    struct account *account; /* the caller releases it */
-    bool version2; /* which covers only S3's subresources of the query: not for other APIs */
-    bool in_url;   /* nor is this: its bearer was allowed only what the URL means to S3 */
-    bool has_key;  /* version 4: the rest is set */
+    struct account *account; /* The sender's account, which the caller must release. */
+    /* The signature is version 2. It covers only S3's own query parameters, so other APIs must not
+     * accept it. */
+    bool version2;
+    /* The request uses a presigned URL. That authorizes only an S3 operation, so other APIs must
+     * not accept it. */
+    bool in_url;
+    bool has_key; /* The signature is version 4, and the members below are set. */
     unsigned char key[SHA256_SIZE];
-    unsigned char last[SHA256_SIZE]; /* signature: of the head, then of each chunk */
+    /* The latest signature: first that of the request, then that of each chunk. */
+    unsigned char last[SHA256_SIZE];
     char date[sizeof "20260102T030405Z"];
-    char scope[128]; /* DAY/REGION/SERVICE/aws4_request */
+    char scope[128]; /* The scope, in the form DAY/REGION/SERVICE/aws4_request. */
 };
 
 enum { SIGNATURE_WHY = 320 };
 
 struct signature_context {
-    uint64_t now_ms;         /* since 1970 */
-    const char *host_bucket; /* the bucket where the host names it, or NULL */
-    bool basic;              /* Authorization: Basic is allowed on this connection */
+    uint64_t now_ms;         /* The current time, in milliseconds since 1970. */
+    const char *host_bucket; /* The bucket in the host name, or NULL. */
+    bool basic;              /* Basic authentication is allowed on this connection. */
     /* NULL, or a buffer of SIGNATURE_WHY bytes. If the check fails because a header is signed but
      * missing, or present but not signed, it receives a message that names the header. */
     char *why;
 };
 
-/* Fills the signer; with zeros where `credentials` is NULL, and after a refusal. Rights are the
- * caller's to check, the body is payload.h's. */
+/* Authenticates a request and fills `signer`. The signer is zeroed if `credentials` is NULL or the
+ * check fails. The caller must still check the account's permissions, and verify the body
+ * (payload.h). */
 enum status signature_check(struct credentials *credentials, const struct http_head *head,
                             const struct signature_context *context,
                             struct signer *signer) MUST_CHECK;
@@ -45,14 +54,15 @@ enum status signature_check(struct credentials *credentials, const struct http_h
 const char *signature_explain(const struct http_head *head, enum status st,
                               char why[SIGNATURE_WHY]);
 
-/* Checks the signature `given` to the next chunk, or to the trailer, whose bytes have that digest.
- * ST_SIGNATURE, ST_NO_MEMORY. */
+/* Checks the signature `given` of the next chunk, or of the trailers. `digest` is the SHA-256 of
+ * the signed bytes. Returns ST_OK, ST_SIGNATURE or ST_NO_MEMORY. */
 enum status signature_check_chunk(struct signer *signer, bool trailer,
                                   const unsigned char digest[SHA256_SIZE],
                                   const char *given) MUST_CHECK;
 
-/* Appends the lines "Name: value\r\n" that sign a request, but not its body; Host is not among
- * them. `host` and `target` are as they will be sent. A failure is the buffer's. */
+/* Signs a request, but not its body, by appending header lines of the form "Name: value\r\n".
+ * `host` and `target` must be exactly what will be sent. The Host header itself is not appended. On
+ * failure, marks `lines` as failed. */
 void signature_sign(struct buf *lines, const char *access_key, const char *secret,
                     const char *method, const char *host, const char *target, uint64_t now_ms);
 

@@ -1,3 +1,7 @@
+/*
+ * Reads and writes the stored header that holds an object's S3 checksum. stored_checksum.h
+ * describes its format.
+ */
 #include "common/access/stored_checksum.h"
 
 #include <stdio.h>

@@ -1,14 +1,16 @@
 /*
- * How an S3 checksum is stored among the lines of an object's metadata (stored_headers.h):
+ * An object's S3 checksum is kept as one line of its stored headers (stored_headers.h):
  *
  *   Larder-Checksum: CRC32 y/Q5Jg==                       a full-object checksum
- *   Larder-Checksum: CRC32 Dd4Ywg==-2 y/Q5Jg== 4waSgw==   a composite one, and those of the parts
- *   Larder-Checksum: CRC32 FULL_OBJECT                    on the marker of an open upload
+ *   Larder-Checksum: CRC32 Dd4Ywg==-2 y/Q5Jg== 4waSgw==   a composite checksum, then each part's
+ *   Larder-Checksum: CRC32 FULL_OBJECT                    on an upload marker
  *
- * The parts' checksums are left out if they do not fit, and the type if the client stated none.
- * Earlier releases stored "x-amz-checksum-crc32: y/Q5Jg==" in the index, which is still read. The
- * line has a Larder- name because older volume servers include exactly those unknown headers in the
- * signature of a request.
+ * The checksums of the parts are omitted if they do not fit. The type on an upload marker is
+ * omitted if the client stated none.
+ *
+ * Earlier releases stored "x-amz-checksum-crc32: y/Q5Jg==" in the index, and that form is still
+ * read. The new name starts with "Larder-" because older volume servers include an unknown header
+ * in a request's signature only if it has that prefix.
  */
 #ifndef LARDER_COMMON_STORED_CHECKSUM_H
 #define LARDER_COMMON_STORED_CHECKSUM_H
@@ -20,24 +22,27 @@
 struct buf;
 
 struct stored_checksum {
-    struct checksum_value value; /* all zero if there is none */
+    struct checksum_value value; /* The checksum, or zero if there is none. */
     enum checksum_type type;
-    const char *parts; /* points into the lines, at the next part's checksum */
+    const char *parts; /* The position of the next part's checksum in the stored headers. */
 };
 
 struct stored_checksum stored_checksum_of(const char *lines);
-/* Reads the checksum of the next part. Returns false if there is none, or if it was not stored. */
+/* Reads the checksum of the next part. Returns false if there are no more, or if they were not
+ * stored. */
 bool stored_checksum_next_part(struct stored_checksum *saved,
                                struct checksum_value *part) MUST_CHECK;
-/* Whether a line with this name holds a checksum, in either format. */
+/* Returns whether a stored header with this name holds a checksum, in either format. */
 bool stored_checksum_is_line(const char *name);
 
-/* Appends the line if there is a checksum and the volumes have space for it. `parts` is NULL, or
- * the checksums of the parts, each preceded by a space. */
+/* Appends the checksum line if there is a checksum and the line fits within the volume servers'
+ * limit on stored headers. `parts` is NULL, or the checksums of the parts, each preceded by a
+ * space. */
 void stored_checksum_add(struct buf *lines, const struct checksum_value *value, const char *parts);
-/* Appends the line unless it is there already. This is for the index, which has no size limit. */
+/* Appends the checksum line unless it is already present. Use this only for the index, which has no
+ * size limit. */
 void stored_checksum_add_to_index(struct buf *lines, const struct checksum_value *value);
-/* Appends the line for the marker of an upload, if `algorithm` is set. */
+/* Appends the line for an upload marker, if `algorithm` is set. */
 enum status stored_checksum_add_choice(struct buf *lines, enum checksum_algorithm algorithm,
                                        enum checksum_type type) MUST_CHECK;
 

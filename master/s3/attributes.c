@@ -1,4 +1,7 @@
-/* GetObjectAttributes: what HeadObject tells, as XML, and the sizes of the parts. */
+/*
+ * Implements GetObjectAttributes, which returns an object's ETag, size, checksum and part sizes as
+ * XML.
+ */
 #include <string.h>
 #include <strings.h>
 
@@ -16,7 +19,8 @@ enum { LISTED_MAX = 1000 };
 struct attributes {
     struct s3 *s3;
     struct stored object;
-    uint64_t after, max_parts; /* of the parts */
+    /* The part number after which to start, and how many parts to list. */
+    uint64_t after, max_parts;
 };
 
 static void attributes_clear(void *state)
@@ -25,7 +29,8 @@ static void attributes_clear(void *state)
     stored_free(&attributes->object);
 }
 
-/* Some clients send a list, others a field for each. */
+/* Returns whether the client asked for an attribute. Some clients send one header with a list, and
+ * others send a header for each attribute. */
 static bool is_requested(const struct s3 *s3, const char *attribute)
 {
     for (size_t i = 0; i < s3->head->header_count; i++)
@@ -93,7 +98,8 @@ static void object_found(void *arg, enum status st)
     date_format((time_t)(meta->time_ms / 1000), date);
     http_reply_header(s3->req, "Last-Modified", date);
     s3_xml_begin(s3, "GetObjectAttributesResponse");
-    if (is_requested(s3, "ETag")) /* here alone without its quotes */
+    /* Unlike other responses, this one has the ETag without quotes. */
+    if (is_requested(s3, "ETag"))
         s3_xml_bytes(s3, "ETag", etag + 1, strlen(etag) - 2, false);
     if (is_requested(s3, "Checksum"))
         add_checksum(s3, meta);

@@ -1,10 +1,14 @@
 /*
- * A bucket is the first part of keys. It exists where it has a mark (names.h), or any key: what the
- * plain API has stored is there without anybody's having made a bucket for it. The first successful
- * change through S3 gives it its mark, so that it does not vanish with its last key.
+ * Creates, finds and deletes buckets.
  *
- * So where the mark is another shard's, a key of the bucket in this index, a witness, proves as
- * much: it saves the question, and answers it while that shard is down.
+ * A bucket is the first path component of a key. It exists if it has a bucket marker (names.h) or
+ * contains any key, so objects stored through the native API are visible without a CreateBucket.
+ * The first successful change through S3 writes the marker, so that the bucket does not vanish with
+ * its last key.
+ *
+ * The marker may belong to another shard. In that case, any key of the bucket in the local index
+ * also proves that the bucket exists. Such a key is called a witness. It saves a request to the
+ * other shard, and keeps the bucket usable while that shard is down.
  */
 #include <arpa/inet.h>
 #include <stdlib.h>
@@ -26,7 +30,7 @@
 #define LOWER "abcdefghijklmnopqrstuvwxyz0123456789"
 
 enum {
-    WITNESSES = 61, /* that a loop remembers */
+    WITNESSES = 61, /* The number of witnesses that each event loop caches. */
     UPLOADS_PAGE = 1000
 };
 
@@ -38,13 +42,13 @@ static void change_marker(struct s3 *s3, bool exists, edit_done *done)
     s3_edit(s3, &marker, exists ? &empty : NULL, done, s3);
 }
 
-/* --- whether there is one --- */
+/* --- Checking whether a bucket exists --- */
 
 struct search {
     struct s3 *s3;
     struct catalog page;
     bool will_mark;
-    enum status marker; /* what its shard has said of it */
+    enum status marker; /* The result of looking up the bucket marker. */
     void (*found)(struct s3 *s3, enum status st);
 };
 
@@ -64,13 +68,14 @@ static void searched(void *arg, enum status st)
                st || search->page.next.len ? st : shards_miss(search->s3->worker->master->shards));
 }
 
-/* Of "/BUCKET/". */
+/* Returns the length of the "/BUCKET/" at the start of a key. */
 static size_t prefix_len(const char *key)
 {
     return strcspn(key + 1, "/") + 2;
 }
 
-/* NULL: no memory, which `found` was told. */
+/* Prepares a search for any key in the bucket of `key`. If memory runs out, calls `found` with the
+ * error and returns NULL. */
 static struct search *search_new(struct s3 *s3, const struct key *key, bool will_mark,
                                  void (*found)(struct s3 *s3, enum status st))
 {
@@ -85,7 +90,8 @@ static struct search *search_new(struct s3 *s3, const struct key *key, bool will
     return search;
 }
 
-/* Where the witness of a key's bucket is kept; buckets share these. NULL: no memory. */
+/* Returns the cache slot for the witness of a key's bucket, or NULL if memory runs out. Several
+ * buckets may share a slot. */
 static struct key *witness_of(struct worker *worker, const char *key)
 {
     size_t hash = 0;
@@ -103,7 +109,8 @@ static bool has_witness(struct worker *worker, const struct key *key)
            !stored_exists(worker, witness);
 }
 
-/* It is remembered only for a bucket that has its mark: else that would never get one. */
+/* Handles the result of a search in the local shard. A witness is cached only if the bucket has a
+ * marker. Otherwise later requests would skip the search, and the marker would never be written. */
 static void witness_searched(void *arg, enum status st)
 {
     struct search *search = arg;
@@ -132,7 +139,7 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
     struct key marker;
     names_bucket(&marker, key);
     enum status st = stored_exists(s3->worker, &marker);
-    /* CreateBucket must make sure of the mark. */
+    /* A witness is not enough for CreateBucket, which must make sure that the marker exists. */
     if (st == ST_WRONG_SHARD && (!will_mark || key->len > s3->bucket_len) &&
         has_witness(s3->worker, key))
         st = ST_OK;
@@ -160,7 +167,8 @@ void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st)
         s3_fail(s3, st, st == ST_UNAVAILABLE ? STORED_OUT_OF_REACH : NULL);
 }
 
-/* A failure to write the marker is ignored, so that deletes still work on a full store. */
+/* Sends the response. A failure to write the marker is ignored, so that deletes still work on a
+ * full store. */
 static void marker_written(void *arg, enum status st UNUSED, const char *why UNUSED,
                            const char *md5 UNUSED)
 {
@@ -195,7 +203,7 @@ void s3_head_bucket(struct s3 *s3)
 
 /* --- CreateBucket, DeleteBucket --- */
 
-/* It can be a part of a host's name. */
+/* Returns whether the bucket's name follows S3's rules, which make it usable in a host name. */
 static bool is_valid_name(const struct s3 *s3)
 {
     char name[KEY_BUCKET_MAX + 1] = "";
@@ -228,12 +236,13 @@ static void create_unless_in_host(struct s3 *s3, enum status st)
             "--s3-domain and the whole host name, or create the bucket at its IP address");
 }
 
-/* rclone makes the bucket before it uploads, also with rights to a part of it only. */
+/* Creates the bucket if it is missing. An existing bucket is a success even without write
+ * permission for all of it, because rclone sends CreateBucket before it uploads. */
 static void create_missing(struct s3 *s3, enum status st)
 {
     struct key in_host;
-    /* A new store may not know yet that the bucket is missing. Writing the marker is safe either
-     * way, and is refused if the index accepts no writes. */
+    /* ST_LAGGING means that a new store cannot yet confirm that the bucket is missing. Writing the
+     * marker is safe either way, and fails if the index accepts no writes. */
     if (st != ST_NOT_FOUND && st != ST_LAGGING)
         created(s3, st, NULL, NULL);
     else if (!s3_may(s3, RIGHT_WRITE, &s3->key))
@@ -248,10 +257,11 @@ static void create_missing(struct s3 *s3, enum status st)
 
 struct creation {
     struct s3 *s3;
-    bool unsupported; /* the configuration asks for more than a region */
+    bool unsupported; /* The configuration asks for more than a region. */
 };
 
-/* Any region is accepted. The other elements ask for tags or for a directory bucket. */
+/* Accepts any region. The other elements ask for tags or a directory bucket, which are not
+ * supported. */
 static bool configuration_element(void *state, const char *name, const char *text)
 {
     struct creation *creation = state;
@@ -299,12 +309,13 @@ void s3_create_bucket(struct s3 *s3)
         configuration_read(creation);
 }
 
-/* The open uploads are aborted first, so that a DeleteBucket that fails can be repeated. */
+/* The state of DeleteBucket. Open uploads are aborted before the bucket marker is deleted, so that
+ * a failed request can be repeated. */
 struct deletion {
     struct s3 *s3;
     struct catalog uploads;
     struct removal removal;
-    enum status st; /* the last failure to abort an upload */
+    enum status st; /* The last error from aborting an upload. */
 };
 
 static void deletion_clear(void *state)

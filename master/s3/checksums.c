@@ -1,3 +1,7 @@
+/*
+ * Reads checksums from S3 requests, adds them to responses, and computes the checksum of a stored
+ * object.
+ */
 #include "master/s3/checksums.h"
 
 #include <stdio.h>

@@ -1,7 +1,10 @@
 /*
- * S3 selects an operation with a query parameter, and falls back to reading, writing or deleting
- * the object. A server that ignores what it does not know would therefore take an operation that
- * was added to S3 later for a plain PUT or DELETE. So every operation lists what it accepts.
+ * Chooses the operation for an S3 request from a table.
+ *
+ * S3 selects an operation with a query parameter, and otherwise reads, writes or deletes the
+ * object. A server that ignored unknown parameters would therefore mistake a newer S3 operation for
+ * an ordinary PUT or DELETE. To prevent that, every operation lists the parameters and headers that
+ * it accepts.
  */
 #include "master/s3/dispatch.h"
 
@@ -19,26 +22,29 @@
 
 /* endpoint_open() refuses every versionId except "null". */
 #define VERSION "versionId "
-/* "metadata" (MinIO) and "allow-unordered" (Ceph) permit responses that are not required. */
+/* The extensions "metadata" (MinIO) and "allow-unordered" (Ceph) can be ignored, because an
+ * ordinary listing is a valid response to both. */
 #define LISTING                                                                                    \
     "prefix delimiter encoding-type max-keys marker continuation-token start-after fetch-owner "   \
     "key-marker version-id-marker upload-id-marker max-uploads metadata allow-unordered "          \
     "format=xml "
 
 #define CONDITIONS "If-Match If-None-Match If-Unmodified-Since "
-/* The operation verifies the checksum, or refuses its algorithm. */
+/* An operation that accepts these headers verifies the checksum, or refuses an unknown
+ * algorithm. */
 #define CHECKSUMS "x-amz-checksum-* x-amz-trailer "
 #define COPYING                                                                                    \
     "x-amz-copy-source x-amz-copy-source-if-match x-amz-copy-source-if-none-match "                \
     "x-amz-copy-source-if-modified-since x-amz-copy-source-if-unmodified-since "
 
-/* Clients send these with every request of an upload or a copy, although only some use them. */
+/* Clients send these headers with every request of an upload or a copy, although only some of the
+ * requests use them. */
 static const char repeated_headers[] =
     "x-amz-meta-* x-amz-metadata-directive=COPY x-amz-metadata-directive=REPLACE "
     "x-amz-tagging-directive x-amz-object-annotation-directive x-amz-sdk-checksum-algorithm "
     "x-amz-checksum-algorithm x-amz-checksum-type ";
 
-/* These ordinary HTTP headers restrict a change, so it must not be made without regard to them. */
+/* These standard HTTP headers restrict a change, so an operation must not ignore them. */
 static const char *const restricting_headers[] = {"If-Match", "If-None-Match",
                                                   "If-Unmodified-Since", "Content-Range", "Range"};
 
@@ -79,13 +85,14 @@ static const struct s3_operation operations[] = {
      "prefix continuation-token max-buckets bucket-region ", ""},
 };
 
-/* The name of a bucket setting (settings.c) selects these. */
+/* These two operations are selected by the name of any bucket setting (settings.c). */
 static const struct s3_operation get_setting = {ON_BUCKET,      HTTP_GET, NULL, 0,
                                                 s3_get_setting, "",       ""};
 static const struct s3_operation delete_setting = {ON_BUCKET,         HTTP_DELETE, NULL, WRITES,
                                                    s3_delete_setting, "",          ""};
 
-/* Sets `selector` to the parameter that selected the operation, or to NULL. */
+/* Returns the operation for the request, or NULL if there is none. Sets `*selector` to the
+ * parameter that selected it, if any. */
 static const struct s3_operation *choose(const struct s3 *s3, const char **selector)
 {
     enum s3_target target = !s3->bucket_len                 ? ON_STORE
@@ -107,8 +114,8 @@ static const struct s3_operation *choose(const struct s3 *s3, const char **selec
     return NULL;
 }
 
-/* S3 selects its operations with words that have no value, such as "?annotation". A content hash
- * such as "?3fa9c1" is not a word. */
+/* Returns whether a parameter could select an S3 operation. Such parameters are words without a
+ * value, such as "?annotation". A content hash such as "?3fa9c1" does not count as a word. */
 static bool could_select_operation(const struct parameter *parameter)
 {
     size_t hex = 0;
@@ -121,7 +128,8 @@ static bool could_select_operation(const struct parameter *parameter)
     return !parameter->value_len && !(hex == parameter->name_len && hex >= 6);
 }
 
-/* Returns whether a browser is following a link, as opposed to running an S3 SDK. */
+/* Returns whether the request comes from a browser that follows an unsigned link, rather than from
+ * an S3 SDK. */
 static bool is_from_link(const struct s3 *s3)
 {
     const char *agent = s3_header(s3, "User-Agent");
@@ -130,8 +138,9 @@ static bool is_from_link(const struct s3 *s3)
            !s3_has(s3, "X-Amz-Signature") && !s3_has(s3, "Signature");
 }
 
-/* Links to objects carry all kinds of parameters for caches, analytics and scripts. A download can
- * ignore them, unless they could select a different operation. */
+/* Returns whether the operation accepts a parameter. Links to objects carry all kinds of parameters
+ * for caches, analytics and scripts. A download ignores them, unless they could select a different
+ * operation. */
 static bool accepts_parameter(const struct s3 *s3, const char *selector,
                               const struct parameter *parameter)
 {
@@ -154,7 +163,8 @@ static bool accepts_header(const struct s3 *s3, const struct http_header *header
            allow_header(repeated_headers, header);
 }
 
-/* A copy would discard its body. An empty body in aws-chunked framing has a length too. */
+/* Returns whether a copy request has a body, which would be discarded. The decoded length takes
+ * precedence, because aws-chunked framing gives even an empty body a nonzero length. */
 static bool is_copy_with_body(const struct s3 *s3)
 {
     const char *decoded = s3_header(s3, "x-amz-decoded-content-length");
@@ -162,7 +172,8 @@ static bool is_copy_with_body(const struct s3 *s3)
            (decoded ? strcmp(decoded, "0") != 0 : http_request_body_length(s3->req) > 0);
 }
 
-/* The digests of a body are verified while it is read (payload.h). These requests read none. */
+/* Checks the digest headers of a PUT or POST whose body will not be read. Other requests are
+ * checked while their body is read (payload.h). Returns false if the request was refused. */
 static bool check_digests_without_body(struct s3 *s3)
 {
     const char *why;
@@ -174,8 +185,9 @@ static bool check_digests_without_body(struct s3 *s3)
     return s3_check(s3, st, why);
 }
 
-/* Every operation on a bucket looks like an unknown one on the store if the bucket is in a host
- * name that --s3-domain does not cover. */
+/* Refuses the request and returns false. If the bucket is in a host name that --s3-domain does not
+ * cover, a bucket operation looks like an unknown operation on the store. The client then gets
+ * advice about the host name instead. */
 static bool refuse(struct s3 *s3, enum s3_error error, const char *why)
 {
     if (error == S3_NotImplemented && !s3->bucket_len && s3_host_may_name_bucket(s3))

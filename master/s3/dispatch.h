@@ -1,4 +1,7 @@
-/* Chooses the operation for an S3 request, and refuses whatever that operation would ignore. */
+/*
+ * Chooses the operation for an S3 request. Refuses a request with parameters or headers that the
+ * operation would wrongly ignore.
+ */
 #ifndef LARDER_MASTER_S3_DISPATCH_H
 #define LARDER_MASTER_S3_DISPATCH_H
 
@@ -28,7 +31,8 @@ struct s3_operation {
     const char *selector;    /* The query parameter that selects the operation, or NULL. */
     unsigned needs;
     void (*start)(struct s3 *s3);
-    /* Allow lists (allow_list.h) of what the operation understands or may safely ignore: */
+    /* Allow lists (allow_list.h) of the parameters and headers that the operation understands or
+     * may safely ignore. */
     const char *parameters, *headers;
 };
 

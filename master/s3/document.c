@@ -1,4 +1,7 @@
-/* The body goes through expat as it comes: the operation keeps what it needs. */
+/*
+ * Parses an XML request body with expat as it arrives. The operation receives each element in a
+ * callback, and keeps what it needs. The limits below bound the memory that a request can use.
+ */
 #include "master/s3/document.h"
 
 #include <expat.h>
@@ -12,8 +15,11 @@
 
 enum {
     BYTES_DEFAULT = 64 * 1024,
-    NAMES_MAX = 1024, /* bytes of different element and attribute names, which expat never frees */
-    TOKEN_MAX = 128 * 1024, /* without the end of an element: expat keeps that much */
+    /* The total bytes of distinct element and attribute names, which expat keeps until the end. */
+    NAMES_MAX = 1024,
+    /* The number of bytes that may arrive without an element ending. Expat may buffer all of
+     * them. */
+    TOKEN_MAX = 128 * 1024,
     DEPTH_MAX = 8
 };
 
@@ -22,9 +28,10 @@ struct document {
     const struct s3_document *kind;
     XML_Parser parser;
     struct md5 *md5;
-    struct buf text;  /* of the element that is open */
-    struct buf path;  /* of that element: "/Object/Key", or "" for the root */
-    struct buf names; /* all that have occurred, each followed by a NUL */
+    struct buf text; /* The text of the current element. */
+    /* The path of the current element, such as "/Object/Key", or "" for the root. */
+    struct buf path;
+    struct buf names; /* The distinct names seen so far, each followed by a NUL. */
     size_t bytes, bytes_max, pending;
     unsigned depth;
     bool malformed;
@@ -42,7 +49,8 @@ static void reject(struct document *doc)
     (void)XML_StopParser(doc->parser, XML_FALSE);
 }
 
-/* Returns false if the document has too many different names. */
+/* Records an element or attribute name. Returns false if the document has too many distinct
+ * names. */
 static bool note_name(struct document *doc, const char *name)
 {
     struct buf *names = &doc->names;
@@ -99,7 +107,7 @@ static void element_ended(void *arg, const char *name)
     buf_clear(&doc->text);
 }
 
-/* So there are no entities. */
+/* Rejects any DOCTYPE, so that a document cannot define entities. */
 static void doctype_started(void *arg, const char *name UNUSED, const char *system UNUSED,
                             const char *public UNUSED, int subset UNUSED)
 {

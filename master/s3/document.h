@@ -1,4 +1,4 @@
-/* The XML in the body of a request. */
+/* Reads, verifies and parses the XML body of an S3 request. */
 #ifndef LARDER_MASTER_S3_DOCUMENT_H
 #define LARDER_MASTER_S3_DOCUMENT_H
 
@@ -7,21 +7,25 @@
 
 struct s3;
 
-/* Its functions get the operation's state. */
+/* Describes the body that an operation expects. The callbacks receive the operation's state
+ * (s3_state()). */
 struct s3_document {
-    const char *root;     /* NULL: any */
-    const char *expected; /* what the client is told where it is malformed; may be NULL */
-    /* The paths below the root that may occur, such as "Object/Key", ending with NULL. Any other
-     * element makes the document malformed. If this is NULL, `element` decides. */
+    const char *root;     /* The name of the root element, or NULL to accept any. */
+    const char *expected; /* The error message for a malformed body, or NULL for the default. */
+    /* A NULL-terminated list of the allowed paths below the root, such as "Object/Key". Any other
+     * element makes the document malformed. If the list itself is NULL, all elements are passed to
+     * `element`. */
     const char *const *elements;
-    size_t bytes_max;  /* 0 means 64 KiB */
-    bool may_be_empty; /* a body of zero bytes is accepted too */
-    bool checksums;    /* x-amz-checksum-… is of the body */
-    bool kept;         /* in s3->document */
-    /* An element has ended; it only takes note, since the body is not verified yet. False: the
-     * document is malformed. */
+    size_t bytes_max;  /* The size limit of the body, or 0 for 64 KiB. */
+    bool may_be_empty; /* An empty body is accepted. */
+    bool checksums;    /* The x-amz-checksum- headers describe this body. */
+    bool kept;         /* The body is saved in s3->document. */
+    /* Called at the end of each element. It must only record what it needs, because the body has
+     * not been verified yet. Returns false if the document is malformed. */
     bool (*element)(void *state, const char *name, const char *text);
-    void (*read)(void *state); /* all of it, and it is good; else the request is refused */
+    /* Called once the whole body has been parsed and verified. If the body is invalid, the request
+     * is refused instead. */
+    void (*read)(void *state);
 };
 
 void s3_read_document(struct s3 *s3, const struct s3_document *kind);

@@ -1,9 +1,15 @@
 /*
- * From a request of S3 to its operation:
- *   endpoint_open      bucket and key are read, the signature is checked, the operation is chosen,
- * and the account has the right to it endpoint_passed    of several masters this one is up to date,
- * or writes and has the key; else see forward.c endpoint_entered   the bucket exists endpoint_ready
- * … and the value, where that is needed
+ * The entry point of the S3 endpoint. It takes each request through the checks that all operations
+ * share, and then starts the operation.
+ *
+ * 1. endpoint_open() checks the signature, parses the bucket and key, chooses the operation, and
+ *    checks the account's permissions.
+ * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
+ *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
+ * 3. index_current() waits until this shard can rely on its shard map.
+ * 4. shards_confirmed() checks that the bucket exists.
+ * 5. bucket_checked() checks that the object exists, if the operation requires that.
+ * 6. start_operation() starts the operation.
  */
 #include "master/s3/endpoint.h"
 
@@ -78,7 +84,7 @@ static void index_current(void *arg, enum status st)
         shards_await_trust(s3->worker, shards_confirmed, s3);
 }
 
-/* 0: it runs at this one. */
+/* Returns the shard on which the operation must run, or 0 if it can run on this one. */
 static unsigned other_shard(const struct s3 *s3)
 {
     struct shards *shards = s3->worker->master->shards;
@@ -108,7 +114,7 @@ static void serve_or_forward(struct s3 *s3)
     }
 }
 
-/* Returns false if the request was refused. */
+/* Checks the signature and sets s3->signer. Returns false if the request was refused. */
 static bool authenticate(struct s3 *s3)
 {
     char why[SIGNATURE_WHY] = "";
@@ -122,7 +128,7 @@ static bool authenticate(struct s3 *s3)
     return s3_check(s3, st, why[0] ? why : NULL);
 }
 
-/* Returns false if the request was refused. */
+/* Adds the headers from the query to s3->head. Returns false if the request was refused. */
 static bool merge_query_headers(struct s3 *s3)
 {
     enum status st = query_headers_merge(s3->sent, &s3->merged);
@@ -135,7 +141,8 @@ static bool merge_query_headers(struct s3 *s3)
     return !st;
 }
 
-/* The allow list has refused every algorithm except AES256. */
+/* Logs a warning the first time that a client asks for encryption. The allow list has already
+ * refused every algorithm except AES256. */
 static void warn_of_encryption(const struct s3 *s3)
 {
     static atomic_flag warned = ATOMIC_FLAG_INIT;
@@ -151,7 +158,8 @@ static void warn_of_encryption(const struct s3 *s3)
 static void endpoint_open(struct s3 *s3)
 {
     char version[8];
-    if (!s3->hops) /* else the first master has seen to the host, and to the connection */
+    /* A request with hops already has the bucket that the first master found in the host name. */
+    if (!s3->hops)
         s3_bucket_of_host(s3->worker->master->config->s3_domain, s3->head, s3->host_bucket);
     if (!authenticate(s3) || !merge_query_headers(s3))
         return;

@@ -1,4 +1,4 @@
-/* The S3 door (larder-s3(7)), as the server sees it. */
+/* The HTTP handlers of the S3 endpoint. larder-s3(7) describes its behavior. */
 #ifndef LARDER_MASTER_S3_ENDPOINT_H
 #define LARDER_MASTER_S3_ENDPOINT_H
 
@@ -9,13 +9,15 @@
 struct http_request;
 struct worker;
 
-#define S3_FORWARDED "/admin/forwarded" /* on the plain port: what another master passes on */
+/* The path prefix, on the native API's port, of S3 requests that another master has forwarded. */
+#define S3_FORWARDED "/admin/forwarded"
 
-/* An http_handler; `arg` is the struct worker. */
+/* Handles a request on the S3 port. This is an http_handler, and `arg` is the struct worker. */
 void s3_handle(struct http_request *req, void *arg);
-/* Its http_server_options.answering. */
+/* Records the latency of a request. The HTTP server calls it when the response starts. */
 void s3_answering(struct http_request *req, void *arg);
-/* False, and nothing was done, for a request that no master has passed on. */
+/* Handles an S3 request that another master has forwarded. Returns false, and does nothing, for any
+ * other request. */
 bool s3_handle_forwarded(struct http_request *req, struct worker *worker) MUST_CHECK;
 
 #endif

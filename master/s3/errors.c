@@ -1,3 +1,4 @@
+/* Translates larder's status codes into S3 error codes and messages. */
 #include "master/s3/errors.h"
 
 const struct s3_error_text s3_errors[] = {{"", 200, ""},
@@ -28,7 +29,7 @@ enum s3_error s3_error_of(enum status st)
         [ST_METADATA_TOO_LARGE] = S3_MetadataTooLarge,
         [ST_RANGE] = S3_InvalidRange,
         [ST_NOT_IMPLEMENTED] = S3_NotImplemented,
-        [ST_CONFLICT] = S3_SlowDown, /* no client tries again after a 409 */
+        [ST_CONFLICT] = S3_SlowDown, /* Clients retry after SlowDown, but not after a 409. */
         [ST_BUSY] = S3_SlowDown,
         [ST_NO_SPACE] = S3_InsufficientStorage,
     };

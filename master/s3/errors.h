@@ -1,10 +1,13 @@
-/* S3's codes for what went wrong, by which its clients act. */
+/*
+ * The error codes of the S3 API. Clients use the code to decide how to react, for example whether
+ * to retry.
+ */
 #ifndef LARDER_MASTER_S3_ERRORS_H
 #define LARDER_MASTER_S3_ERRORS_H
 
 #include "common/base/status.h"
 
-/*  X(code, HTTP status, text for people where there is no better one) */
+/* Each row is X(code, HTTP status, default message). */
 #define S3_ERRORS(X)                                                                               \
     X(AccessDenied, 403, "this access key does not have permission")                               \
     X(AuthorizationHeaderMalformed, 400, "the signature is malformed")                             \
@@ -67,7 +70,7 @@ extern const struct s3_error_text {
     const char *text;
 } s3_errors[];
 
-/* The code and the text for an error of the store's. */
+/* Return the S3 error code and the message for one of larder's status codes. */
 enum s3_error s3_error_of(enum status st);
 const char *s3_why(enum status st);
 

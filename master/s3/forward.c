@@ -1,13 +1,15 @@
 /*
- * S3's clients follow no redirects, so a master that does not write passes their changes on to the
- * one that does: to its plain port, the only one that it knows, below S3_FORWARDED, and with WRAP
- * before the name of each field. The writer unwraps the request and checks its signature itself.
+ * Forwards S3 requests to another master, because S3 clients do not follow redirects. A follower
+ * forwards changes to its leader, and any master forwards changes to the shard that has the key. If
+ * the key has moved again, the receiving master forwards the request further, so no master has to
+ * send a body twice.
  *
- * So does a master whose shard has not the key. Where the key has moved on, the next one passes the
- * request on in turn: no body is sent twice.
+ * Masters have each other's address only for the native API, so the request is wrapped and sent to
+ * that port. Its path is prefixed with S3_FORWARDED, and each header name with WRAP. The receiving
+ * master unwraps the request, and checks the client's signature itself.
  *
- * The path: s3_forward → body_came, body_wanted: the body, a piece at a time → answer_came →
- * answered.
+ * s3_forward() starts the call. body_received() and supply_body() relay the body one piece at a
+ * time. response_received() collects the response, and call_done() sends it to the client.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -32,18 +34,19 @@
 
 enum {
     WATCH_MS = 500,
-    STALL_MS = 300000, /* longer than the writer waits for a key and for its volumes */
+    /* Longer than the receiving master waits for a key lock and for its volume servers. */
+    STALL_MS = 300000,
     RESPONSE_MAX = 16 * 1024 * 1024
 };
 
 struct forward {
     struct s3 *s3;
-    unsigned shard; /* 0: this one */
+    unsigned shard; /* The destination shard, or 0 for the leader of this shard. */
     char address[SHARD_ADDRESS];
     struct http_call *call;
     struct loop_timer *watch;
-    struct buf piece; /* of the body */
-    size_t sent;      /* of that */
+    struct buf piece; /* The piece of the body that is being relayed. */
+    size_t sent;      /* The number of bytes of `piece` that have been sent. */
     bool ended;
     struct buf response;
 };
@@ -134,7 +137,8 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     }
     if (!strncmp(text, S3_DECLARATION, strlen(S3_DECLARATION)))
         text += strlen(S3_DECLARATION);
-    /* An error has the id of the request as the client knows it. */
+    /* In an error response, replace the request ID with the one in this master's x-amz-request-id
+     * header. */
     const char *id = strstr(text, "<RequestId>");
     buf_add(&s3->xml, text, id ? (size_t)(id - text) : strlen(text));
     if (id)
@@ -143,7 +147,9 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     s3_answer(s3, http_call_status(call));
 }
 
-/* A shard that was removed meanwhile has no address any more, and still passes the request on. */
+/* Returns whether the destination is down or has been replaced by another master. A shard that has
+ * been removed has no address any more. It does not count as lost, because it still forwards the
+ * request. */
 static bool is_lost(const struct forward *forward)
 {
     const struct master *master = forward->s3->worker->master;
@@ -155,7 +161,7 @@ static bool is_lost(const struct forward *forward)
     return now[0] && (!up || strcmp(now, forward->address) != 0);
 }
 
-/* A writer that is frozen is missed long before STALL_MS are over. */
+/* Runs every WATCH_MS, so that a frozen destination is detected long before STALL_MS has passed. */
 static void check_destination(void *arg)
 {
     struct forward *forward = arg;
@@ -229,7 +235,8 @@ void s3_forward(struct s3 *s3, unsigned shard)
         begin(forward, shard);
 }
 
-/* Where the key is here after all, this master passes the request to itself. */
+/* Forwards the request to the key's shard. If that turns out to be the local shard, this master
+ * forwards the request to itself. */
 static void located(void *arg, enum status st, unsigned shard)
 {
     struct forward *forward = arg;
@@ -243,7 +250,7 @@ static void located(void *arg, enum status st, unsigned shard)
 
 void s3_follow(struct s3 *s3, const struct key *key)
 {
-    const struct key key_copy = *key; /* it may be a part of the state */
+    const struct key key_copy = *key; /* `key` may be part of the state that s3_state() frees. */
     bool was_read = s3->payload && payload_is_begun(s3->payload);
     if (was_read && (int64_t)s3->document.len != http_request_body_length(s3->req)) {
         s3_fail(s3, ST_WRONG_SHARD, "the key moved to another shard during the request; try again");
@@ -258,9 +265,10 @@ void s3_follow(struct s3 *s3, const struct key *key)
     shards_locate(s3->worker, &key_copy, located, forward);
 }
 
-/* --- at the next master --- */
+/* --- Receiving a forwarded request --- */
 
-/* The client has not signed HOPS and BUCKET, so a master must have. */
+/* The client's signature does not cover the HOPS and BUCKET headers. In a store with credentials, a
+ * request with HOPS must therefore be signed with the cluster secret. */
 bool s3_is_wrapped(const struct worker *worker, const struct http_request *req)
 {
     const struct master *master = worker->master;

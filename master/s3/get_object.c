@@ -1,4 +1,7 @@
-/* GetObject and HeadObject: S3's side of a relayed read (http/relay.h). */
+/*
+ * Implements GetObject and HeadObject. The relay (master/http/relay.h) sends the object. This file
+ * adds what is specific to S3: part numbers, checksums, header overrides and error responses.
+ */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -16,7 +19,7 @@
 #include "master/s3/part_sizes.h"
 #include "master/s3/s3.h"
 
-/* Parameters that say what a field of the answer is to be. */
+/* The query parameters that override a response header. */
 static const struct {
     const char *parameter, *header;
 } overrides[] = {
@@ -36,7 +39,8 @@ struct part_request {
     char range[48];
 };
 
-/* A value that came whole is its own first part. */
+/* Adds missing quotes to the ETag conditions, and turns a partNumber into a range. An object that
+ * was not uploaded in parts counts as having one part. */
 static enum status narrow(void *arg, const struct stored *object, struct conditions *conditions)
 {
     struct s3 *s3 = arg;

@@ -1,3 +1,7 @@
+/*
+ * Finds the bucket in the host name of a request. Also detects requests whose host name contains a
+ * bucket that --s3-domain does not cover, so that they are not mistaken for other operations.
+ */
 #include "master/s3/host.h"
 
 #include <ctype.h>
@@ -44,7 +48,8 @@ bool s3_host_may_name_bucket(const struct s3 *s3)
     return host[0] != '[' && memchr(host, '.', len) && strspn(host, "0123456789.") < len;
 }
 
-/* The JavaScript and Go SDKs name the operation in the parameter x-id. */
+/* Returns whether the x-id parameter names an operation on an object. The JavaScript and Go SDKs
+ * send that parameter. */
 static bool names_object_operation(const struct http_head *head)
 {
     static const char operations[] =
@@ -58,14 +63,16 @@ static bool names_object_operation(const struct http_head *head)
     return false;
 }
 
-/* SDKs and HTTP libraries send these types with any request, including CreateBucket. */
+/* Returns whether this is a content type that SDKs and HTTP libraries send with any request,
+ * including CreateBucket. */
 static bool is_default_type(const char *type)
 {
     return !*type || strcasestr(type, "/xml") || strcasestr(type, "/octet-stream") ||
            strcasestr(type, "/x-www-form-urlencoded");
 }
 
-/* CreateBucket recognizes an upload by its body. The headers give away an empty upload. */
+/* Returns whether the request has a header that only an upload would have. CreateBucket recognizes
+ * a misdirected upload by its body, but an empty upload can be recognized only by its headers. */
 static bool has_object_header(const struct http_head *head)
 {
     static const char always[] = "x-amz-meta-* x-amz-copy-source x-amz-sdk-checksum-algorithm "

@@ -1,4 +1,7 @@
-/* Virtual-hosted-style requests, which name their bucket in the Host header. */
+/*
+ * Supports virtual-hosted-style requests, which name their bucket in the Host header. In a
+ * path-style request, the bucket is the first component of the path.
+ */
 #ifndef LARDER_MASTER_S3_HOST_H
 #define LARDER_MASTER_S3_HOST_H
 
@@ -14,7 +17,7 @@ struct s3;
     "with --s3-domain and the rest of the host name"
 
 /* Sets `bucket` to BUCKET in lower case if the host is BUCKET.DOMAIN[.][:PORT], and otherwise to
- * "". `domain` is that of --s3-domain, or NULL. */
+ * "". `domain` is the value of --s3-domain, or NULL. */
 void s3_bucket_of_host(const char *domain, const struct http_head *head,
                        char bucket[KEY_BUCKET_MAX + 1]);
 
@@ -25,8 +28,8 @@ bool s3_host_may_name_bucket(const struct s3 *s3) MUST_CHECK;
  * bucket. This happens if the real bucket is in a host name that --s3-domain does not cover. */
 bool s3_is_misaddressed(const struct s3 *s3) MUST_CHECK;
 
-/* Returns whether a CreateBucket could also be the upload of an empty file to the bucket
- * that the first label of its host names. If so, sets `bucket` to "/LABEL/". */
+/* Returns whether a CreateBucket could instead be the upload of an empty object to a bucket named
+ * by the first label of the host name. If so, sets `bucket` to "/LABEL/". */
 bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket) MUST_CHECK;
 
 #endif

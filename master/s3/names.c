@@ -1,3 +1,7 @@
+/*
+ * Builds and parses the internal keys of bucket markers, upload markers and parts. names.h
+ * describes their formats.
+ */
 #include "master/s3/names.h"
 
 #include <inttypes.h>

@@ -1,12 +1,17 @@
 /*
- * Buckets, uploads and parts are values under keys of the store's own. So they have copies, and are
- * repaired, moved, backed up, rebuilt and cleared away after a crash like any other.
+ * Buckets, multipart uploads and parts are stored as objects under internal keys. They are
+ * therefore replicated, repaired, moved, backed up, rebuilt and cleaned up after a crash like any
+ * other object.
  *
- *   /admin/s3/b/BUCKET                    the mark of a bucket: empty
- *   /admin/s3/u/BUCKET/NAME \1 ID         that of an open upload: empty, with the value's fields
- *   /admin/s3/p/BUCKET/NAME \1 ID/00001   a part, at the places of /BUCKET/NAME
+ *   /admin/s3/b/BUCKET                    a bucket marker
+ *   /admin/s3/u/BUCKET/NAME \1 ID         an upload marker
+ *   /admin/s3/p/BUCKET/NAME \1 ID/00001   a part
  *
- * An ID has 32 hex digits, the first 12 of them the time at which the upload began.
+ * Markers are empty objects. An upload marker exists while the upload is open, and has the stored
+ * headers of the future object. Parts are stored at the replica locations of /BUCKET/NAME.
+ *
+ * "\1" is the byte 0x01, with no spaces around it. An upload ID has 32 hex digits, of which the
+ * first 12 are the time at which the upload began.
  */
 #ifndef LARDER_MASTER_S3_NAMES_H
 #define LARDER_MASTER_S3_NAMES_H
@@ -22,14 +27,17 @@
 
 enum { UPLOAD_ID = 32, UPLOAD_TAIL = 1 + UPLOAD_ID, PART_TAIL = 6, PARTS_MAX = 10000 };
 
-/* `of` is a key in a bucket. False: that is no id. */
+/* Build the internal key of a bucket marker, an upload marker or a part. `key` is a client's key.
+ * names_upload() returns false if `id` is not a valid upload ID. */
 void names_bucket(struct key *to, const struct key *key);
 bool names_upload(struct key *to, const struct key *key, const char *id) MUST_CHECK;
 void names_part(struct key *to, const struct key *upload, unsigned number);
 
 bool names_new_id(char id[UPLOAD_ID + 1]) MUST_CHECK;
-uint64_t names_time(const char *id); /* unix milliseconds */
-/* The mark of the upload that a part or a mark is of. False: it is neither. */
+/* Returns the upload's start time, in milliseconds since 1970. */
+uint64_t names_time(const char *id);
+/* Sets `to` to the upload marker's key, given the internal key of a part or of the marker itself.
+ * Returns false if the key is neither. */
 bool names_upload_of(struct key *to, const char *internal, size_t len) MUST_CHECK;
 unsigned names_number(const char *part, size_t len);
 

@@ -1,4 +1,7 @@
-/* S3's operations, by their files, and what they need of each other. Each ends by answering. */
+/*
+ * Declares the S3 operations and the helpers that they share, grouped by source file. An operation
+ * takes over the request, and eventually sends its response.
+ */
 #ifndef LARDER_MASTER_S3_OPERATIONS_H
 #define LARDER_MASTER_S3_OPERATIONS_H
 
@@ -9,81 +12,92 @@
 struct http_request;
 struct s3;
 
-/* buckets.c */
+/* --- buckets.c, list_buckets.c --- */
 void s3_list_buckets(struct s3 *s3);
 void s3_create_bucket(struct s3 *s3);
 void s3_head_bucket(struct s3 *s3);
 void s3_delete_bucket(struct s3 *s3);
-/* Whether the bucket of a key exists: ST_OK, ST_NOT_FOUND; perhaps before it returns. `marks`, for
- * the request's own: it is to stay when its keys have gone. */
+/* Checks whether the bucket of `key` exists, and calls `found` with ST_OK, ST_NOT_FOUND or another
+ * error. If `will_mark` is set and the bucket exists without a marker, sets s3->bucket_unmarked.
+ * Use `will_mark` only for the request's own bucket. */
 void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
                           void (*found)(struct s3 *s3, enum status st));
-/* s3_fail() that tells a missing key from a missing bucket. */
+/* Works like s3_fail() for a failed read of `key`, but distinguishes a missing key from a missing
+ * bucket. */
 void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st);
-/* Like s3_answer(), for a request that has changed something in its bucket. If the bucket has no
- * marker yet, it gets one first, so that it remains when its last key is deleted. `status` is 200
- * or 204. */
+/* Works like s3_answer() for a request that has changed something in its bucket. If the bucket has
+ * no marker yet, writes one first, so that the bucket remains when its last key is deleted. */
 void s3_answer_change(struct s3 *s3, int status);
 
-/* Gives the bucket that marker before keys are deleted, so that it does not vanish in between.
- * `done` gets `s3` as its argument, and should ignore the status. */
+/* Writes the bucket marker, if it is missing, before keys are deleted, so that the bucket does not
+ * vanish with its last key. `done` receives `s3` as its argument, and should ignore the status. */
 void s3_keep_bucket(struct s3 *s3, edit_done *done);
 
-/* settings.c */
+/* --- settings.c --- */
 void s3_get_setting(struct s3 *s3);
 void s3_put_acl(struct s3 *s3);
 void s3_delete_setting(struct s3 *s3);
 /* Returns the name of the bucket setting that the query names, or NULL. */
 const char *s3_named_setting(const struct s3 *s3);
 
-/* lists.c */
+/* --- lists.c --- */
 void s3_list_objects(struct s3 *s3);
 void s3_list_versions(struct s3 *s3);
 void s3_list_uploads(struct s3 *s3);
 
-/* get_object.c, attributes.c */
+/* --- get_object.c, attributes.c --- */
 void s3_get_object(struct s3 *s3);
 void s3_get_attributes(struct s3 *s3);
 
-/* put_object.c */
+/* --- put_object.c --- */
 void s3_put_object(struct s3 *s3);
 void s3_create_upload(struct s3 *s3);
 void s3_upload_part(struct s3 *s3);
-/* Stores `put`, or deletes the key where that is NULL; a client's key under the request's
- * conditions and --overwrite. Calls `done` once; with an error perhaps before it returns.
- * ST_WRONG_SHARD, where `put` has a source: see s3_follow(). */
+/*
+ * Stores `put` under `key`, or deletes the key if `put` is NULL, and calls `done` once. The
+ * request's conditions and --no-overwrite apply, unless the key is internal.
+ *
+ * If `put` has a source and the key belongs to another shard, `done` receives ST_WRONG_SHARD and
+ * should call s3_follow(). Other edits are sent to the right shard automatically.
+ */
 void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, edit_done *done,
              void *arg);
-/* s3_fail() for that: an If-Match where there is no value is a missing key. */
+/* Works like s3_fail() for an error from s3_edit(), but reports a failed If-Match on a missing
+ * object as NoSuchKey. */
 void s3_fail_writing(struct s3 *s3, enum status st, const char *why);
 
-/* delete_objects.c */
+/* --- delete_objects.c --- */
 void s3_delete_object(struct s3 *s3);
 void s3_delete_objects(struct s3 *s3);
-edit_done s3_deleted; /* answers; its `arg` is the struct s3 */
+edit_done s3_deleted; /* Sends the response to a deletion. Its `arg` is the struct s3. */
 
-/* uploads.c, complete.c */
+/* --- uploads.c, complete.c --- */
 void s3_list_parts(struct s3 *s3);
 void s3_abort_upload(struct s3 *s3);
 void s3_complete_upload(struct s3 *s3);
-/* The mark of the upload that the request names. False: that is no upload's id. */
+/* Builds the key of the upload marker that the request names. Returns false if the upload ID is
+ * missing or malformed. */
 bool s3_name_upload(const struct s3 *s3, struct key *upload) MUST_CHECK;
-/* The part that it names. False: it names none. */
+/* Builds the key of the part that the request names. Returns false if the upload ID or the part
+ * number is invalid. */
 bool s3_name_part(const struct s3 *s3, struct key *part) MUST_CHECK;
-/* Looks for that mark; `found` gets the struct s3, perhaps before this returns. */
+/* Checks whether the request's upload marker exists, and calls `found` with the struct s3 and the
+ * result. */
 void s3_find_upload(struct s3 *s3, void (*found)(void *s3, enum status st));
-/* For `found`. False: the request was answered. */
+/* Returns true if `st`, the result of looking up an upload marker, is ST_OK. Otherwise refuses the
+ * request and returns false. */
 bool s3_is_open(struct s3 *s3, enum status st) MUST_CHECK;
 
-/* forward.c */
-/* To that shard; 0: to the writer of this one. */
+/* --- forward.c --- */
+/* Forwards the request to a shard, or to the leader of the local shard if `shard` is 0. */
 void s3_forward(struct s3 *s3, unsigned shard);
-/* The key that the operation writes has left: it is dropped here, and begins anew at the key's
- * shard. 503 where its body is gone. */
+/* Abandons the operation because `key` has moved, and forwards the request to the key's new shard.
+ * Responds with 503 if the body has already been read and was not saved. */
 void s3_follow(struct s3 *s3, const struct key *key);
-/* Whether this master takes it as one that was passed on. */
+/* Returns whether this is a forwarded S3 request that this master accepts. */
 bool s3_is_wrapped(const struct worker *worker, const struct http_request *req) MUST_CHECK;
-/* Gives a request that was passed on the head that its client sent. False: it was answered. */
+/* Restores the path and headers that the client sent, in a forwarded request. Returns false if the
+ * request was refused. */
 bool s3_unwrap(struct s3 *s3) MUST_CHECK;
 
 #endif

@@ -1,11 +1,13 @@
 /*
- * All that stores one value: PutObject, CopyObject, UploadPart, UploadPartCopy, and
- * CreateMultipartUpload, whose value is the empty mark of the upload. The path:
- *   take_body, or find_original → original_found     where the bytes come from
- *   upload_found → choose_checksum → copy            a copy's checksum is known before it is
- *                                                    written, so that the volumes store it too
- *   store                                            a PUT (requests/put.c)
- *   stored → part_checked                            the upload of a part is open still
+ * Implements the operations that store one object: PutObject, CopyObject, UploadPart,
+ * UploadPartCopy and CreateMultipartUpload. The last of these stores an empty upload marker.
+ *
+ * 1. store_body() takes the bytes from the request. For a copy, find_original() and
+ *    original_found() look up the original, which is the object to copy from.
+ * 2. For a copy, choose_checksum() determines the checksum before anything is written, so that the
+ *    volume servers store it too. copy() then starts to read the original.
+ * 3. store() submits the edit (master/objects/put.c).
+ * 4. stored() responds. For a part, part_checked() first confirms that the upload is still open.
  */
 #include <stdio.h>
 #include <string.h>
@@ -29,22 +31,23 @@
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
-enum { USER_METADATA_MAX = 2048 }; /* bytes of the names and values of the user's metadata */
+/* The limit on the total bytes of x-amz-meta- names and values. */
+enum { USER_METADATA_MAX = 2048 };
 
 struct writing {
     struct s3 *s3;
     enum { OBJECT, PART, UPLOAD } kind;
-    struct key key; /* that is written */
+    struct key key; /* The key to write. */
     struct put_operation put;
     struct buf headers;
     bool is_copy;
     struct stored original;
     enum reader_failure failure;
-    struct reader_spec range;          /* what is copied from it */
-    struct stored upload;              /* the marker, if a part is copied */
-    struct checksum_request requested; /* by a request without a body */
-    struct checksum_value checksum;    /* of a copy */
-    char md5[MD5_HEX + 1];             /* of a part that was stored */
+    struct reader_spec range;          /* The range of the original to copy. */
+    struct stored upload;              /* The upload marker, if a part is copied. */
+    struct checksum_request requested; /* The checksum headers of a request that has no body. */
+    struct checksum_value checksum;    /* The checksum of the copied bytes. */
+    char md5[MD5_HEX + 1];             /* The MD5 of a part, once it has been stored. */
 };
 
 static void writing_clear(void *state)
@@ -57,7 +60,7 @@ static void writing_clear(void *state)
     buf_free(&writing->headers);
 }
 
-/* --- the end --- */
+/* --- Storing and responding --- */
 
 static const struct checksum_value *checksum_of(const struct writing *writing)
 {
@@ -102,13 +105,15 @@ static void part_checked(void *arg, enum status st)
     struct s3 *s3 = arg;
     const struct writing *writing = s3->state;
     struct key upload;
-    if (st == ST_NOT_FOUND && s3_name_upload(s3, &upload)) /* it ended while this part came */
+    /* The upload ended while this part was being stored, so the part must be removed. */
+    if (st == ST_NOT_FOUND && s3_name_upload(s3, &upload))
         expiry_upload_ended(s3->worker->master->expiry, &upload);
     if (s3_is_open(s3, st))
         respond(writing, writing->md5);
 }
 
-/* An error is answered at once: the source may still have bytes for the PUT, which is gone. */
+/* Handles the result of the edit. An error must be sent immediately, because the source may
+ * otherwise deliver more bytes to the edit, which has been freed. */
 static void stored(void *arg, enum status st, const char *why, const char *md5)
 {
     struct writing *writing = arg;
@@ -173,9 +178,9 @@ static void store(struct writing *writing, enum status st)
         s3_edit(writing->s3, &writing->key, &writing->put, stored, writing);
 }
 
-/* --- what is kept with the value --- */
+/* --- Stored headers --- */
 
-/* Without "aws-chunked", which is of the request alone. */
+/* Adds the Content-Encoding header without "aws-chunked", which describes only the request. */
 static enum status add_encodings(struct buf *lines, const char *list)
 {
     struct buf kept = BUF_INIT;
@@ -201,7 +206,9 @@ static const char *add_checksum_header(void *arg)
     return writing->put.fields;
 }
 
-/* An upload that could not be completed for want of room for one more line is refused now. */
+/* Collects the headers to store with an object or an upload marker. For an upload, also checks that
+ * there is space for the line that CompleteMultipartUpload will add. An upload that could never be
+ * completed is thus refused at the start. */
 static enum status collect_headers(struct writing *writing)
 {
     const struct http_head *head = writing->s3->head;
@@ -239,13 +246,13 @@ static enum status collect_part_headers(struct writing *writing)
     return buf_ok(&writing->headers) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* The index keeps the checksum even if the volumes have no space for it. */
+/* Adds the checksum to the index's headers, even if the volume servers have no space for it. */
 static void add_index_checksum(void *arg, struct buf *lines)
 {
     stored_checksum_add_to_index(lines, checksum_of(arg));
 }
 
-/* --- where the bytes come from --- */
+/* --- Reading the body or the original --- */
 
 static void store_body(struct writing *writing)
 {
@@ -285,7 +292,7 @@ static bool conditions_hold(struct s3 *s3, const struct stored *object)
     return object_satisfies(object, &conditions);
 }
 
-/* "bytes=FIRST-LAST", and no other form. */
+/* Parses a range of the form "bytes=FIRST-LAST". S3 allows no other form for a copy. */
 static enum s3_error read_range(const char *range, struct reader_spec *spec)
 {
     char first[21], last[21], more;
@@ -330,8 +337,9 @@ static void copy(void *arg, enum status st)
     store(writing, writing->put.source ? st : ST_NO_MEMORY);
 }
 
-/* Uses the algorithm that the request names, or otherwise `inherited`. The bytes are read one
- * additional time unless the original has that very checksum. */
+/* Determines the checksum of a copy, and continues with copy(). Uses the algorithm that the request
+ * names, or otherwise `inherited`. Unless the original already has that checksum, the bytes are
+ * read an extra time to compute it. */
 static void choose_checksum(struct writing *writing, enum checksum_algorithm inherited)
 {
     const struct stored *object = &writing->original;
@@ -383,7 +391,8 @@ static void original_found(void *arg, enum status st)
     }
 }
 
-/* "[/]BUCKET/KEY[?versionId=…]", encoded. */
+/* Looks up the object that `source` names, in the percent-encoded form
+ * "[/]BUCKET/KEY[?versionId=ID]". */
 static void find_original(struct writing *writing, const char *source)
 {
     struct s3 *s3 = writing->s3;
@@ -450,7 +459,7 @@ static void begin(struct s3 *s3, unsigned kind, const struct key *key)
         find_original(writing, source);
 }
 
-/* --- the operations --- */
+/* --- Operations --- */
 
 void s3_put_object(struct s3 *s3)
 {
@@ -471,7 +480,8 @@ static void create_upload(void *arg, enum status st)
         write_marker(writing);
 }
 
-/* As in MinIO, whose clients rely on it, the conditions are checked when the upload is created. */
+/* Checks the conditions of CreateMultipartUpload against the current object. MinIO checks them when
+ * the upload is created, and its clients rely on that. */
 static void check_upload_condition(void *arg, enum status st)
 {
     struct writing *writing = arg;

@@ -1,4 +1,4 @@
-/* Error responses of the S3 endpoint, and the log lines about them. */
+/* Sends the error responses of the S3 endpoint, and logs them at a limited rate. */
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -13,8 +13,8 @@
 
 enum { LOG_PERIOD_MS = 10000, LOG_LINES_PER_PERIOD = 20, LOG_PATH_MAX = 256, MESSAGE_SIZE = 1024 };
 
-/* Returns false if the log has had enough lines for now. Otherwise sets `skipped` to the number of
- * lines that were left out since the last one. */
+/* Returns false if this period's limit on log lines has been reached. Otherwise sets `*skipped` to
+ * the number of lines that were left out since the last one. */
 static bool may_log(uint64_t *skipped)
 {
     static _Atomic uint64_t period, lines, left_out;
@@ -29,14 +29,16 @@ static bool may_log(uint64_t *skipped)
     return true;
 }
 
-/* Clients provoke these errors in their normal work, to find out what exists. */
+/* Returns whether clients cause this error in normal use, for example to find out whether a key
+ * exists. */
 static bool is_routine(const struct s3 *s3, enum s3_error error)
 {
     int status = s3_errors[error].http;
     return status == 412 || status == 416 || (status == 404 && s3_reads(s3));
 }
 
-/* The query and the headers are left out, because they can contain a signature or a secret. */
+/* Logs a refused request. The query and the headers are left out, because they can contain a
+ * signature or a secret key. */
 static void log_refusal(const struct s3 *s3, enum s3_error error, const char *message)
 {
     const struct http_head *head = s3->head;
@@ -56,8 +58,9 @@ static void log_refusal(const struct s3 *s3, enum s3_error error, const char *me
               s3_errors[error].http, s3_errors[error].code, skipped, text);
 }
 
-/* Names the condition that failed. If the request has several that could have failed, it names all
- * of them. A read fails only If-Match or, without that, If-Unmodified-Since. */
+/* Adds a <Condition> element that names the failed condition. If several could have failed, it
+ * names all of them. A read can fail only If-Match or, if that header is absent,
+ * If-Unmodified-Since. */
 static void add_condition(struct s3 *s3)
 {
     static const char *const conditions[] = {"If-Match",
@@ -94,7 +97,8 @@ void s3_refuse(struct s3 *s3, enum s3_error error, const char *why)
     if (error == S3_PreconditionFailed)
         add_condition(s3);
     s3_xml_bytes(s3, "Resource", s3->head->path, s3->head->path_len, false);
-    s3_xml(s3, "RequestId", http_request_id(s3->req)); /* forward.c expects it to come last. */
+    /* forward.c expects this element to come last. */
+    s3_xml(s3, "RequestId", http_request_id(s3->req));
     s3_answer(s3, s3_errors[error].http);
 }
 

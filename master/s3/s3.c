@@ -1,3 +1,7 @@
+/*
+ * Provides what all S3 operations share: the lifetime of a request, access to its headers and
+ * parameters, and building and sending the XML response.
+ */
 #include "master/s3/s3.h"
 
 #include <stdlib.h>
@@ -11,7 +15,8 @@
 
 #define END_OF_YEAR_9999 253402300799 /* Clients cannot parse a later time. */
 
-enum { SILENCE_MS = 10000 }; /* boto3 bears 60 s */
+/* The interval between keep-alive spaces. boto3 times out after 60 s. */
+enum { SILENCE_MS = 10000 };
 
 struct s3 *s3_new(struct worker *worker, struct http_request *req)
 {
@@ -62,7 +67,7 @@ void s3_free(struct s3 *s3)
     free(s3);
 }
 
-/* --- what it asks --- */
+/* --- Reading the request --- */
 
 enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path, size_t len)
 {
@@ -125,7 +130,8 @@ void s3_xml_begin(struct s3 *s3, const char *root)
     buf_addf(&s3->xml, "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">", root);
 }
 
-/* What is no UTF-8 would make all of the document unreadable; encoding-type=url keeps it. */
+/* Appends text with XML escapes. Invalid UTF-8 would make the whole document unreadable, so it is
+ * replaced with U+FFFD. A client that needs the exact bytes can use encoding-type=url. */
 static void add_escaped(struct buf *out, const char *text, size_t len)
 {
     size_t from = 0;
@@ -175,7 +181,7 @@ void s3_xml_number(struct s3 *s3, const char *name, uint64_t number)
     add_tag(&s3->xml, "</", name);
 }
 
-/* Whole seconds, as in Last-Modified: clients compare the two. */
+/* The time is truncated to seconds, because clients compare it with Last-Modified. */
 void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms)
 {
     time_t when = ms / 1000 < END_OF_YEAR_9999 ? (time_t)(ms / 1000) : END_OF_YEAR_9999;
@@ -200,7 +206,7 @@ void s3_xml_account(struct s3 *s3, const char *name)
         add_tag(&s3->xml, "</", name);
 }
 
-/* --- answers --- */
+/* --- Sending the response --- */
 
 static void blank_sent(void *arg, bool alive UNUSED)
 {
@@ -235,7 +241,8 @@ static void text_sent(void *text, int err UNUSED)
     free(text);
 }
 
-/* An error after a 200 cuts the connection: minio-py would take an <Error> for a success. */
+/* If a 200 has already been sent (s3_may_take_long()), an error closes the connection. Sending an
+ * <Error> body instead would look like success to minio-py. */
 void s3_answer(struct s3 *s3, int status)
 {
     enum { BEFORE = sizeof S3_DECLARATION - 1 };

@@ -1,4 +1,7 @@
-/* A request of S3 from its head to its answer: what it asks, and how it is answered. */
+/*
+ * The state of one S3 request, and the functions with which operations read the request and send
+ * the response.
+ */
 #ifndef LARDER_MASTER_S3_H
 #define LARDER_MASTER_S3_H
 
@@ -20,22 +23,25 @@
 struct s3 {
     struct worker *worker;
     struct http_request *req;
-    const struct http_head *sent; /* the request as the client sent and signed it */
-    const struct http_head *head; /* the same with the headers from its query, for operations */
-    struct http_head *unwrapped;  /* owns `sent` if another master has forwarded the request */
-    struct http_head *merged;     /* owns `head` if it differs from `sent` */
-    unsigned hops;                /* masters of a store with shards that have passed it on */
-    char host_bucket[KEY_BUCKET_MAX + 1]; /* where the host names it; else "" */
+    const struct http_head *sent; /* The request as the client sent and signed it. */
+    /* The request with the headers from its query added. Operations use this one. */
+    const struct http_head *head;
+    /* The allocation behind `sent` if the request was forwarded, or NULL. */
+    struct http_head *unwrapped;
+    struct http_head *merged; /* The allocation behind `head` if it differs from `sent`, or NULL. */
+    /* How many masters have forwarded the request. It is counted only in a store with shards. */
+    unsigned hops;
+    char host_bucket[KEY_BUCKET_MAX + 1]; /* The bucket in the host name, or "". */
     struct signer signer;
-    struct key key;       /* "/BUCKET/NAME"; of a bucket "/BUCKET/" */
-    size_t bucket_len;    /* of "/BUCKET/"; 0: it names none */
-    bool bucket_unmarked; /* the bucket exists only through its keys; see buckets.h */
+    struct key key;       /* The key "/BUCKET/NAME", or "/BUCKET/" for a request on a bucket. */
+    size_t bucket_len;    /* The length of "/BUCKET/", or 0 if the request names no bucket. */
+    bool bucket_unmarked; /* The bucket has keys but no marker yet (buckets.c). */
     const struct s3_operation *operation;
     struct read_index_wait wait;
-    struct payload *payload;                      /* its body, once that is wanted */
-    struct buf document;                          /* that body, where it is kept for s3_follow() */
-    char match[META_ETAG], none_match[META_ETAG]; /* room for s3_quoted() */
-    void *state;                                  /* the operation's */
+    struct payload *payload; /* The request body, or NULL until s3_open_payload(). */
+    struct buf document;     /* A copy of an XML body, if it is saved for s3_follow(). */
+    char match[META_ETAG], none_match[META_ETAG]; /* Buffers for s3_quoted(). */
+    void *state;                                  /* The operation's state; see s3_state(). */
     void (*clear)(void *state);
     /* The message and the callbacks for a step that waits for the next loop iteration. */
     struct loop_message message;
@@ -43,26 +49,29 @@ struct s3 {
     edit_done *edit_done;
     void *edit_arg;
     enum status edit_error;
-    /* The answer: */
+    /* The remaining members describe the response. */
     int status; /* The status to send once the bucket marker is written. */
     struct buf xml;
-    const char *root;                /* the element that is still to be closed */
-    struct loop_timer *timer;        /* s3_may_take_long()'s: */
-    bool started, sending, answered; /* the 200 has left; a blank is leaving; the rest waits */
+    const char *root;         /* The root element of `xml`, which is still to be closed. */
+    struct loop_timer *timer; /* The timer of s3_may_take_long(). */
+    /* `started` means that the 200 has been sent early, and `sending` that a keep-alive space is
+     * being written. `finished` means that the real response is ready, and follows that write. */
+    bool started, sending, answered;
 };
 
-/* NULL: no memory, which was answered. */
+/* Creates the state of a request. If memory runs out, sends an error response and returns NULL. */
 struct s3 *s3_new(struct worker *worker, struct http_request *req) MUST_CHECK;
-/* `size` zeroed bytes for the operation's struct, whose first member is set to `s3`. They are freed
- * with the request or by the next call, after `clear` (may be NULL). NULL: no memory, which was
- * answered. */
+/* Allocates `size` zeroed bytes for the operation's state, whose first member is set to `s3`. The
+ * state is freed with the request, or by the next call of this function. `clear`, which may be
+ * NULL, is called just before that. If memory runs out, fails the request and returns NULL. */
 void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state)) MUST_CHECK;
-/* For a request that was answered by other means than those below. */
+/* Frees the state. Call it directly only if the response was sent without the functions below. */
 void s3_free(struct s3 *s3);
 
-/* --- What it asks --- */
+/* --- Reading the request --- */
 
-/* Reads "/BUCKET[/NAME]", percent-encoded. */
+/* Parses the percent-encoded path "/BUCKET[/NAME]". A path without a name becomes the key
+ * "/BUCKET/". */
 enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path,
                            size_t len) MUST_CHECK;
 /* Returns whether the method is GET or HEAD. */
@@ -70,14 +79,16 @@ bool s3_reads(const struct s3 *s3);
 const char *s3_header(const struct s3 *s3, const char *name);
 /* Returns whether the request has a header that makes a change conditional. */
 bool s3_is_conditional(const struct s3 *s3);
-/* Whether the query has a parameter. Appends its value; false: that is malformed. */
+/* s3_has() returns whether the query has a parameter. s3_text() appends the decoded value of a
+ * parameter, if any, and returns false if it is malformed. */
 bool s3_has(const struct s3 *s3, const char *name);
 bool s3_text(const struct s3 *s3, const char *name, struct buf *out) MUST_CHECK;
-/* Entity tags as HTTP wants them: S3 takes one without its quotes, too. NULL stays NULL. */
+/* Returns `tags` in the form that HTTP requires. S3 also accepts a single ETag without quotes,
+ * which is then quoted into `buffer`. Returns NULL if `tags` is NULL. */
 const char *s3_quoted(const char *tags, char buffer[META_ETAG]);
 bool s3_may(const struct s3 *s3, enum right right, const struct key *key);
 
-/* --- Elements of the answer --- */
+/* --- Building the XML response --- */
 
 void s3_xml_begin(struct s3 *s3, const char *root);
 void s3_xml(struct s3 *s3, const char *name, const char *text);
@@ -85,13 +96,15 @@ void s3_xml_bytes(struct s3 *s3, const char *name, const char *text, size_t len,
 void s3_xml_number(struct s3 *s3, const char *name, uint64_t number);
 void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms);
 void s3_xml_bucket(struct s3 *s3, const char *name);
-/* Who asks: he counts as the owner of all that he sees. Without a name: no element around it. */
+/* Adds the requesting account, which is reported as the owner of everything. `name` is the
+ * enclosing element, or NULL for none. */
 void s3_xml_account(struct s3 *s3, const char *name);
 
-/* Where the answer is long in coming the client gets a 200 and blanks, so that he waits. */
+/* Keeps the client from timing out during a slow operation. If there is no response after 10
+ * seconds, the client gets a 200, and then a space every 10 seconds until the body is ready. */
 void s3_may_take_long(struct s3 *s3);
 
-/* --- The end: `s3` and its state are gone afterwards. `why` may be NULL. --- */
+/* --- Responding. These functions free `s3` and its state. `why` may be NULL. --- */
 
 void s3_answer(struct s3 *s3, int status);
 void s3_refuse(struct s3 *s3, enum s3_error error, const char *why);

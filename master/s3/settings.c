@@ -1,6 +1,7 @@
 /*
- * What S3 keeps beside buckets and values, and larder does not. Who asks is told that nothing is
- * set, since tools look before they begin; who sets is refused.
+ * Handles the S3 settings that larder does not have, such as ACLs, tags and lifecycle rules.
+ * Reading a setting reports that it is not configured, because many tools check these before they
+ * start. Changing a setting is refused, unless the change would have no effect.
  */
 #include <string.h>
 
@@ -13,7 +14,7 @@
 static const struct setting {
     const char *parameter;
     enum s3_error error;
-    const char *root, *content; /* without an error: of the answer */
+    const char *root, *content; /* The root element and the content of a successful response. */
 } settings[] = {
     {"acl", S3_OK, "AccessControlPolicy", NULL},
     {"location", S3_OK, "LocationConstraint", ""},
@@ -22,7 +23,7 @@ static const struct setting {
     {"notification", S3_OK, "NotificationConfiguration", ""},
     {"accelerate", S3_OK, "AccelerateConfiguration", ""},
     {"requestPayment", S3_OK, "RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>"},
-    {"tagging", S3_NoSuchTagSet, "Tagging", "<TagSet/>"}, /* an error for buckets only */
+    {"tagging", S3_NoSuchTagSet, "Tagging", "<TagSet/>"}, /* The error applies only to buckets. */
     {"policy", .error = S3_NoSuchBucketPolicy},
     {"cors", .error = S3_NoSuchCORSConfiguration},
     {"lifecycle", .error = S3_NoSuchLifecycleConfiguration},
@@ -88,8 +89,8 @@ static bool is_public(const struct s3 *s3)
     return sees;
 }
 
-/* Deleting a setting that is not set succeeds, unless the client would conclude that it has revoked
- * access which the master's own configuration still grants. */
+/* Reports success for deleting a setting that is not configured. Refuses if the client would
+ * conclude that it has revoked access which the master's configuration still grants. */
 void s3_delete_setting(struct s3 *s3)
 {
     enum s3_error unset = find(s3)->error;
@@ -107,7 +108,7 @@ void s3_delete_setting(struct s3 *s3)
         s3_answer(s3, 204);
 }
 
-/* --- an access list may be set to what it is --- */
+/* --- Setting an ACL, which succeeds only if the ACL is private --- */
 
 struct acl {
     struct s3 *s3;
