@@ -58,6 +58,8 @@ bool account_is_anonymous(const struct account *a)
     return a && strcmp(a->name, ANONYMOUS) == 0;
 }
 
+/* Returns whether one of the account's prefixes covers `key`. With `or_longer`, a prefix that
+ * starts with `key` matches too. */
 static bool has_prefix(const struct account *a, const char *key, size_t len, bool or_longer)
 {
     for (size_t at = 0; at < a->prefixes.len;) {

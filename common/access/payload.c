@@ -27,7 +27,7 @@ struct payload {
     bool begun;
     bool *freed; /* Set while the sink's `data` runs, to detect that it has freed the payload. */
     uint64_t delivered; /* The number of bytes that the sink has consumed. */
-    bool framed;
+    bool framed;        /* The body is aws-chunked. */
     struct aws_chunk chunk;
     enum proof proof;
     struct crypto_hash *hash;
@@ -136,6 +136,8 @@ static void on_end(void *arg, enum status st)
         sink->end(p->arg, st ? st : check_body(p));
 }
 
+/* Handles the end of the HTTP body. The server reports ST_CHECKSUM for a digest in an HTTP trailer,
+ * which cannot be verified. */
 static void on_request_end(void *arg, enum status st)
 {
     struct payload *p = arg;
@@ -196,6 +198,7 @@ static void source_resume(struct http_source *source)
 
 /* --- Headers that describe the body --- */
 
+/* Determines from x-amz-content-sha256 how the body is framed and signed. */
 static enum status read_proof(struct payload *p, const struct http_head *head)
 {
     const char *form = http_head_header(head, "x-amz-content-sha256");

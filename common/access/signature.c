@@ -92,9 +92,10 @@ static enum status read_header_time(const struct check *c, time_t *when)
 
 /* --- Version 4 --- */
 
+/* The values that a request gives for its version 4 signature. */
 struct claim {
     char *credential; /* The credential, in the form ACCESS-KEY/SCOPE. */
-    char *names;
+    char *names;      /* The signed headers, separated by ';'. */
     const char *signature, *body_hash;
     time_t when;
 };
@@ -189,6 +190,8 @@ static void explain_mismatch(const struct http_head *head, char *names, char why
                  name);
 }
 
+/* Checks the signature against the canonical path and query, and then against the path and query as
+ * they were sent (canonical.h). */
 static enum status check_v4(struct check *c, const struct claim *claim)
 {
     struct signer *s = c->signer;
@@ -412,45 +415,4 @@ enum status signature_check(struct credentials *credentials, const struct http_h
         *signer = (struct signer){0};
     }
     return st;
-}
-
-/* --- Explanations --- */
-
-/* Copies the list of signed headers. Returns false if there is no version 4 signature. */
-static bool read_signed_names(const struct http_head *head, char *names, size_t size)
-{
-    if (key_query_has(head->query, head->query_len, "X-Amz-Credential"))
-        return key_query(head->query, head->query_len, "X-Amz-SignedHeaders", names, size) > 0;
-    const char *header = http_head_header(head, "Authorization");
-    const char *list = header ? strstr(header, "SignedHeaders=") : NULL;
-    if (!list)
-        return false;
-    list += strlen("SignedHeaders=");
-    snprintf(names, size, "%.*s", (int)strcspn(list, ", "), list);
-    return true;
-}
-
-const char *signature_explain(const struct http_head *head, enum status st, char why[SIGNATURE_WHY])
-{
-    char names[HTTP_HEAD_MAX];
-    if ((st != ST_SIGNATURE && st != ST_BODY_SIGNED && st != ST_HEADER_UNSIGNED) ||
-        !read_signed_names(head, names, sizeof names))
-        return NULL;
-    const char *name = find_unsigned(head, names);
-    if (name) {
-        snprintf(why, SIGNATURE_WHY,
-                 "the header '%.64s' is not signed, but Host and all x-amz- headers of the request "
-                 "must be signed. Sign it, or check whether a proxy adds it",
-                 name);
-        return why;
-    }
-    for (char *rest = names; (name = strsep(&rest, ";"));)
-        if (*name && !http_head_header(head, name)) {
-            snprintf(why, SIGNATURE_WHY,
-                     "the signature does not match, because the signed header '%.64s' is missing "
-                     "from the request. Send it, or check whether a proxy removes it",
-                     name);
-            return why;
-        }
-    return NULL;
 }

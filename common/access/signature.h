@@ -38,7 +38,7 @@ struct signature_context {
     const char *host_bucket; /* The bucket in the host name, or NULL. */
     bool basic;              /* Basic authentication is allowed on this connection. */
     /* NULL, or a buffer of SIGNATURE_WHY bytes. If the check fails because a header is signed but
-     * missing, or present but not signed, it receives a message that names the header. */
+     * missing, or present but not signed, a message that names the header is put here. */
     char *why;
 };
 
@@ -48,11 +48,6 @@ struct signature_context {
 enum status signature_check(struct credentials *credentials, const struct http_head *head,
                             const struct signature_context *context,
                             struct signer *signer) MUST_CHECK;
-
-/* Explains a failure `st` of signature_check() by naming a header that is signed but missing, or
- * present but not signed. Returns `why`, or NULL if no header is to blame. */
-const char *signature_explain(const struct http_head *head, enum status st,
-                              char why[SIGNATURE_WHY]);
 
 /* Checks the signature `given` of the next chunk, or of the trailers. `digest` is the SHA-256 of
  * the signed bytes. Returns ST_OK, ST_SIGNATURE or ST_NO_MEMORY. */

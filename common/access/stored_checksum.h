@@ -27,6 +27,7 @@ struct stored_checksum {
     const char *parts; /* The position of the next part's checksum in the stored headers. */
 };
 
+/* Finds the checksum in an object's stored headers. The result points into `lines`. */
 struct stored_checksum stored_checksum_of(const char *lines);
 /* Reads the checksum of the next part. Returns false if there are no more, or if they were not
  * stored. */

@@ -34,6 +34,7 @@ enum {
     UPLOADS_PAGE = 1000
 };
 
+/* Writes the marker of the request's bucket, or deletes it if `exists` is false. */
 static void change_marker(struct s3 *s3, bool exists, edit_done *done)
 {
     static struct put_operation empty; /* s3_edit() does not modify it for an internal key. */
@@ -44,6 +45,8 @@ static void change_marker(struct s3 *s3, bool exists, edit_done *done)
 
 /* --- Checking whether a bucket exists --- */
 
+/* A search for any one key in a bucket. The page has a limit of 0, so the first key is reported in
+ * `page.next`. */
 struct search {
     struct s3 *s3;
     struct catalog page;
@@ -124,6 +127,8 @@ static void witness_searched(void *arg, enum status st)
     search_end(search, found ? ST_OK : search->marker);
 }
 
+/* Continues after the marker was looked up. If it is missing, searches all shards for a key.
+ * Otherwise, searches the local shard for a witness. */
 static void marker_checked(void *arg, enum status st)
 {
     struct search *search = arg;

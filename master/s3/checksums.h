@@ -31,6 +31,6 @@ void s3_xml_checksum_type(struct s3 *s3, const struct checksum_value *value);
  * `done`. If it cannot start, returns ST_NO_MEMORY and does not call `done`. */
 enum status s3_compute_checksum(const struct reader_spec *spec, enum checksum_algorithm algorithm,
                                 struct checksum_value *result,
-                                void (*done)(void *arg, enum status st), void *arg);
+                                void (*done)(void *arg, enum status st), void *arg) MUST_CHECK;
 
 #endif

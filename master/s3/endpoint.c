@@ -6,8 +6,8 @@
  *    checks the account's permissions.
  * 2. serve_or_forward() forwards the request if the leader or another shard must handle it
  *    (forward.c). For a read in a cluster, it waits until the local index is up to date.
- * 3. index_current() waits until this shard can rely on its shard map.
- * 4. shards_confirmed() checks that the bucket exists.
+ * 3. index_current() waits until the index is trusted (shards_await_trust()).
+ * 4. index_trusted() checks that the bucket exists.
  * 5. bucket_checked() checks that the object exists, if the operation requires that.
  * 6. start_operation() starts the operation.
  */
@@ -66,7 +66,7 @@ static void bucket_checked(struct s3 *s3, enum status st)
         start_operation(s3, st);
 }
 
-static void shards_confirmed(void *arg, enum status st)
+static void index_trusted(void *arg, enum status st)
 {
     struct s3 *s3 = arg;
     if (st || s3->operation->needs & NO_BUCKET)
@@ -81,7 +81,7 @@ static void index_current(void *arg, enum status st)
     if (st)
         bucket_checked(s3, st);
     else
-        shards_await_trust(s3->worker, shards_confirmed, s3);
+        shards_await_trust(s3->worker, index_trusted, s3);
 }
 
 /* Returns the shard on which the operation must run, or 0 if it can run on this one. */

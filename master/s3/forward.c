@@ -47,7 +47,7 @@ struct forward {
     struct loop_timer *watch;
     struct buf piece; /* The piece of the body that is being relayed. */
     size_t sent;      /* The number of bytes of `piece` that have been sent. */
-    bool ended;
+    bool ended;       /* The client's body has been read completely. */
     struct buf response;
 };
 

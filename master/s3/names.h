@@ -33,12 +33,14 @@ void names_bucket(struct key *to, const struct key *key);
 bool names_upload(struct key *to, const struct key *key, const char *id) MUST_CHECK;
 void names_part(struct key *to, const struct key *upload, unsigned number);
 
+/* Generates an upload ID. Returns false if no random bytes are available. */
 bool names_new_id(char id[UPLOAD_ID + 1]) MUST_CHECK;
 /* Returns the upload's start time, in milliseconds since 1970. */
 uint64_t names_time(const char *id);
 /* Sets `to` to the upload marker's key, given the internal key of a part or of the marker itself.
  * Returns false if the key is neither. */
 bool names_upload_of(struct key *to, const char *internal, size_t len) MUST_CHECK;
+/* Returns the part number in a part's internal key. */
 unsigned names_number(const char *part, size_t len);
 
 #endif

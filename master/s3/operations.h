@@ -28,7 +28,6 @@ void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st);
 /* Works like s3_answer() for a request that has changed something in its bucket. If the bucket has
  * no marker yet, writes one first, so that the bucket remains when its last key is deleted. */
 void s3_answer_change(struct s3 *s3, int status);
-
 /* Writes the bucket marker, if it is missing, before keys are deleted, so that the bucket does not
  * vanish with its last key. `done` receives `s3` as its argument, and should ignore the status. */
 void s3_keep_bucket(struct s3 *s3, edit_done *done);

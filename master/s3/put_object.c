@@ -41,6 +41,7 @@ struct writing {
     struct put_operation put;
     struct buf headers;
     bool is_copy;
+    /* The object to copy, or the current object for the conditions of CreateMultipartUpload. */
     struct stored original;
     enum reader_failure failure;
     struct reader_spec range;          /* The range of the original to copy. */

@@ -59,13 +59,13 @@ struct s3 {
     bool started, sending, answered;
 };
 
-/* Creates the state of a request. If memory runs out, sends an error response and returns NULL. */
+/* Allocates a struct s3. If memory runs out, sends an error response and returns NULL. */
 struct s3 *s3_new(struct worker *worker, struct http_request *req) MUST_CHECK;
 /* Allocates `size` zeroed bytes for the operation's state, whose first member is set to `s3`. The
  * state is freed with the request, or by the next call of this function. `clear`, which may be
  * NULL, is called just before that. If memory runs out, fails the request and returns NULL. */
 void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state)) MUST_CHECK;
-/* Frees the state. Call it directly only if the response was sent without the functions below. */
+/* Frees `s3`. Call it directly only if the response was sent without the functions below. */
 void s3_free(struct s3 *s3);
 
 /* --- Reading the request --- */
@@ -79,19 +79,21 @@ bool s3_reads(const struct s3 *s3);
 const char *s3_header(const struct s3 *s3, const char *name);
 /* Returns whether the request has a header that makes a change conditional. */
 bool s3_is_conditional(const struct s3 *s3);
-/* s3_has() returns whether the query has a parameter. s3_text() appends the decoded value of a
- * parameter, if any, and returns false if it is malformed. */
+/* Returns whether the query has a parameter with this name. */
 bool s3_has(const struct s3 *s3, const char *name);
+/* Appends the decoded value of a parameter, if it is present. Returns false if it is malformed. */
 bool s3_text(const struct s3 *s3, const char *name, struct buf *out) MUST_CHECK;
-/* Returns `tags` in the form that HTTP requires. S3 also accepts a single ETag without quotes,
- * which is then quoted into `buffer`. Returns NULL if `tags` is NULL. */
+/* Adds quotes to a single unquoted ETag, which S3 accepts but HTTP does not, and returns `buffer`.
+ * Returns any other `tags`, including NULL, unchanged. */
 const char *s3_quoted(const char *tags, char buffer[META_ETAG]);
+/* Returns whether the request's account has the permission for `key`. */
 bool s3_may(const struct s3 *s3, enum right right, const struct key *key);
 
 /* --- Building the XML response --- */
 
 void s3_xml_begin(struct s3 *s3, const char *root);
 void s3_xml(struct s3 *s3, const char *name, const char *text);
+/* Adds an element. Its text is percent-encoded if `as_url` is set, and otherwise XML-escaped. */
 void s3_xml_bytes(struct s3 *s3, const char *name, const char *text, size_t len, bool as_url);
 void s3_xml_number(struct s3 *s3, const char *name, uint64_t number);
 void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms);
@@ -106,8 +108,11 @@ void s3_may_take_long(struct s3 *s3);
 
 /* --- Responding. These functions free `s3` and its state. `why` may be NULL. --- */
 
+/* Sends the response, with `xml` as its body. */
 void s3_answer(struct s3 *s3, int status);
+/* Sends an S3 error. `why` replaces the default message. */
 void s3_refuse(struct s3 *s3, enum s3_error error, const char *why);
+/* Sends the S3 error that corresponds to one of larder's status codes. */
 void s3_fail(struct s3 *s3, enum status st, const char *why);
 /* Returns true if `st` is ST_OK. Otherwise calls s3_fail() and returns false. */
 bool s3_check(struct s3 *s3, enum status st, const char *why) MUST_CHECK;

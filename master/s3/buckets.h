@@ -1,1 +1,0 @@
-#include "master/s3/operations.h"
