@@ -68,11 +68,9 @@ static void read_answer(struct fanout_answer *answer, const struct http_call *ca
 static void log_failure(const struct question *question, struct http_call *call, enum status st)
 {
     enum { SAID_MAX = 400 };
-    size_t len = 0;
+    size_t len;
     const char *said = st ? "" : http_call_body(call, &len);
-    const char *end = memchr(said, '\n', len);
-    if (end)
-        len = (size_t)(end - said);
+    len = strcspn(said, "\n");
     log_event(LOG_WARN, question->fanout->copies ? "copy" : "ask",
               "request=%s place=%s http=%d error=\"%s\" said=\"%.*s\"", question->fanout->request,
               question->place, st ? 0 : http_call_status(call),

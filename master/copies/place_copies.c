@@ -39,16 +39,18 @@ struct spot {
 /* Owns itself, from place_copies_start() to place_copies_finish(), on the worker's loop. */
 struct place_copies {
     struct worker *worker;
+    struct volumes *volumes;
     char request[32];
     const struct key *key; /* the owner's, locked */
     struct record *rec;    /* the owner's, who commits it; changed here */
     struct spot *spots;    /* those that are wanted, best first, then the others */
     size_t count;
     const char **sources, **targets; /* into `spots`; room for all of them */
-    const char *last_source;         /* the source to blame if the copy fails with ST_CORRUPT */
-    bool every;                      /* all copies are looked at, also those that do not count */
-    uint64_t length;                 /* of the value, as a copy says it */
-    uint64_t moved;                  /* bytes written, over all targets */
+    size_t target_count;
+    const char *last_source; /* the source to blame if the copy fails with ST_CORRUPT */
+    bool every;              /* all copies are looked at, also those that do not count */
+    uint64_t length;         /* of the value, as a copy says it */
+    uint64_t moved;          /* bytes written, over all targets */
     struct index_change change;
     void (*done)(void *arg, enum status st, uint64_t moved);
     void *arg;
@@ -71,7 +73,7 @@ static void add_spot(struct place_copies *of, const char *place, bool wanted)
     spot->recorded = record_has_place(of->rec, place);
     spot->missing = of->rec->bad.missing & bit;
     spot->corrupt = of->rec->bad.corrupt & bit;
-    spot->keeps = volumes_keeps(of->worker->master->volumes, place);
+    spot->keeps = volumes_keeps(of->volumes, place);
 }
 
 static bool has_spot(const struct place_copies *of, const char *place)
@@ -89,7 +91,7 @@ static enum status choose_spots(struct place_copies *of)
     struct ranked *ranked;
     size_t count;
     size_t most = of->worker->master->config->replicas;
-    enum status st = volumes_rank(of->worker->master->volumes, of->key, &ranked, &count);
+    enum status st = volumes_rank(of->volumes, of->key, &ranked, &count);
     if (st)
         return st;
     of->spots = calloc(most + rec->place_count + 1, sizeof *of->spots);
@@ -120,8 +122,7 @@ static enum status look(struct place_copies *of)
         readable = 0;
         for (size_t i = 0; i < of->count; i++) {
             struct spot *spot = &of->spots[i];
-            bool reads = spot->recorded &&
-                         volume_readable(volumes_state(of->worker->master->volumes, spot->place));
+            bool reads = spot->recorded && volume_readable(volumes_state(of->volumes, spot->place));
             readable += reads;
             spot->asked = reads && (every || spot->keeps);
             if (spot->asked)
@@ -184,16 +185,15 @@ static bool has_copy(const struct spot *spot)
  * overwritten only if an intact one was `found`, and an MD5 can confirm that. */
 static size_t choose_targets(struct place_copies *of, bool found)
 {
-    size_t count = 0;
     bool overwrites = found && of->rec->md5[0];
     for (size_t i = 0; i < of->count; i++) {
         struct spot *spot = &of->spots[i];
         spot->target = spot->wanted && !has_copy(spot) && (!spot->corrupt || overwrites) &&
-                       volume_writable(volumes_state(of->worker->master->volumes, spot->place));
+                       volume_writable(volumes_state(of->volumes, spot->place));
         if (spot->target)
-            of->targets[count++] = spot->place;
+            of->targets[of->target_count++] = spot->place;
     }
-    return count;
+    return of->target_count;
 }
 
 /* Every target goes on the garbage list before the first byte is sent: after a crash the janitor
@@ -201,15 +201,13 @@ static size_t choose_targets(struct place_copies *of, bool found)
 static enum status save_intent(struct place_copies *of)
 {
     struct record *rec = of->rec;
-    for (size_t i = 0; i < of->count; i++) {
-        const struct spot *spot = &of->spots[i];
-        /* Of a place in the record the copy was lost: it is there as it is. */
-        enum status st = spot->target && !spot->recorded
-                             ? record_add_garbage(rec, rec->generation, rec->naming, spot->place)
-                             : ST_OK;
-        if (st)
-            return st;
-    }
+    enum status st = ST_OK;
+    /* A location that the record lists already is known, and must not become garbage. */
+    for (size_t i = 0; i < of->count && !st; i++)
+        if (of->spots[i].target && !of->spots[i].recorded)
+            st = record_add_garbage(rec, rec->generation, rec->naming, of->spots[i].place);
+    if (st)
+        return st;
     index_change_begin(&of->change, of->worker->loop, place_copies_intent_saved, of);
     index_change_record(&of->change, of->key, rec);
     index_commit(of->worker->master->index, &of->change);
@@ -267,7 +265,7 @@ static enum status note_result(struct place_copies *of)
         if (complete ? !spot->wanted : !may)
             continue;
         list[count++] = spot->place;
-        kept += volumes_keeps(of->worker->master->volumes, spot->place);
+        kept += volumes_keeps(of->volumes, spot->place);
         unsure += !spot->seen && !spot->stored;
     }
     enum status st = move_places(rec, list, count, loop_wall_ms() + config->grace_ms);
@@ -317,8 +315,7 @@ static void place_copies_looked(void *arg, const struct fanout_answer *answers, 
 static void place_copies_intent_saved(void *arg, enum status st)
 {
     struct place_copies *of = arg;
-    struct volumes *volumes = of->worker->master->volumes;
-    size_t sources = 0, targets = 0;
+    size_t sources = 0;
     for (size_t i = 0; i < of->count; i++)
         if (of->spots[i].seen)
             of->sources[sources++] = of->spots[i].place;
@@ -329,11 +326,9 @@ static void place_copies_intent_saved(void *arg, enum status st)
     for (size_t i = 0; i < of->count && !of->every; i++) {
         const struct spot *spot = &of->spots[i];
         if (spot->recorded && !spot->seen && !spot->keeps &&
-            volume_readable(volumes_state(volumes, spot->place)))
+            volume_readable(volumes_state(of->volumes, spot->place)))
             of->sources[sources++] = spot->place;
     }
-    for (size_t i = 0; i < of->count; i++)
-        targets += of->spots[i].target;
     of->last_source = of->sources[sources - 1];
     const struct copy_spec spec = {.worker = of->worker,
                                    .request = of->request,
@@ -344,7 +339,7 @@ static void place_copies_intent_saved(void *arg, enum status st)
                                    .sources = of->sources,
                                    .source_count = sources,
                                    .targets = of->targets,
-                                   .target_count = targets,
+                                   .target_count = of->target_count,
                                    .length = of->length,
                                    .done = place_copies_copied,
                                    .arg = of};
@@ -373,15 +368,11 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
     }
     if (st == ST_CORRUPT)
         note_bad_replicas(of);
-    if (!st && count == 0) {
-        place_copies_flagged(of, NULL, 0);
-        return;
-    }
-    if (!st)
+    if (!st && count)
         st = fanout_start(of->worker, of->request, "UNLINK", of->key, items, count, LOOK_MS,
                           place_copies_flagged, of);
-    if (st)
-        place_copies_finish(of, st);
+    if (st || !count)
+        place_copies_finish(of, st ? st : note_result(of));
 }
 
 /* A mark that could not be set is no reason to give the copies up: one that has it suffices. */
@@ -418,6 +409,7 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     if (!of)
         return ST_NO_MEMORY;
     of->worker = worker;
+    of->volumes = worker->master->volumes;
     (void)snprintf(of->request, sizeof of->request, "%s", request);
     of->key = key;
     of->rec = rec;

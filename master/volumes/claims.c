@@ -7,15 +7,14 @@
  */
 #include "master/volumes/claims.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
-#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
 #include "master/config.h"
@@ -59,14 +58,14 @@ struct claims {
     struct http_call *telling; /* the list of shards; NULL: not now */
     struct buf list;           /* … its body */
     uint64_t told_ms;          /* of loop_now_ms() */
-    const char *hold;          /* see claims_hold() */
-    enum vote vote;            /* of the last look */
-    bool owns;                 /* see claims_owns() */
     bool untold;               /* the last list was refused, and the log has that */
     bool ours;                 /* some disk is this store's */
-    bool older;                /* … was written to by a newer copy of this index */
     bool taken;                /* DIR is ours, and a look has found no other disk left to claim */
     bool changed;              /* a claim since the last look has succeeded */
+    const char *hold;          /* See claims_hold(). */
+    enum vote vote;            /* See claims_vote(). */
+    bool owns;                 /* See claims_owns(). */
+    bool outdated;             /* See claims_found_newer(). */
 };
 
 struct claims *claims_new(struct worker *worker, struct plain_owner *plain,
@@ -106,35 +105,27 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
                               void (*done)(void *arg, struct http_call *call, enum status st),
                               void *arg)
 {
-    struct buf url = BUF_INIT, line = BUF_INIT, turn = BUF_INIT, seen = BUF_INIT;
-    buf_addf(&url, "%s%s/admin/owner?disk=%s", url_scheme(), claims->address, disk);
+    const struct epoch *epoch = &claims->owner.turn;
+    struct buf line = BUF_INIT;
+    char path[64], own[80], seen[80];
+    (void)snprintf(path, sizeof path, "/admin/owner?disk=%s", disk);
+    (void)snprintf(own, sizeof own, "Larder-Turn: %s %" PRIu64, epoch->id, epoch->number);
     buf_addf(&line, "Larder-Owner: %s", owner);
-    buf_adds(&turn, "Larder-Turn: ");
-    owner_write_epoch(&claims->owner.turn, &turn);
-    char shard[REACH_SHARD_HEADER];
-    const char *fields[7] = {"Larder-Internal: 1", buf_text(&line), buf_text(&turn)};
-    size_t count = 3;
+
+    const char *headers[5] = {buf_text(&line), own};
+    size_t count = 2;
     if (saw && saw->id[0]) {
-        buf_adds(&seen, "Larder-Saw: ");
-        owner_write_epoch(saw, &seen);
-        fields[count++] = buf_text(&seen);
+        (void)snprintf(seen, sizeof seen, "Larder-Saw: %s %" PRIu64, saw->id, saw->number);
+        headers[count++] = seen;
     }
     if (if_empty)
-        fields[count++] = "Larder-Empty: 1";
-    fields[count] = reach_shard(claims->worker->master, shard);
-    const struct http_call_spec spec = {.method = "POST",
-                                        .url = buf_text(&url),
-                                        .fields = fields,
-                                        .done = done,
-                                        .arg = arg,
-                                        .timeout_ms = CLAIM_MS};
+        headers[count] = "Larder-Empty: 1";
+    const struct http_call_spec spec = {
+        .method = "POST", .fields = headers, .done = done, .arg = arg, .timeout_ms = CLAIM_MS};
     struct http_call *call = NULL;
-    if (buf_ok(&url) && buf_ok(&line) && buf_ok(&turn) && buf_ok(&seen))
-        call = http_call_start(claims->worker->client, &spec);
-    buf_free(&url);
+    if (buf_ok(&line))
+        call = reach_address(claims->worker, claims->address, path, REACH_AS_SHARD, &spec);
     buf_free(&line);
-    buf_free(&turn);
-    buf_free(&seen);
     return call;
 }
 
@@ -177,11 +168,10 @@ static void claim_answered(void *arg, struct http_call *call, enum status st)
     claims->changed = claims->changed || !refused;
     claims->ours = claims->ours || !refused;
     if (refused && refused != disk->refused) {
-        size_t len = 0;
+        size_t len;
         const char *text = st ? status_text(st) : http_call_body(call, &len);
         log_event(LOG_WARN, "claims", "volume=%s disk=%s event=not-claimed error=\"%.*s\"",
-                  claims->name, disk->name, st ? (int)strlen(text) : (int)strcspn(text, "\r\n"),
-                  text);
+                  claims->name, disk->name, (int)strcspn(text, "\r\n"), text);
     }
     disk->refused = refused;
     claims->under_way--;
@@ -208,30 +198,21 @@ static void list_told(void *arg, struct http_call *call, enum status st)
 /* What is not taken the next look finds missing again. */
 static void tell_list(struct claims *claims, const char *list)
 {
-    struct reach reach;
-    struct buf url = BUF_INIT;
-    const char *fields[1 + REACH_HEADERS + 1] = {"Larder-Internal: 1"};
     if (claims->telling || loop_now_ms() - claims->told_ms < TELL_MS)
         return;
     claims->told_ms = loop_now_ms();
-    reach_leader(claims->worker->master, &reach);
-    for (size_t i = 0; i < reach.count; i++)
-        fields[1 + i] = reach.fields[i];
     buf_clear(&claims->list);
     buf_adds(&claims->list, list);
-    buf_addf(&url, "%s%s/admin/shards", url_scheme(), claims->address);
     const struct http_call_spec spec = {.method = "POST",
-                                        .url = buf_text(&url),
-                                        .fields = fields,
                                         .has_body = true,
                                         .body = buf_text(&claims->list),
                                         .body_length = (int64_t)claims->list.len,
                                         .done = list_told,
                                         .arg = claims,
                                         .timeout_ms = CLAIM_MS};
-    if (buf_ok(&url) && buf_ok(&claims->list))
-        claims->telling = http_call_start(claims->worker->client, &spec);
-    buf_free(&url);
+    if (buf_ok(&claims->list))
+        claims->telling =
+            reach_address(claims->worker, claims->address, "/admin/shards", REACH_AS_OWNER, &spec);
 }
 
 /* --- a look at all disks --- */
@@ -290,7 +271,7 @@ static bool is_refused(const struct disk *disk)
     return disk && disk->refused > 0 && disk->refused != 503;
 }
 
-/* As sharing_judge(); tells the list. */
+/* Calls sharing_judge(), and sends the volume the shard list if it needs one. */
 static enum ownership look_at_shards(struct claims *claims, struct volume_report *report,
                                      enum ownership root)
 {
@@ -312,7 +293,6 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
     struct volume_facts facts;
     char why[OWNERSHIP_WHY];
     struct owner *self = &claims->owner;
-    claims->older = false;
     if (!sharing_applies(master, name, report))
         return false;
     if (!report->owners || (master->cluster && !master_term(master)))
@@ -385,7 +365,7 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
                 (void)strncat(report->why, "; if that store is gone, remove .larder/owner there",
                               sizeof report->why - strlen(report->why) - 1);
         }
-        claims->older = claims->older || owned == OWNERSHIP_OLDER;
+        claims->outdated = claims->outdated || owned == OWNERSHIP_OLDER;
         /* Unknown shards count as a master in use, which no repair gets past. */
         if (of_store && (!beside || report->unknown_shards)) {
             disk->owner = has->owner.turn;
@@ -416,7 +396,7 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
     claims->owns = root == OWNERSHIP_OURS;
     claims->taken = root == OWNERSHIP_OURS && (claims->taken || !report->claims);
     /* An index that is too old for one disk takes no other: that would lock the newer one out. */
-    if (idle && !(starting && claims->older)) {
+    if (idle && !(starting && claims->outdated)) {
         claims->next = 0;
         claim_next(claims);
     }
@@ -437,10 +417,9 @@ static bool knows_owners(struct index *index, const char *store, const struct vo
 }
 
 /* A master without a turn of its own cannot tell an older index from one that lags the log. */
-static enum vote find_vote(const struct claims *claims, const char *name,
-                           const struct volume_report *report)
+static enum vote find_vote(struct master *master, const char *name,
+                           const struct volume_report *report, bool outdated)
 {
-    struct master *master = claims->worker->master;
     struct volume_facts facts;
     char store[IDENTITY_SIZE + 1];
     (void)volumes_facts(master->volumes, name, &facts);
@@ -455,7 +434,7 @@ static enum vote find_vote(const struct claims *claims, const char *name,
         return report->foreign || (follows && owner[0]) ? VOTE_OTHER_STORE : VOTE_UNCLAIMED;
     if (sharing_is_gone(master, report))
         return VOTE_SHARD_GONE;
-    if (claims->older)
+    if (outdated)
         return VOTE_NEWER_INDEX;
     struct epoch turn;
     bool judged = index_epoch(master->index, &turn) || knows_owners(master->index, store, report);
@@ -465,9 +444,9 @@ static enum vote find_vote(const struct claims *claims, const char *name,
 bool claims_look(struct claims *claims, const char *name, struct volume_report *report,
                  bool starting)
 {
-    claims->owns = false;
+    claims->owns = claims->outdated = false;
     bool ours = look_at_disks(claims, name, report, starting);
-    claims->vote = find_vote(claims, name, report);
+    claims->vote = find_vote(claims->worker->master, name, report, claims->outdated);
     return ours;
 }
 
@@ -486,12 +465,12 @@ bool claims_owns(const struct claims *claims)
     return claims->owns;
 }
 
-/* --- the end --- */
-
 bool claims_found_newer(const struct claims *claims)
 {
-    return claims->older;
+    return claims->outdated;
 }
+
+/* --- the end --- */
 
 bool claims_idle(const struct claims *claims)
 {

@@ -17,13 +17,13 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/owner.h"
-#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/plain_shards.h"
 #include "master/volumes/probe.h"
+#include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -106,13 +106,10 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
                                void (*done)(void *arg, struct http_call *call, enum status st),
                                void *arg)
 {
-    static const char *const fields[] = {"Larder-Internal: 1", NULL};
     unsigned timeout = plain->worker->master->config->voltimeout_ms;
-    struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s/.larder/%s", url_scheme(), address, file);
+    char path[sizeof "/.larder/" + OWNER_FILE_SIZE];
+    (void)snprintf(path, sizeof path, "/.larder/%s", file);
     struct http_call_spec spec = {.method = method,
-                                  .url = buf_text(&url),
-                                  .fields = fields,
                                   .done = done,
                                   .arg = arg,
                                   .connect_timeout_ms = timeout,
@@ -124,10 +121,9 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
         spec.body = buf_text(body);
         spec.body_length = (int64_t)body->len;
     }
-    struct http_call *call =
-        buf_ok(&url) && buf_ok(&plain->body) ? http_call_start(plain->worker->client, &spec) : NULL;
-    buf_free(&url);
-    return call;
+    if (!buf_ok(&plain->body))
+        return NULL;
+    return reach_address(plain->worker, address, path, REACH_ANONYMOUS, &spec);
 }
 
 static void forget(struct plain_owner *plain)
@@ -170,18 +166,12 @@ struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address
     }
     if (plain->shards.step != PLAIN_DONE)
         return start(plain, plain_shards_request(&plain->shards, file), address, file, done, arg);
-    owner_file(plain->step == WRITE && plain->marks ? 1 : shard, file);
-    switch (plain->step) {
-    case IDENTITY:
-        return start(plain, "GET", address, "id", done, arg);
-    case READ:
-        return start(plain, "GET", address, file, done, arg);
-    case WRITE:
-        return start(plain, "PUT", address, file, done, arg);
-    case HEALTH:
-    default:
+    if (plain->step == HEALTH)
         return probe_start(plain->worker, address, id, done, arg);
-    }
+    if (plain->step == IDENTITY)
+        return start(plain, "GET", address, "id", done, arg);
+    owner_file(plain->step == WRITE && plain->marks ? 1 : shard, file);
+    return start(plain, plain->step == WRITE ? "PUT" : "GET", address, file, done, arg);
 }
 
 /* --- answers --- */
@@ -227,10 +217,8 @@ static void step_from_health(struct plain_owner *plain, const char *name)
     }
 }
 
-static void take_id(struct plain_owner *plain, struct http_call *call, int status)
+static void take_id(struct plain_owner *plain, const char *text, size_t len)
 {
-    size_t len = 0;
-    const char *text = status == 200 ? http_call_body(call, &len) : "";
     bool sound = len >= IDENTITY_SIZE && strspn(text, "0123456789abcdef") == IDENTITY_SIZE;
     (void)snprintf(plain->id, sizeof plain->id, "%s", sound ? text : "");
     plain->knows_id = true;
@@ -238,10 +226,8 @@ static void take_id(struct plain_owner *plain, struct http_call *call, int statu
 }
 
 /* A claim that is answered well, and not there then, was not kept. */
-static void take_owner(struct plain_owner *plain, struct http_call *call, int status)
+static void take_owner(struct plain_owner *plain, int status, const char *text, size_t len)
 {
-    size_t len = 0;
-    const char *text = status == 200 ? http_call_body(call, &len) : "";
     struct owner owner;
     plain->read_ms = loop_now_ms();
     if (len != plain->text.len || memcmp(text, buf_text(&plain->text), len) != 0) {
@@ -279,14 +265,13 @@ static void report_owner(const struct plain_owner *plain, struct volume_report *
 
 /* False: the server is silent. What cannot be written, as on a full disk, is found missing again.
  */
-static bool take_shards(struct plain_owner *plain, struct http_call *call, int status)
+static bool take_shards(struct plain_owner *plain, int status, const char *text)
 {
-    size_t len;
     bool later = status == 408 || status == 429 || (status >= 500 && status != 501);
     if (status && !(later && plain->shards.step >= PLAIN_LIST)) {
         if (plain->shards.step == PLAIN_LIST)
             plain->hides_list = status != 200 && status != 404;
-        plain_shards_answered(&plain->shards, status == 200 ? http_call_body(call, &len) : "");
+        plain_shards_answered(&plain->shards, text);
         return true;
     }
     plain->surveyed = plain->claims = false;
@@ -298,6 +283,8 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
                       struct http_call *call, enum status st)
 {
     int status = st ? 0 : http_call_status(call);
+    size_t len = 0;
+    const char *text = status == 200 ? http_call_body(call, &len) : "";
     enum step step = plain->step;
     plain->due_ms = 0;
     if (!st && probe_is_master(call)) {
@@ -306,7 +293,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         return true;
     }
     if (plain->shards.step != PLAIN_DONE)
-        return !take_shards(plain, call, status);
+        return !take_shards(plain, status, text);
     plain->surveyed = false;
     if (step == HEALTH) {
         probe_read(report, call, st);
@@ -324,10 +311,10 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         plain->claims = false;
         return true;
     } else if (step == IDENTITY) {
-        take_id(plain, call, status);
+        take_id(plain, text, len);
         step_from_health(plain, name);
     } else if (step == READ) {
-        take_owner(plain, call, status);
+        take_owner(plain, status, text, len);
     } else {
         plain->step = READ;
         if (plain->claims && status / 100 != 2)

@@ -11,7 +11,6 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_server.h"
 #include "common/http/http_signing.h"
@@ -179,41 +178,29 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
                               void (*done)(void *arg, struct http_call *call, enum status st),
                               void *arg)
 {
-    struct reach reach;
-    char meant[sizeof "Larder-Identity: " + IDENTITY_SIZE];
+    char identity[VOLUMES_HEADER];
     char master[VOLUME_NAME_MAX + 32];
     const struct config *config = worker->master->config;
-    const char *fields[3 + REACH_HEADERS + 1] = {"Larder-Internal: 1"};
-    size_t count = 1;
+    const char *headers[3] = {NULL};
+    size_t count = 0;
+
     if (shards_self(worker->master->shards))
-        fields[count++] = master;
+        headers[count++] = master;
     if (config->advertise)
         (void)snprintf(master, sizeof master, "Larder-Master: %s", config->advertise);
     else
         (void)snprintf(master, sizeof master, "Larder-Master: :%u",
                        (unsigned)http_server_port(worker->master->workers[0].server));
     if (id) {
-        (void)snprintf(meant, sizeof meant, "Larder-Identity: %s", id);
-        fields[count++] = meant;
-        reach_leader(worker->master, &reach);
-        for (size_t i = 0; i < reach.count; i++)
-            fields[count++] = reach.fields[i];
-    } else {
-        fields[count] = reach_shard(worker->master, reach.shard);
+        (void)snprintf(identity, sizeof identity, "Larder-Identity: %s", id);
+        headers[count] = identity;
     }
-    unsigned timeout = config->voltimeout_ms;
-    struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s/admin/health?owners", url_scheme(), address);
-    const struct http_call_spec spec = {
-        .method = "GET",
-        .url = buf_text(&url),
-        .fields = fields,
-        .done = done,
-        .arg = arg,
-        .connect_timeout_ms = timeout,
-        .timeout_ms = timeout,
-    };
-    struct http_call *call = buf_ok(&url) ? http_call_start(worker->client, &spec) : NULL;
-    buf_free(&url);
-    return call;
+    const struct http_call_spec spec = {.method = "GET",
+                                        .fields = headers,
+                                        .done = done,
+                                        .arg = arg,
+                                        .connect_timeout_ms = config->voltimeout_ms,
+                                        .timeout_ms = config->voltimeout_ms};
+    return reach_address(worker, address, "/admin/health?owners",
+                         id ? REACH_AS_OWNER : REACH_AS_SHARD, &spec);
 }

@@ -9,70 +9,85 @@
 #include "master/index/index.h"
 #include "master/shards/map/shards.h"
 
-static void add(struct reach *reach, const char *field)
+/* The headers of one request. Up to five are added to those of the caller. */
+struct headers {
+    const char *lines[REACH_OWN + 5 + 1]; /* The "Name: value" lines, followed by NULL. */
+    size_t count;
+    char shard[32], term[MASTER_TERM_HEADER], epoch[72]; /* Storage for lines. */
+};
+
+static void add(struct headers *headers, const char *line)
 {
-    if (field)
-        reach->fields[reach->count++] = field;
+    if (line)
+        headers->lines[headers->count++] = line;
 }
 
-const char *reach_shard(const struct master *master, char field[REACH_SHARD_HEADER])
+/* Fills the zeroed `headers` with the caller's `lines` and those that identify the sender. */
+static void add_all(struct headers *headers, struct master *master, const char *const *lines,
+                    const char *identity, enum reach_sender sender)
 {
+    struct epoch epoch;
+    add(headers, "Larder-Internal: 1");
+    for (size_t i = 0; lines && lines[i] && i < REACH_OWN; i++)
+        add(headers, lines[i]);
+    add(headers, identity);
     unsigned self = shards_active(master->shards) ? shards_self(master->shards) : 0;
-    if (!self)
-        return NULL;
-    (void)snprintf(field, REACH_SHARD_HEADER, "Larder-Shard: %u", self);
-    return field;
-}
-
-/* The term is for volumes that know of no turns, and so of no shards: they would take that of
- * another shard for the first one's. */
-static void add_writer(struct master *master, struct reach *reach)
-{
-    struct epoch turn;
-    add(reach, reach_shard(master, reach->shard));
-    if (shards_self(master->shards) == 1)
-        add(reach, master_term_header(master, reach->term));
-    if (!index_epoch(master->index, &turn))
+    if (self && sender != REACH_ANONYMOUS) {
+        (void)snprintf(headers->shard, sizeof headers->shard, "Larder-Shard: %u", self);
+        add(headers, headers->shard);
+    }
+    if (sender != REACH_AS_OWNER)
         return;
-    (void)snprintf(reach->turn, sizeof reach->turn, "Larder-Turn: %s %" PRIu64, turn.id,
-                   turn.number);
-    add(reach, reach->turn);
-}
-
-void reach_leader(struct master *master, struct reach *reach)
-{
-    reach->count = 0;
-    add_writer(master, reach);
+    if (shards_self(master->shards) == 1)
+        add(headers, master_term_header(master, headers->term));
+    if (index_epoch(master->index, &epoch)) {
+        (void)snprintf(headers->epoch, sizeof headers->epoch, "Larder-Turn: %s %" PRIu64, epoch.id,
+                       epoch.number);
+        add(headers, headers->epoch);
+    }
 }
 
 struct http_call *reach_call(struct worker *worker, const char *place, const char *path,
                              const struct http_call_spec *spec)
 {
     struct master *master = worker->master;
-    struct http_call_spec own = *spec;
+    struct http_call_spec full = *spec;
     struct http_call *call = NULL;
-    struct reach reach = {.count = 0};
+    struct headers headers = {.count = 0};
     struct buf url = BUF_INIT;
-    const char *fields[1 + REACH_OWN + REACH_HEADERS + 1] = {"Larder-Internal: 1"};
+    char line[VOLUMES_HEADER];
     char batch_url[sizeof "https://" + VOLUME_NAME_MAX + sizeof HTTP_BATCH_PATH];
-    size_t count = 1, batch_base;
+    size_t batch_base;
     bool reads = strcmp(spec->method, "GET") == 0 || strcmp(spec->method, "HEAD") == 0;
+
     buf_adds(&url, url_scheme());
-    add(&reach, volumes_reach(master->volumes, place, &url, reach.identity, &batch_base));
-    add_writer(master, &reach);
+    const char *identity = volumes_reach(master->volumes, place, &url, line, &batch_base);
     buf_adds(&url, path);
-    for (size_t i = 0; spec->fields && spec->fields[i] && i < REACH_OWN; i++)
-        fields[count++] = spec->fields[i];
-    for (size_t i = 0; i < reach.count; i++)
-        fields[count++] = reach.fields[i];
-    own.url = buf_text(&url);
-    own.fields = fields;
+    add_all(&headers, master, spec->fields, identity, REACH_AS_OWNER);
+    full.url = buf_text(&url);
+    full.fields = headers.lines;
     if (batch_base && buf_ok(&url)) {
         (void)stpcpy(mempcpy(batch_url, url.data, batch_base), HTTP_BATCH_PATH);
-        own.batch_url = batch_url;
+        full.batch_url = batch_url;
     }
     if (buf_ok(&url) && (reads || (master_may_write(master) && shards_self(master->shards))))
-        call = http_call_start(worker->client, &own);
+        call = http_call_start(worker->client, &full);
+    buf_free(&url);
+    return call;
+}
+
+struct http_call *reach_address(struct worker *worker, const char *address, const char *path,
+                                enum reach_sender sender, const struct http_call_spec *spec)
+{
+    struct http_call_spec full = *spec;
+    struct headers headers = {.count = 0};
+    struct buf url = BUF_INIT;
+
+    buf_addf(&url, "%s%s%s", url_scheme(), address, path);
+    add_all(&headers, worker->master, spec->fields, NULL, sender);
+    full.url = buf_text(&url);
+    full.fields = headers.lines;
+    struct http_call *call = buf_ok(&url) ? http_call_start(worker->client, &full) : NULL;
     buf_free(&url);
     return call;
 }

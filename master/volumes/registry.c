@@ -98,16 +98,14 @@ static struct registry_change *next_change(struct registry *registry)
 /* Until one is in the index's hands. Those that are refused are told so on their own loops. */
 static void go_on(struct registry *registry)
 {
-    struct registry_change *change = next_change(registry);
-    while (change) {
+    struct registry_change *change;
+    while ((change = next_change(registry))) {
         enum status st = take_turn(registry, change);
         if (!st)
             return; /* the change may be gone already */
         change->st = st;
-        change->message.fn = registry_refused;
-        change->message.arg = change;
+        change->message = (struct loop_message){.fn = registry_refused, .arg = change};
         loop_post(change->loop, &change->message);
-        change = next_change(registry);
     }
 }
 

@@ -100,14 +100,6 @@ static struct volume *make(struct volumes *volumes, const char *name)
     return volume;
 }
 
-/* What was known of it was known of another address. */
-static void forget_state(struct volume *volume)
-{
-    volumes_set_state(volume, VOLUME_UNKNOWN, "it is reached at another address");
-    volume->lost = false;
-    volume->silences = 0;
-}
-
 /* With the lock held for writing. Everything that follows from new facts: an address that changed
  * makes the state unknown, draining and removal make copies cease to count (loss_count), and
  * `turns` tells a removal whether its volume was kept in between. */
@@ -122,8 +114,11 @@ static void replace(struct volumes *volumes, struct volume *volume,
     if (!facts->address[0])
         memcpy(volume->facts.address, volume->name, volume->name_len + 1);
     volume->facts.turns = before.turns + (before.draining != facts->draining);
-    if (strcmp(before.address, volume->facts.address) != 0 && volume->checked)
-        forget_state(volume);
+    if (strcmp(before.address, volume->facts.address) != 0 && volume->checked) {
+        volumes_set_state(volume, VOLUME_UNKNOWN, "it is reached at another address");
+        volume->lost = false;
+        volume->silences = 0;
+    }
     if (before.draining != facts->draining || (facts->removed && !before.removed) ||
         disks_need_sweep(volume, &before))
         volumes->loss_count++;
@@ -189,35 +184,39 @@ bool volumes_at(struct volumes *volumes, const char *address, char name[VOLUME_N
 }
 
 /* A row is searched: there are tens of volumes, and few who ask. */
+const struct volume *volumes_by_id(const struct volumes *volumes, const char *id, bool removed,
+                                   const struct volume *except)
+{
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volume != except && volume->facts.removed == removed &&
+            strcmp(volume->facts.id, id) == 0)
+            return volume;
+    }
+    return NULL;
+}
+
 bool volumes_with_id(struct volumes *volumes, const char *id, char name[VOLUME_NAME_MAX + 1])
 {
-    bool found = false;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    for (size_t i = 0; i < volumes->count && !found; i++)
-        if (strcmp(volumes->list[i]->facts.id, id) == 0)
-            found = take_name(volumes->list[i], name);
+    bool found = take_name(volumes_by_id(volumes, id, false, NULL), name);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
 
 bool volumes_removed_id(struct volumes *volumes, const char *id)
 {
-    bool found = false;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    for (size_t i = 0; i < volumes->count && !found; i++)
-        found = volumes->list[i]->facts.removed && strcmp(volumes->list[i]->facts.id, id) == 0;
+    bool found = volumes_by_id(volumes, id, true, NULL) != NULL;
     (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
 
 void volumes_write_address(const struct volume *volume, const char *place, struct buf *out)
 {
-    if (volume) {
+    if (volume)
         buf_adds(out, volume->facts.address);
-        buf_adds(out, place + volume->name_len);
-    } else {
-        buf_adds(out, place);
-    }
+    buf_adds(out, volume ? place + volume->name_len : place);
 }
 
 void volumes_add_address(struct volumes *volumes, const char *place, struct buf *out)

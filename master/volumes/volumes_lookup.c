@@ -35,27 +35,6 @@ static void look(const struct volumes *volumes, const char *place, struct buf *t
     copy->hesitates = volume && hesitates(volume);
 }
 
-/* Where a digest fails, they are called unbalanced: no reader goes without his redirect for that;
- * but it is not noted. With the lock held. */
-static bool is_balanced(const struct volumes *volumes, const struct key *key, size_t most,
-                        const char *const *places, size_t count, bool *certain)
-{
-    *certain = false;
-    struct placement_best best = {.most = most, .count = 0};
-    assert(most <= PLACEMENT_BEST_MAX);
-    for (size_t i = 0; i < volumes->count; i++) {
-        const struct volume *volume = volumes->list[i];
-        if (volumes_keeps_copies(volume, NULL) &&
-            placement_offer(&best, key, volume->name, volume->name_len))
-            return false;
-    }
-    *certain = true;
-    bool same = best.count == count;
-    for (size_t i = 0; i < count && same; i++)
-        same = placement_is(&best, i, volumes->subvolumes, places[i]);
-    return same;
-}
-
 /* The volumes that keep copies, a bit each by their positions, which never change; above them a bit
  * that is always set, so it is never 0. 0: there are too many for that. With the lock held. */
 static uint64_t keepers(const struct volumes *volumes)
@@ -75,9 +54,19 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
     uint64_t now = keepers(volumes);
     if (now && *stamp >> 1 == now)
         return *stamp & 1;
-    bool certain;
-    bool balanced = is_balanced(volumes, key, most, places, count, &certain);
-    *stamp = now && certain ? now << 1 | balanced : 0;
+    struct placement_best best = {.most = most, .count = 0};
+    assert(most <= PLACEMENT_BEST_MAX);
+    *stamp = 0;
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volumes_keeps_copies(volume, NULL) &&
+            placement_offer(&best, key, volume->name, volume->name_len))
+            return false; /* A failed MD5 must not fail the read. This result is not cached. */
+    }
+    bool balanced = best.count == count;
+    for (size_t i = 0; i < count && balanced; i++)
+        balanced = placement_is(&best, i, volumes->subvolumes, places[i]);
+    *stamp = now ? now << 1 | balanced : 0;
     return balanced;
 }
 

@@ -64,6 +64,10 @@ struct volumes {
 
 /* NULL: there is none of that name. With the lock held. */
 struct volume *volumes_by_name(const struct volumes *volumes, const char *name);
+/* Returns the first volume other than `except` that has this identity and whose `removed` flag is
+ * as given, or NULL. */
+const struct volume *volumes_by_id(const struct volumes *volumes, const char *id, bool removed,
+                                   const struct volume *except);
 /* The volume that a place is on, and in *rest its subvolume ("" or "svXX"). Of two volumes where
  * one is a path below the other the longer name wins. NULL: none. With the lock held. */
 struct volume *volumes_by_place(const struct volumes *volumes, const char *place,

@@ -246,18 +246,23 @@ enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_
     return st;
 }
 
-/* With the lock held; `list` and the others have room for all volumes. */
+/* Does the work of volumes_rank(). The caller holds the lock, and `list` is large enough for all
+ * volumes. */
 static enum status rank(const struct volumes *volumes, const struct key *key, struct ranked *list,
-                        struct place *places, const struct volume **members, const char **names,
                         size_t *count)
 {
-    *count = 0;
-    for (size_t i = 0; i < volumes->count; i++)
+    struct place *places = malloc(volumes->count * sizeof *places);
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): this is an array of pointers */
+    const struct volume **members = malloc(volumes->count * sizeof *members);
+    const char **names = malloc(volumes->count * sizeof *names);
+    enum status st = list && places && members && names ? ST_OK : ST_NO_MEMORY;
+    for (size_t i = 0; !st && i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed) {
             members[*count] = volumes->list[i];
             names[(*count)++] = volumes->list[i]->name;
         }
-    enum status st = placement_rank(key, names, *count, volumes->subvolumes, places);
+    if (!st)
+        st = placement_rank(key, names, *count, volumes->subvolumes, places);
     for (size_t i = 0; !st && i < *count; i++) {
         const struct volume *volume = members[places[i].volume];
         const char *disk = places[i].name + volume->name_len;
@@ -267,29 +272,19 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
         list[i].kind = volume->kind;
         list[i].keeps = volumes_keeps_copies(volume, disk);
     }
+    free(places);
+    free(members);
+    free(names);
     return st;
 }
 
 enum status volumes_rank(struct volumes *volumes, const struct key *key, struct ranked **list,
                          size_t *count)
 {
-    enum status st = ST_OK;
-    *list = NULL;
+    *count = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    *count = volumes->count;
-    if (*count) {
-        struct place *places = malloc(*count * sizeof *places);
-        /* NOLINTNEXTLINE(bugprone-sizeof-expression): a list of pointers it is */
-        const struct volume **members = malloc(*count * sizeof *members);
-        const char **names = malloc(*count * sizeof *names);
-        *list = malloc(*count * sizeof **list);
-        st = ST_NO_MEMORY;
-        if (places && members && names && *list)
-            st = rank(volumes, key, *list, places, members, names, count);
-        free(places);
-        free(members);
-        free(names);
-    }
+    *list = volumes->count ? malloc(volumes->count * sizeof **list) : NULL;
+    enum status st = volumes->count ? rank(volumes, key, *list, count) : ST_OK;
     (void)pthread_rwlock_unlock(&volumes->lock);
     if (st) {
         free(*list);
@@ -462,8 +457,14 @@ void volumes_asked(struct volumes *volumes, size_t i)
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-static void silent(struct volume *volume)
+/* Records a health check that got no response. `why` is empty unless TLS or the cluster secret is
+ * the cause. Such a cause is shown to operators only for as long as it persists. */
+static void silent(struct volume *volume, const char *why)
 {
+    if (*why && strcmp(why, volume->why) != 0)
+        log_event(LOG_WARN, "volumes", "volume=%s error=\"%s\"", volume->name, why);
+    if (*why || strstr(volume->why, HTTP_TLS_FAULT) || strstr(volume->why, HTTP_REFUSED_FAULT))
+        (void)snprintf(volume->why, sizeof volume->why, "%s", why);
     volume->errors++;
     volume->silences++;
     volume->claims = 0;
@@ -471,18 +472,6 @@ static void silent(struct volume *volume)
         volumes_set_state(volume, VOLUME_DOWN, "health checks have no answer");
     else if (volume->state == VOLUME_UP)
         volumes_set_state(volume, VOLUME_SLOW, "a health check had no answer");
-}
-
-/* Another volume that has this identity, or NULL. One that was taken out may come back under
- * another address. */
-static const struct volume *twin(const struct volumes *volumes, const struct volume *volume,
-                                 const char *id)
-{
-    for (size_t i = 0; i < volumes->count; i++)
-        if (volumes->list[i] != volume && !volumes->list[i]->facts.removed &&
-            strcmp(volumes->list[i]->facts.id, id) == 0)
-            return volumes->list[i];
-    return NULL;
 }
 
 /* For how long a disk has been away is known from the reports before. One that is there again is
@@ -525,7 +514,8 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
     volume->subvolumes = report->subvolumes;
     volume->subvolume_count = report->subvolume_count;
     layout_check(volume, volumes->subvolumes);
-    const struct volume *other = report->id[0] ? twin(volumes, volume, report->id) : NULL;
+    const struct volume *other =
+        report->id[0] ? volumes_by_id(volumes, report->id, false, volume) : NULL;
     if (other) {
         (void)snprintf(volume->why, sizeof volume->why,
                        "it is the volume %s under a second name; to have that reached here, run "
@@ -554,33 +544,19 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
     return first;
 }
 
-/* Of the reasons for silence only those of TLS and the secret are told, for as long as they hold.
- */
-static void note_fault(struct volume *volume, const char *why)
-{
-    if (*why && strcmp(why, volume->why) != 0)
-        log_event(LOG_WARN, "volumes", "volume=%s error=\"%s\"", volume->name, why);
-    if (*why || strstr(volume->why, HTTP_TLS_FAULT) || strstr(volume->why, HTTP_REFUSED_FAULT))
-        (void)snprintf(volume->why, sizeof volume->why, "%s", why);
-}
-
 bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *report)
 {
     bool first = false;
     (void)pthread_rwlock_wrlock(&volumes->lock);
     struct volume *volume = volumes->list[i];
     volume->asked_ms = 0;
-    if (strcmp(report->address, volume->facts.address) != 0) { /* it has moved meanwhile */
-        (void)pthread_rwlock_unlock(&volumes->lock);
-        return false;
+    if (strcmp(report->address, volume->facts.address) == 0) {
+        if (report->answered)
+            first = answered(volumes, volume, report);
+        else
+            silent(volume, report->why);
+        volume->checked = true;
     }
-    if (report->answered) {
-        first = answered(volumes, volume, report);
-    } else {
-        note_fault(volume, report->why);
-        silent(volume);
-    }
-    volume->checked = true;
     (void)pthread_rwlock_unlock(&volumes->lock);
     return first;
 }
