@@ -24,13 +24,14 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    SHORT = 64 * 1024, /* costs less over connections that are kept here than over new ones */
-    STALL_MS = 3000,   /* a source that is silent for so long is given up */
+    SMALL_OBJECT =
+        64 * 1024,   /* costs less over connections that are kept here than over new ones */
+    STALL_MS = 3000, /* a source that is silent for so long is given up */
     /* A volume gives up after 30 s and a millisecond for each KiB, and may need a while for the end
      * of it before: so after this time nothing is to be expected. */
     FETCH_MS = 60000,
-    FETCH_MOST_MS = 1 << 30,
-    BYTES_A_MS = 1024
+    FETCH_MAX_MS = 1 << 30,
+    BYTES_PER_MS = 1024
 };
 
 struct copy_job {
@@ -38,11 +39,11 @@ struct copy_job {
     struct buf path;
     bool *stored;
     size_t next_source;
-    struct http_call *call;  /* the GET under way */
-    struct replicate *rep;   /* the PUTs under way */
-    struct buf type, fields; /* of the value, as the source says */
-    struct buf rest;         /* bytes that came in while there was no room for them */
-    size_t rest_used;
+    struct http_call *call;   /* the GET under way */
+    struct replicate *rep;    /* the PUTs under way */
+    struct buf type, headers; /* of the value, as the source says */
+    struct buf pending;       /* bytes that came in while there was no room for them */
+    size_t pending_used;
     bool source_ended;
     enum status st; /* of the last source that was tried */
 };
@@ -58,8 +59,8 @@ static void copy_free(struct copy_job *job)
     replicate_free(job->rep);
     buf_free(&job->path);
     buf_free(&job->type);
-    buf_free(&job->fields);
-    buf_free(&job->rest);
+    buf_free(&job->headers);
+    buf_free(&job->pending);
     free(job->stored);
     free(job);
 }
@@ -80,9 +81,9 @@ static const char *source(const struct copy_job *job)
 /* Nothing is asked of it but the bytes: they are compared at their destination. */
 static enum status call_source(struct copy_job *job)
 {
-    static const char *const fields[] = {"Larder-Check: none", NULL};
+    static const char *const headers[] = {"Larder-Check: none", NULL};
     const struct http_call_spec spec = {.method = "GET",
-                                        .fields = fields,
+                                        .fields = headers,
                                         .write = copy_arrived,
                                         .pause_after_write = true,
                                         .done = copy_source_ended,
@@ -97,23 +98,24 @@ static void copy_from_next(struct copy_job *job)
 {
     replicate_free(job->rep);
     job->rep = NULL;
-    buf_clear(&job->rest);
-    job->rest_used = 0;
+    buf_clear(&job->pending);
+    job->pending_used = 0;
     job->source_ended = false;
     enum status st = job->next_source < job->spec.source_count ? call_source(job) : job->st;
     if (st)
         copy_finish(job, st, 0);
 }
 
-static void copy_room(void *arg)
+static void copy_resume(void *arg)
 {
     struct copy_job *job = arg;
-    size_t left = job->rest.len - job->rest_used;
-    job->rest_used += replicate_data(job->rep, buf_text(&job->rest) + job->rest_used, left);
-    if (job->rest_used < job->rest.len)
+    size_t left = job->pending.len - job->pending_used;
+    job->pending_used +=
+        replicate_data(job->rep, buf_text(&job->pending) + job->pending_used, left);
+    if (job->pending_used < job->pending.len)
         return;
-    buf_clear(&job->rest);
-    job->rest_used = 0;
+    buf_clear(&job->pending);
+    job->pending_used = 0;
     if (job->source_ended)
         replicate_end(job->rep);
     else
@@ -121,7 +123,7 @@ static void copy_room(void *arg)
 }
 
 /* Whether all of them are larder's, and there is something that they can compare. */
-static bool targets_check(const struct copy_spec *spec)
+static bool targets_verify(const struct copy_spec *spec)
 {
     bool check = spec->md5[0] != 0;
     for (size_t i = 0; i < spec->target_count && check; i++)
@@ -134,11 +136,11 @@ static bool start_replicas(struct copy_job *job)
 {
     const char *length = http_call_header(job->call, "Content-Length");
     const char *type = http_call_header(job->call, "Content-Type");
-    bool checked_there = targets_check(&job->spec);
+    bool checked_there = targets_verify(&job->spec);
     buf_clear(&job->type);
-    buf_clear(&job->fields);
+    buf_clear(&job->headers);
     buf_adds(&job->type, type ? type : "");
-    http_call_each_header(job->call, stored_headers_collect, &job->fields);
+    http_call_each_header(job->call, stored_headers_collect, &job->headers);
     const struct replicate_spec spec = {
         .worker = job->spec.worker,
         .request = job->spec.request,
@@ -150,15 +152,15 @@ static bool start_replicas(struct copy_job *job)
         .impatient = true, /* it holds the key, and is tried again later */
         .length = length ? strtoll(length, NULL, 10) : -1,
         .type = type ? buf_text(&job->type) : NULL,
-        .fields = buf_text(&job->fields),
+        .fields = buf_text(&job->headers),
         .digest = !checked_there,
         .checked_there = checked_there,
         .expected_md5 = job->spec.md5[0] ? job->spec.md5 : NULL,
-        .room = copy_room,
+        .room = copy_resume,
         .done = copy_replicated,
         .arg = job,
     };
-    if (buf_ok(&job->type) && buf_ok(&job->fields))
+    if (buf_ok(&job->type) && buf_ok(&job->headers))
         job->rep = replicate_start(&spec);
     return job->rep != NULL;
 }
@@ -168,12 +170,12 @@ static bool copy_arrived(void *arg, const char *data, size_t len)
     struct copy_job *job = arg;
     if (http_call_status(job->call) != 200 || (!job->rep && !start_replicas(job)))
         return false;
-    size_t taken = job->rest.len ? 0 : replicate_data(job->rep, data, len);
+    size_t taken = job->pending.len ? 0 : replicate_data(job->rep, data, len);
     if (taken < len)
-        buf_add(&job->rest, data + taken, len - taken);
+        buf_add(&job->pending, data + taken, len - taken);
     else
         http_call_resume(job->call);
-    return buf_ok(&job->rest);
+    return buf_ok(&job->pending);
 }
 
 static void copy_source_ended(void *arg, struct http_call *call, enum status st)
@@ -185,7 +187,7 @@ static void copy_source_ended(void *arg, struct http_call *call, enum status st)
     job->call = NULL;
     if (begun) {
         job->source_ended = true;
-        if (job->rest.len == 0)
+        if (job->pending.len == 0)
             replicate_end(job->rep);
         return;
     }
@@ -220,15 +222,15 @@ static void copy_replicated(void *arg, enum status st)
 
 /* --- from volume to volume --- */
 
-static void copy_fetched(void *arg, const struct fanout_answer *answers, size_t count)
+static void copy_fetched(void *arg, const struct fanout_answer *responses, size_t count)
 {
     struct copy_job *job = arg;
     bool any = false;
     for (size_t i = 0; i < count; i++) {
-        bool took = !answers[i].st && (answers[i].http == 201 || answers[i].http == 204);
+        bool accepted = !responses[i].st && (responses[i].http == 201 || responses[i].http == 204);
         job->stored[i] =
-            took && (planted("skip-md5") || strcmp(answers[i].md5, job->spec.md5) == 0);
-        if (took && !job->stored[i])
+            accepted && (planted("skip-md5") || strcmp(responses[i].md5, job->spec.md5) == 0);
+        if (accepted && !job->stored[i])
             log_event(LOG_WARN, "copy",
                       "request=%s place=%s error=\"it stored something else: its MD5 differs\"",
                       job->spec.request, job->spec.targets[i]);
@@ -241,10 +243,10 @@ static void copy_fetched(void *arg, const struct fanout_answer *answers, size_t 
 }
 
 /* Of one source only: whatever goes wrong, the other way finds out whose fault it is. */
-static enum status have_fetched(struct copy_job *job)
+static enum status start_fetch(struct copy_job *job)
 {
     const struct copy_spec *spec = &job->spec;
-    uint64_t wait_ms = FETCH_MS + spec->length / BYTES_A_MS;
+    uint64_t wait_ms = FETCH_MS + spec->length / BYTES_PER_MS;
     struct fanout_item *items = calloc(spec->target_count + 1, sizeof *items);
     struct buf from = BUF_INIT;
     buf_addf(&from, "Larder-Copy-From: %s %s", spec->md5, url_scheme());
@@ -256,7 +258,7 @@ static enum status have_fetched(struct copy_job *job)
     enum status st = ST_NO_MEMORY;
     if (items && buf_ok(&from))
         st = fanout_start(spec->worker, spec->request, "PUT", spec->key, items, spec->target_count,
-                          wait_ms < FETCH_MOST_MS ? (unsigned)wait_ms : FETCH_MOST_MS, copy_fetched,
+                          wait_ms < FETCH_MAX_MS ? (unsigned)wait_ms : FETCH_MAX_MS, copy_fetched,
                           job);
     buf_free(&from);
     free(items);
@@ -276,9 +278,9 @@ enum status copy_start(const struct copy_spec *spec)
     if (!st && !job->stored)
         st = ST_NO_MEMORY;
     if (!st)
-        st = spec->length > SHORT && targets_check(spec) &&
+        st = spec->length > SMALL_OBJECT && targets_verify(spec) &&
                      volumes_kind(volumes, spec->sources[0]) == VOLUME_LARDER
-                 ? have_fetched(job)
+                 ? start_fetch(job)
                  : call_source(job);
     if (st)
         copy_free(job);

@@ -23,7 +23,7 @@
 enum { WATCH_MS = 250 };
 
 /* One of the requests under way. */
-struct question {
+struct fanout_call {
     struct fanout *fanout;
     struct http_call *call;           /* NULL: it is over */
     char place[VOLUME_NAME_MAX + 16]; /* the caller's record may change meanwhile */
@@ -33,84 +33,84 @@ struct question {
 struct fanout {
     struct worker *worker;
     char request[32]; /* for the log */
-    bool copies;      /* its volumes fetch a copy, which may take long */
-    void (*answered)(void *arg, const struct fanout_answer *answers, size_t count);
+    bool fetches;     /* its volumes fetch a copy, which may take long */
+    void (*done)(void *arg, const struct fanout_answer *responses, size_t count);
     void *arg;
     struct loop_timer
         *timer; /* where nothing could be launched, or volumes may go down meanwhile */
-    struct fanout_answer *answers;
+    struct fanout_answer *responses;
     size_t count;
     size_t left; /* answers that are still to come */
-    struct question questions[];
+    struct fanout_call calls[];
 };
 
 static void finish(struct fanout *fanout)
 {
     loop_timer_clear(fanout->timer);
-    fanout->answered(fanout->arg, fanout->answers, fanout->count);
+    fanout->done(fanout->arg, fanout->responses, fanout->count);
     loop_timer_free(fanout->timer);
-    free(fanout->answers);
+    free(fanout->responses);
     free(fanout);
 }
 
-static void read_answer(struct fanout_answer *answer, const struct http_call *call)
+static void read_response(struct fanout_answer *response, const struct http_call *call)
 {
     const char *length = http_call_header(call, "Content-Length");
     const char *md5 = http_call_header(call, "Content-MD5");
-    answer->http = http_call_status(call);
-    answer->length = length ? strtoll(length, NULL, 10) : -1;
-    if (!md5 || md5_parse(md5, answer->md5))
-        answer->md5[0] = 0;
+    response->http = http_call_status(call);
+    response->length = length ? strtoll(length, NULL, 10) : -1;
+    if (!md5 || md5_parse(md5, response->md5))
+        response->md5[0] = 0;
 }
 
 /* With the first line of what the volume says of it: why it refuses a master, and what to do, only
  * it knows. */
-static void log_failure(const struct question *question, struct http_call *call, enum status st)
+static void log_failure(const struct fanout_call *slot, struct http_call *call, enum status st)
 {
-    enum { SAID_MAX = 400 };
+    enum { BODY_MAX = 400 };
     size_t len;
-    const char *said = st ? "" : http_call_body(call, &len);
-    len = strcspn(said, "\n");
-    log_event(LOG_WARN, question->fanout->copies ? "copy" : "ask",
-              "request=%s place=%s http=%d error=\"%s\" said=\"%.*s\"", question->fanout->request,
-              question->place, st ? 0 : http_call_status(call),
+    const char *body = st ? "" : http_call_body(call, &len);
+    len = strcspn(body, "\n");
+    log_event(LOG_WARN, slot->fanout->fetches ? "copy" : "ask",
+              "request=%s place=%s http=%d error=\"%s\" said=\"%.*s\"", slot->fanout->request,
+              slot->place, st ? 0 : http_call_status(call),
               st ? status_text(st) : "the volume did not take it",
-              len < SAID_MAX ? (int)len : SAID_MAX, said);
+              len < BODY_MAX ? (int)len : BODY_MAX, body);
 }
 
 /* A volume that could not be connected to, or was silent, counts as down at once, so that the next
  * request does not wait for it too. A connection that broke off proves nothing. */
-static void question_answered(void *arg, struct http_call *call, enum status st)
+static void call_done(void *arg, struct http_call *call, enum status st)
 {
-    struct question *question = arg;
-    struct fanout *fanout = question->fanout;
-    struct fanout_answer *answer = &fanout->answers[question - fanout->questions];
-    question->call = NULL;
-    answer->st = st;
+    struct fanout_call *slot = arg;
+    struct fanout *fanout = slot->fanout;
+    struct fanout_answer *response = &fanout->responses[slot - fanout->calls];
+    slot->call = NULL;
+    response->st = st;
     if (!st)
-        read_answer(answer, call);
-    if (st || (fanout->copies && answer->http >= 300))
-        log_failure(question, call, st);
-    if (st == ST_UNAVAILABLE || (st == ST_PEER_TIMEOUT && !fanout->copies))
-        volumes_failed(fanout->worker->master->volumes, question->place);
+        read_response(response, call);
+    if (st || (fanout->fetches && response->http >= 300))
+        log_failure(slot, call, st);
+    if (st == ST_UNAVAILABLE || (st == ST_PEER_TIMEOUT && !fanout->fetches))
+        volumes_failed(fanout->worker->master->volumes, slot->place);
     if (--fanout->left == 0)
         finish(fanout);
 }
 
 /* Copies are waited for as long as their volumes are up. */
-static void watched(void *arg)
+static void on_timer(void *arg)
 {
     struct fanout *fanout = arg;
     for (size_t i = 0; i < fanout->count && fanout->left; i++) {
-        struct question *question = &fanout->questions[i];
-        if (!question->call || !volumes_lost(fanout->worker->master->volumes, question->place))
+        struct fanout_call *slot = &fanout->calls[i];
+        if (!slot->call || !volumes_lost(fanout->worker->master->volumes, slot->place))
             continue;
-        http_call_cancel(question->call);
-        question->call = NULL;
-        fanout->answers[i].st = ST_UNAVAILABLE;
+        http_call_cancel(slot->call);
+        slot->call = NULL;
+        fanout->responses[i].st = ST_UNAVAILABLE;
         fanout->left--;
         log_event(LOG_WARN, "copy", "request=%s place=%s error=\"the volume went down\"",
-                  fanout->request, question->place);
+                  fanout->request, slot->place);
     }
     if (fanout->left)
         loop_timer_set(fanout->timer, WATCH_MS);
@@ -118,22 +118,22 @@ static void watched(void *arg)
         finish(fanout);
 }
 
-static enum status launch(struct question *question, const char *method, const struct key *key,
+static enum status launch(struct fanout_call *slot, const char *method, const struct key *key,
                           const struct fanout_item *item, unsigned timeout_ms)
 {
-    struct worker *worker = question->fanout->worker;
-    const char *const fields[] = {item->field, NULL};
+    struct worker *worker = slot->fanout->worker;
+    const char *const headers[] = {item->field, NULL};
     const struct http_call_spec spec = {.method = method,
-                                        .fields = fields,
+                                        .fields = headers,
                                         .small = strcmp(method, "DELETE") == 0,
-                                        .done = question_answered,
-                                        .arg = question,
+                                        .done = call_done,
+                                        .arg = slot,
                                         .timeout_ms = timeout_ms};
     struct buf path = BUF_INIT;
     enum status st = name_path(&path, key, item->generation, item->naming);
     if (!st && strcmp(method, "HEAD") != 0 && !master_may_write(worker->master))
         st = ST_NOT_LEADER;
-    if (!st && !(question->call = reach_call(worker, item->place, buf_text(&path), &spec)))
+    if (!st && !(slot->call = reach_call(worker, item->place, buf_text(&path), &spec)))
         st = ST_NO_MEMORY;
     buf_free(&path);
     return st;
@@ -142,34 +142,34 @@ static enum status launch(struct question *question, const char *method, const s
 enum status
 fanout_start(struct worker *worker, const char *request, const char *method, const struct key *key,
              const struct fanout_item *items, size_t count, unsigned timeout_ms,
-             void (*answered)(void *arg, const struct fanout_answer *answers, size_t count),
+             void (*done)(void *arg, const struct fanout_answer *responses, size_t count),
              void *arg)
 {
-    struct fanout *fanout = calloc(1, sizeof *fanout + count * sizeof fanout->questions[0]);
+    struct fanout *fanout = calloc(1, sizeof *fanout + count * sizeof fanout->calls[0]);
     if (!fanout)
         return ST_NO_MEMORY;
-    fanout->answers = calloc(count + 1, sizeof *fanout->answers);
-    fanout->timer = loop_timer_new(worker->loop, watched, fanout);
-    if (!fanout->answers || !fanout->timer) {
+    fanout->responses = calloc(count + 1, sizeof *fanout->responses);
+    fanout->timer = loop_timer_new(worker->loop, on_timer, fanout);
+    if (!fanout->responses || !fanout->timer) {
         loop_timer_free(fanout->timer);
-        free(fanout->answers);
+        free(fanout->responses);
         free(fanout);
         return ST_NO_MEMORY;
     }
     fanout->worker = worker;
-    fanout->copies = strcmp(method, "PUT") == 0;
-    fanout->answered = answered;
+    fanout->fetches = strcmp(method, "PUT") == 0;
+    fanout->done = done;
     fanout->arg = arg;
     fanout->count = fanout->left = count;
     (void)snprintf(fanout->request, sizeof fanout->request, "%s", request);
     for (size_t i = 0; i < count; i++) {
-        struct question *question = &fanout->questions[i];
-        question->fanout = fanout;
-        (void)snprintf(question->place, sizeof question->place, "%s", items[i].place);
-        fanout->answers[i].st = launch(question, method, key, &items[i], timeout_ms);
-        fanout->left -= fanout->answers[i].st != ST_OK;
+        struct fanout_call *slot = &fanout->calls[i];
+        slot->fanout = fanout;
+        (void)snprintf(slot->place, sizeof slot->place, "%s", items[i].place);
+        fanout->responses[i].st = launch(slot, method, key, &items[i], timeout_ms);
+        fanout->left -= fanout->responses[i].st != ST_OK;
     }
-    if (fanout->left == 0 || fanout->copies)
+    if (fanout->left == 0 || fanout->fetches)
         loop_timer_set(fanout->timer, fanout->left ? WATCH_MS : 0);
     return ST_OK;
 }

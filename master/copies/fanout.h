@@ -44,7 +44,7 @@ struct fanout_answer {
 enum status
 fanout_start(struct worker *worker, const char *request, const char *method, const struct key *key,
              const struct fanout_item *items, size_t count, unsigned timeout_ms,
-             void (*answered)(void *arg, const struct fanout_answer *answers, size_t count),
+             void (*done)(void *arg, const struct fanout_answer *responses, size_t count),
              void *arg) MUST_CHECK;
 
 #endif

@@ -21,15 +21,15 @@
 #include "master/volumes/volumes.h"
 
 /* For a HEAD, or the mark of an unlinked copy. */
-enum { LOOK_MS = 5000 };
+enum { TIMEOUT_MS = 5000 };
 
 /* A place that is wanted for a copy, or has one by the record. */
-struct spot {
+struct location {
     char place[VOLUME_NAME_MAX + 16];
     bool wanted;
     bool recorded;
     bool keeps;            /* a copy there counts: volumes_keeps() */
-    bool asked;            /* whether its copy is there, and has said so */
+    bool checked;          /* whether its copy is there, and has said so */
     bool seen;             /* it is there */
     bool missing, corrupt; /* see struct bad_replicas; such a copy is not `seen` */
     bool target;           /* it is to get one, */
@@ -41,14 +41,14 @@ struct place_copies {
     struct worker *worker;
     struct volumes *volumes;
     char request[32];
-    const struct key *key; /* the owner's, locked */
-    struct record *rec;    /* the owner's, who commits it; changed here */
-    struct spot *spots;    /* those that are wanted, best first, then the others */
+    const struct key *key;      /* the owner's, locked */
+    struct record *rec;         /* the owner's, who commits it; changed here */
+    struct location *locations; /* those that are wanted, best first, then the others */
     size_t count;
     const char **sources, **targets; /* into `spots`; room for all of them */
     size_t target_count;
     const char *last_source; /* the source to blame if the copy fails with ST_CORRUPT */
-    bool every;              /* all copies are looked at, also those that do not count */
+    bool check_all;          /* all copies are looked at, also those that do not count */
     uint64_t length;         /* of the value, as a copy says it */
     uint64_t moved;          /* bytes written, over all targets */
     struct index_change change;
@@ -56,55 +56,55 @@ struct place_copies {
     void *arg;
 };
 
-static void place_copies_looked(void *arg, const struct fanout_answer *answers, size_t count);
+static void place_copies_checked(void *arg, const struct fanout_answer *responses, size_t count);
 static void place_copies_intent_saved(void *arg, enum status st);
 static void place_copies_copied(void *arg, enum status st, const bool *stored, uint64_t bytes);
-static void place_copies_flagged(void *arg, const struct fanout_answer *answers, size_t count);
-static void place_copies_finish(struct place_copies *of, enum status st);
+static void place_copies_unlinked(void *arg, const struct fanout_answer *responses, size_t count);
+static void place_copies_finish(struct place_copies *job, enum status st);
 
 /* --- what is wanted, what is there --- */
 
-static void add_spot(struct place_copies *of, const char *place, bool wanted)
+static void add_location(struct place_copies *job, const char *place, bool wanted)
 {
-    struct spot *spot = &of->spots[of->count++];
-    (void)snprintf(spot->place, sizeof spot->place, "%s", place);
-    spot->wanted = wanted;
-    uint64_t bit = record_place_bit(of->rec, place);
-    spot->recorded = record_has_place(of->rec, place);
-    spot->missing = of->rec->bad.missing & bit;
-    spot->corrupt = of->rec->bad.corrupt & bit;
-    spot->keeps = volumes_keeps(of->volumes, place);
+    struct location *loc = &job->locations[job->count++];
+    (void)snprintf(loc->place, sizeof loc->place, "%s", place);
+    loc->wanted = wanted;
+    uint64_t bit = record_place_bit(job->rec, place);
+    loc->recorded = record_has_place(job->rec, place);
+    loc->missing = job->rec->bad.missing & bit;
+    loc->corrupt = job->rec->bad.corrupt & bit;
+    loc->keeps = volumes_keeps(job->volumes, place);
 }
 
-static bool has_spot(const struct place_copies *of, const char *place)
+static bool has_location(const struct place_copies *job, const char *place)
 {
-    for (size_t i = 0; i < of->count; i++)
-        if (strcmp(of->spots[i].place, place) == 0)
+    for (size_t i = 0; i < job->count; i++)
+        if (strcmp(job->locations[i].place, place) == 0)
             return true;
     return false;
 }
 
 /* Wanted are the first --replicas places that hold a copy already or could take one. */
-static enum status choose_spots(struct place_copies *of)
+static enum status choose_locations(struct place_copies *job)
 {
-    const struct record *rec = of->rec;
+    const struct record *rec = job->rec;
     struct ranked *ranked;
     size_t count;
-    size_t most = of->worker->master->config->replicas;
-    enum status st = volumes_rank(of->volumes, of->key, &ranked, &count);
+    size_t replicas = job->worker->master->config->replicas;
+    enum status st = volumes_rank(job->volumes, job->key, &ranked, &count);
     if (st)
         return st;
-    of->spots = calloc(most + rec->place_count + 1, sizeof *of->spots);
-    of->sources = calloc(most + rec->place_count + 1, sizeof *of->sources);
-    of->targets = calloc(most + rec->place_count + 1, sizeof *of->targets);
-    if (of->spots && of->sources && of->targets) {
-        for (size_t i = 0; i < count && of->count < most; i++)
+    job->locations = calloc(replicas + rec->place_count + 1, sizeof *job->locations);
+    job->sources = calloc(replicas + rec->place_count + 1, sizeof *job->sources);
+    job->targets = calloc(replicas + rec->place_count + 1, sizeof *job->targets);
+    if (job->locations && job->sources && job->targets) {
+        for (size_t i = 0; i < count && job->count < replicas; i++)
             if (volume_writable(ranked[i].state) ||
                 (ranked[i].keeps && record_has_place(rec, ranked[i].place)))
-                add_spot(of, ranked[i].place, true);
+                add_location(job, ranked[i].place, true);
         for (size_t i = 0; i < rec->place_count; i++)
-            if (!has_spot(of, rec->places[i]))
-                add_spot(of, rec->places[i], false);
+            if (!has_location(job, rec->places[i]))
+                add_location(job, rec->places[i], false);
     } else {
         st = ST_NO_MEMORY;
     }
@@ -114,103 +114,103 @@ static enum status choose_spots(struct place_copies *of)
 
 /* Copies that count are asked for also where they stand right: what the record says of them may be
  * out of date, and a source must be one that answers. Where there are none, all others. */
-static enum status look(struct place_copies *of)
+static enum status check_replicas(struct place_copies *job)
 {
     struct fanout_item items[RECORD_COPIES_MAX];
     size_t count = 0, readable = 0;
-    for (bool every = of->every;; every = true) {
+    for (bool check_all = job->check_all;; check_all = true) {
         readable = 0;
-        for (size_t i = 0; i < of->count; i++) {
-            struct spot *spot = &of->spots[i];
-            bool reads = spot->recorded && volume_readable(volumes_state(of->volumes, spot->place));
+        for (size_t i = 0; i < job->count; i++) {
+            struct location *loc = &job->locations[i];
+            bool reads = loc->recorded && volume_readable(volumes_state(job->volumes, loc->place));
             readable += reads;
-            spot->asked = reads && (every || spot->keeps);
-            if (spot->asked)
+            loc->checked = reads && (check_all || loc->keeps);
+            if (loc->checked)
                 items[count++] =
-                    (struct fanout_item){spot->place, of->rec->generation, of->rec->naming, NULL};
+                    (struct fanout_item){loc->place, job->rec->generation, job->rec->naming, NULL};
         }
-        if (count || every)
+        if (count || check_all)
             break;
     }
-    of->every = count == readable;
-    return fanout_start(of->worker, of->request, "HEAD", of->key, items, count, LOOK_MS,
-                        place_copies_looked, of);
+    job->check_all = count == readable;
+    return fanout_start(job->worker, job->request, "HEAD", job->key, items, count, TIMEOUT_MS,
+                        place_copies_checked, job);
 }
 
-static void note_bad_replicas(struct place_copies *of)
+static void update_bad_replicas(struct place_copies *job)
 {
-    struct record *rec = of->rec;
+    struct record *rec = job->rec;
     rec->bad = (struct bad_replicas){0};
-    for (size_t i = 0; i < of->count; i++) {
-        const struct spot *spot = &of->spots[i];
-        uint64_t bit = spot->stored ? 0 : record_place_bit(rec, spot->place);
-        rec->bad.missing |= spot->missing ? bit : 0;
-        rec->bad.corrupt |= spot->corrupt ? bit : 0;
+    for (size_t i = 0; i < job->count; i++) {
+        const struct location *loc = &job->locations[i];
+        uint64_t bit = loc->stored ? 0 : record_place_bit(rec, loc->place);
+        rec->bad.missing |= loc->missing ? bit : 0;
+        rec->bad.corrupt |= loc->corrupt ? bit : 0;
     }
 }
 
 /* What the answers say; true where there is a copy. No answer is no proof that it is gone. */
-static bool note_answers(struct place_copies *of, const struct fanout_answer *answer)
+static bool apply_responses(struct place_copies *job, const struct fanout_answer *response)
 {
-    const char *md5 = of->rec->md5;
+    const char *md5 = job->rec->md5;
     bool found = false;
-    for (size_t i = 0; i < of->count; i++) {
-        struct spot *spot = &of->spots[i];
-        if (!spot->asked)
+    for (size_t i = 0; i < job->count; i++) {
+        struct location *loc = &job->locations[i];
+        if (!loc->checked)
             continue;
-        spot->seen = !answer->st && answer->http == 200 &&
-                     (!md5[0] || !answer->md5[0] || strcmp(md5, answer->md5) == 0);
-        spot->asked = !answer->st && (answer->http == 200 || answer->http == 404);
-        if (spot->seen && answer->length > 0)
-            of->length = (uint64_t)answer->length;
-        if (spot->asked) { /* A HEAD does not show that the content is corrupt. */
-            spot->missing = !spot->seen;
-            spot->corrupt = spot->corrupt && spot->seen;
-            spot->seen = spot->seen && !spot->corrupt;
+        loc->seen = !response->st && response->http == 200 &&
+                    (!md5[0] || !response->md5[0] || strcmp(md5, response->md5) == 0);
+        loc->checked = !response->st && (response->http == 200 || response->http == 404);
+        if (loc->seen && response->length > 0)
+            job->length = (uint64_t)response->length;
+        if (loc->checked) { /* A HEAD does not show that the content is corrupt. */
+            loc->missing = !loc->seen;
+            loc->corrupt = loc->corrupt && loc->seen;
+            loc->seen = loc->seen && !loc->corrupt;
         }
-        found = found || spot->seen;
-        answer++;
+        found = found || loc->seen;
+        response++;
     }
-    note_bad_replicas(of);
+    update_bad_replicas(job);
     return found;
 }
 
 /* One that cannot be asked now is believed for a while: its volume may come back. */
-static bool has_copy(const struct spot *spot)
+static bool has_replica(const struct location *loc)
 {
-    return spot->stored || spot->seen || (spot->recorded && !spot->asked && spot->keeps);
+    return loc->stored || loc->seen || (loc->recorded && !loc->checked && loc->keeps);
 }
 
 /* Wanted places without a copy, as far as they can take one now. How many. A corrupt copy is
  * overwritten only if an intact one was `found`, and an MD5 can confirm that. */
-static size_t choose_targets(struct place_copies *of, bool found)
+static size_t choose_targets(struct place_copies *job, bool found)
 {
-    bool overwrites = found && of->rec->md5[0];
-    for (size_t i = 0; i < of->count; i++) {
-        struct spot *spot = &of->spots[i];
-        spot->target = spot->wanted && !has_copy(spot) && (!spot->corrupt || overwrites) &&
-                       volume_writable(volumes_state(of->volumes, spot->place));
-        if (spot->target)
-            of->targets[of->target_count++] = spot->place;
+    bool overwrites = found && job->rec->md5[0];
+    for (size_t i = 0; i < job->count; i++) {
+        struct location *loc = &job->locations[i];
+        loc->target = loc->wanted && !has_replica(loc) && (!loc->corrupt || overwrites) &&
+                      volume_writable(volumes_state(job->volumes, loc->place));
+        if (loc->target)
+            job->targets[job->target_count++] = loc->place;
     }
-    return of->target_count;
+    return job->target_count;
 }
 
 /* Every target goes on the garbage list before the first byte is sent: after a crash the janitor
  * knows what may lie there. note_result() takes them off again. */
-static enum status save_intent(struct place_copies *of)
+static enum status save_intent(struct place_copies *job)
 {
-    struct record *rec = of->rec;
+    struct record *rec = job->rec;
     enum status st = ST_OK;
     /* A location that the record lists already is known, and must not become garbage. */
-    for (size_t i = 0; i < of->count && !st; i++)
-        if (of->spots[i].target && !of->spots[i].recorded)
-            st = record_add_garbage(rec, rec->generation, rec->naming, of->spots[i].place);
+    for (size_t i = 0; i < job->count && !st; i++)
+        if (job->locations[i].target && !job->locations[i].recorded)
+            st = record_add_garbage(rec, rec->generation, rec->naming, job->locations[i].place);
     if (st)
         return st;
-    index_change_begin(&of->change, of->worker->loop, place_copies_intent_saved, of);
-    index_change_record(&of->change, of->key, rec);
-    index_commit(of->worker->master->index, &of->change);
+    index_change_begin(&job->change, job->worker->loop, place_copies_intent_saved, job);
+    index_change_record(&job->change, job->key, rec);
+    index_commit(job->worker->master->index, &job->change);
     return ST_OK;
 }
 
@@ -246,34 +246,34 @@ static enum status move_places(struct record *rec, const char *const *list, size
  * `few` also where a copy stands on a volume that does not count: it will have to be moved. A
  * suspect stays one until each copy was seen; and a copy too many makes one, since which of them is
  * superfluous is known only then. */
-static enum status note_result(struct place_copies *of)
+static enum status update_record(struct place_copies *job)
 {
-    const struct config *config = of->worker->master->config;
-    struct record *rec = of->rec;
-    const char **list = of->sources; /* they have been read */
-    size_t wanted = 0, count = 0, kept = 0, unsure = 0;
-    for (size_t i = 0; i < of->count; i++) {
-        const struct spot *spot = &of->spots[i];
-        wanted += spot->wanted;
-        count += spot->wanted && (spot->stored || spot->seen);
+    const struct config *config = job->worker->master->config;
+    struct record *rec = job->rec;
+    const char **list = job->sources; /* they have been read */
+    size_t wanted = 0, count = 0, kept = 0, unconfirmed = 0;
+    for (size_t i = 0; i < job->count; i++) {
+        const struct location *loc = &job->locations[i];
+        wanted += loc->wanted;
+        count += loc->wanted && (loc->stored || loc->seen);
     }
     bool complete = count == wanted && count >= config->replicas;
     count = 0;
-    for (size_t i = 0; i < of->count; i++) {
-        const struct spot *spot = &of->spots[i];
-        bool may = has_copy(spot) || spot->corrupt || (spot->recorded && !spot->asked);
-        if (complete ? !spot->wanted : !may)
+    for (size_t i = 0; i < job->count; i++) {
+        const struct location *loc = &job->locations[i];
+        bool may_exist = has_replica(loc) || loc->corrupt || (loc->recorded && !loc->checked);
+        if (complete ? !loc->wanted : !may_exist)
             continue;
-        list[count++] = spot->place;
-        kept += volumes_keeps(of->volumes, spot->place);
-        unsure += !spot->seen && !spot->stored;
+        list[count++] = loc->place;
+        kept += volumes_keeps(job->volumes, loc->place);
+        unconfirmed += !loc->seen && !loc->stored;
     }
     enum status st = move_places(rec, list, count, loop_wall_ms() + config->grace_ms);
     if (st)
         return st;
-    note_bad_replicas(of);
+    update_bad_replicas(job);
     rec->few_copies = kept < config->replicas || kept < count;
-    rec->suspect = unsure && (rec->suspect || count > config->replicas);
+    rec->suspect = unconfirmed && (rec->suspect || count > config->replicas);
     if (!rec->few_copies && !rec->suspect)
         rec->since = 0;
     else if (!rec->since)
@@ -285,142 +285,143 @@ static enum status note_result(struct place_copies *of)
 
 /* If nothing better is left, a copy that was reported as corrupt is tried as a source. The report
  * may be out of date, and the MD5 keeps wrong bytes from spreading. */
-static bool has_last_resort(const struct place_copies *of)
+static bool has_last_resort(const struct place_copies *job)
 {
-    for (size_t i = 0; i < of->count; i++)
-        if (of->spots[i].corrupt && of->spots[i].asked)
-            return of->rec->md5[0];
+    for (size_t i = 0; i < job->count; i++)
+        if (job->locations[i].corrupt && job->locations[i].checked)
+            return job->rec->md5[0];
     return false;
 }
 
-static void place_copies_looked(void *arg, const struct fanout_answer *answers, size_t count UNUSED)
+static void place_copies_checked(void *arg, const struct fanout_answer *responses,
+                                 size_t count UNUSED)
 {
-    struct place_copies *of = arg;
-    bool found = note_answers(of, answers);
-    bool again = !found && !of->every;
-    size_t targets = found || (!again && has_last_resort(of)) ? choose_targets(of, found) : 0;
+    struct place_copies *job = arg;
+    bool found = apply_responses(job, responses);
+    bool again = !found && !job->check_all;
+    size_t targets = found || (!again && has_last_resort(job)) ? choose_targets(job, found) : 0;
     enum status st = ST_NOT_FOUND;
     if (again) {
-        of->every = true;
-        st = look(of);
+        job->check_all = true;
+        st = check_replicas(job);
     } else if (found || targets) {
-        st = targets ? save_intent(of) : note_result(of);
+        st = targets ? save_intent(job) : update_record(job);
     }
     if (st || (!again && !targets))
-        place_copies_finish(of, st);
+        place_copies_finish(job, st);
 }
 
 /* The first step that changes anything on a volume. Sources are the copies that have just answered,
  * and behind them those that nobody was asked about. */
 static void place_copies_intent_saved(void *arg, enum status st)
 {
-    struct place_copies *of = arg;
+    struct place_copies *job = arg;
     size_t sources = 0;
-    for (size_t i = 0; i < of->count; i++)
-        if (of->spots[i].seen)
-            of->sources[sources++] = of->spots[i].place;
+    for (size_t i = 0; i < job->count; i++)
+        if (job->locations[i].seen)
+            job->sources[sources++] = job->locations[i].place;
     bool last_resort = sources == 0;
-    for (size_t i = 0; i < of->count && last_resort; i++)
-        if (of->spots[i].corrupt && of->spots[i].asked)
-            of->sources[sources++] = of->spots[i].place;
-    for (size_t i = 0; i < of->count && !of->every; i++) {
-        const struct spot *spot = &of->spots[i];
-        if (spot->recorded && !spot->seen && !spot->keeps &&
-            volume_readable(volumes_state(of->volumes, spot->place)))
-            of->sources[sources++] = spot->place;
+    for (size_t i = 0; i < job->count && last_resort; i++)
+        if (job->locations[i].corrupt && job->locations[i].checked)
+            job->sources[sources++] = job->locations[i].place;
+    for (size_t i = 0; i < job->count && !job->check_all; i++) {
+        const struct location *loc = &job->locations[i];
+        if (loc->recorded && !loc->seen && !loc->keeps &&
+            volume_readable(volumes_state(job->volumes, loc->place)))
+            job->sources[sources++] = loc->place;
     }
-    of->last_source = of->sources[sources - 1];
-    const struct copy_spec spec = {.worker = of->worker,
-                                   .request = of->request,
-                                   .key = of->key,
-                                   .generation = of->rec->generation,
-                                   .naming = of->rec->naming,
-                                   .md5 = of->rec->md5,
-                                   .sources = of->sources,
+    job->last_source = job->sources[sources - 1];
+    const struct copy_spec spec = {.worker = job->worker,
+                                   .request = job->request,
+                                   .key = job->key,
+                                   .generation = job->rec->generation,
+                                   .naming = job->rec->naming,
+                                   .md5 = job->rec->md5,
+                                   .sources = job->sources,
                                    .source_count = sources,
-                                   .targets = of->targets,
-                                   .target_count = of->target_count,
-                                   .length = of->length,
+                                   .targets = job->targets,
+                                   .target_count = job->target_count,
+                                   .length = job->length,
                                    .done = place_copies_copied,
-                                   .arg = of};
+                                   .arg = job};
     if (!st)
         st = copy_start(&spec);
     if (st)
-        place_copies_finish(of, st);
+        place_copies_finish(job, st);
 }
 
 /* Copies of an unlinked key are marked on their volumes, too: a rebuild would show the key
  * otherwise. */
 static void place_copies_copied(void *arg, enum status st, const bool *stored, uint64_t bytes)
 {
-    struct place_copies *of = arg;
+    struct place_copies *job = arg;
     struct fanout_item items[RECORD_COPIES_MAX];
     size_t count = 0;
-    for (size_t i = 0; i < of->count; i++) {
-        struct spot *spot = &of->spots[i];
-        spot->stored = spot->target && *stored;
-        stored += spot->target;
-        spot->corrupt = spot->corrupt || (st == ST_CORRUPT && spot->place == of->last_source);
-        of->moved += spot->stored ? bytes : 0;
-        if (spot->stored && of->rec->state == KEY_UNLINKED)
+    for (size_t i = 0; i < job->count; i++) {
+        struct location *loc = &job->locations[i];
+        loc->stored = loc->target && *stored;
+        stored += loc->target;
+        loc->corrupt = loc->corrupt || (st == ST_CORRUPT && loc->place == job->last_source);
+        job->moved += loc->stored ? bytes : 0;
+        if (loc->stored && job->rec->state == KEY_UNLINKED)
             items[count++] =
-                (struct fanout_item){spot->place, of->rec->generation, of->rec->naming, NULL};
+                (struct fanout_item){loc->place, job->rec->generation, job->rec->naming, NULL};
     }
     if (st == ST_CORRUPT)
-        note_bad_replicas(of);
+        update_bad_replicas(job);
     if (!st && count)
-        st = fanout_start(of->worker, of->request, "UNLINK", of->key, items, count, LOOK_MS,
-                          place_copies_flagged, of);
+        st = fanout_start(job->worker, job->request, "UNLINK", job->key, items, count, TIMEOUT_MS,
+                          place_copies_unlinked, job);
     if (st || !count)
-        place_copies_finish(of, st ? st : note_result(of));
+        place_copies_finish(job, st ? st : update_record(job));
 }
 
 /* A mark that could not be set is no reason to give the copies up: one that has it suffices. */
-static void place_copies_flagged(void *arg, const struct fanout_answer *answers UNUSED,
-                                 size_t count UNUSED)
+static void place_copies_unlinked(void *arg, const struct fanout_answer *responses UNUSED,
+                                  size_t count UNUSED)
 {
-    struct place_copies *of = arg;
-    place_copies_finish(of, note_result(of));
+    struct place_copies *job = arg;
+    place_copies_finish(job, update_record(job));
 }
 
-static void place_copies_free(struct place_copies *of)
+static void place_copies_free(struct place_copies *job)
 {
-    index_change_free(&of->change);
-    free(of->spots);
-    free(of->sources);
-    free(of->targets);
-    free(of);
+    index_change_free(&job->change);
+    free(job->locations);
+    free(job->sources);
+    free(job->targets);
+    free(job);
 }
 
 /* The one end. The key is not unlocked here: it is the owner's. */
-static void place_copies_finish(struct place_copies *of, enum status st)
+static void place_copies_finish(struct place_copies *job, enum status st)
 {
     if (st)
-        log_event(LOG_WARN, "spread", "request=%s error=\"%s\"", of->request, status_text(st));
-    of->done(of->arg, st, of->moved);
-    place_copies_free(of);
+        log_event(LOG_WARN, "spread", "request=%s error=\"%s\"", job->request, status_text(st));
+    job->done(job->arg, st, job->moved);
+    place_copies_free(job);
 }
 
 enum status place_copies_start(struct worker *worker, const char *request, const struct key *key,
                                struct record *rec,
                                void (*done)(void *arg, enum status st, uint64_t moved), void *arg)
 {
-    struct place_copies *of = calloc(1, sizeof *of);
-    if (!of)
+    struct place_copies *job = calloc(1, sizeof *job);
+    if (!job)
         return ST_NO_MEMORY;
-    of->worker = worker;
-    of->volumes = worker->master->volumes;
-    (void)snprintf(of->request, sizeof of->request, "%s", request);
-    of->key = key;
-    of->rec = rec;
-    of->done = done;
-    of->arg = arg;
-    of->every = rec->suspect || record_bad_bits(rec); /* each of its copies is in doubt */
-    enum status st = choose_spots(of);
+    job->worker = worker;
+    job->volumes = worker->master->volumes;
+    (void)snprintf(job->request, sizeof job->request, "%s", request);
+    job->key = key;
+    job->rec = rec;
+    job->done = done;
+    job->arg = arg;
+    job->check_all = rec->suspect || record_bad_bits(rec); /* each of its copies is in doubt */
+    enum status st = choose_locations(job);
     if (!st)
-        st = look(of);
+        st = check_replicas(job);
     if (st)
-        place_copies_free(of);
+        place_copies_free(job);
     return st;
 }
 

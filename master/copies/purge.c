@@ -46,10 +46,10 @@ struct purge {
     void *arg;
 };
 
-static void purge_erased(void *arg, const struct fanout_answer *answers, size_t count);
-static void purge_noted(void *arg, enum status st);
-static void purge_marked(void *arg, const struct fanout_answer *answers, size_t count);
-static void purge_unmarked(void *arg, const struct fanout_answer *answers, size_t count);
+static void purge_erased(void *arg, const struct fanout_answer *responses, size_t count);
+static void purge_intent_saved(void *arg, enum status st);
+static void purge_marked(void *arg, const struct fanout_answer *responses, size_t count);
+static void purge_unmarked(void *arg, const struct fanout_answer *responses, size_t count);
 static void purge_finish(struct purge *purge);
 
 /* What is left stays on the lists, for another time. */
@@ -74,34 +74,34 @@ static enum status add_target(struct purge *purge, const char *place, uint64_t g
 }
 
 /* 404 is as good as 204: the copy need not be there to be gone. */
-static bool is_gone(const struct fanout_answer *answer)
+static bool is_gone(const struct fanout_answer *response)
 {
-    return answer->st == ST_OK &&
-           (answer->http == 204 || answer->http == 200 || answer->http == 404);
+    return response->st == ST_OK &&
+           (response->http == 204 || response->http == 200 || response->http == 404);
 }
 
 /* DELETEs: of copies, or of the path of a tombstone with its field. */
-static enum status ask(struct purge *purge, const char *field,
-                       void (*answered)(void *, const struct fanout_answer *, size_t))
+static enum status send_deletes(struct purge *purge, const char *header,
+                                void (*done)(void *, const struct fanout_answer *, size_t))
 {
     struct fanout_item *items = calloc(purge->count + 1, sizeof *items);
     if (!items)
         return ST_NO_MEMORY;
     for (size_t i = 0; i < purge->count; i++) {
         const struct target *target = &purge->targets[i];
-        items[i] = (struct fanout_item){target->place, target->generation, target->naming, field};
+        items[i] = (struct fanout_item){target->place, target->generation, target->naming, header};
     }
     enum status st = fanout_start(purge->worker, purge->request, "DELETE", purge->key, items,
-                                  purge->count, TIMEOUT_MS, answered, purge);
+                                  purge->count, TIMEOUT_MS, done, purge);
     free(items);
     return st;
 }
 
-static enum status ask_to_mark(struct purge *purge)
+static enum status send_tombstones(struct purge *purge)
 {
-    char field[48];
-    (void)snprintf(field, sizeof field, "Larder-Tombstone: %" PRIu64, purge->rec->tombstone);
-    return ask(purge, field, purge_marked);
+    char header[48];
+    (void)snprintf(header, sizeof header, "Larder-Tombstone: %" PRIu64, purge->rec->tombstone);
+    return send_deletes(purge, header, purge_marked);
 }
 
 /* --- the steps --- */
@@ -132,15 +132,15 @@ static enum status erase(struct purge *purge)
     const struct copies *garbage = &purge->rec->garbage;
     uint64_t now = loop_wall_ms();
     forget_removed(purge);
-    size_t most = purge->careful ? CAREFUL_MAX : garbage->count;
+    size_t limit = purge->careful ? CAREFUL_MAX : garbage->count;
     enum status st = ST_OK;
-    for (size_t i = 0; i < garbage->count && purge->count < most && !st; i++) {
+    for (size_t i = 0; i < garbage->count && purge->count < limit && !st; i++) {
         const struct copy *copy = &garbage->list[i];
         if (copy->due <= now && volume_erasable(volumes_state(volumes, copy->place)) &&
             (!purge->careful || volumes_settled(volumes, copy->place)))
             st = add_target(purge, copy->place, copy->generation, copy->naming);
     }
-    return st ? st : ask(purge, NULL, purge_erased);
+    return st ? st : send_deletes(purge, NULL, purge_erased);
 }
 
 /* Puts the tombstone on volumes: of ours that are up, in the order of placement, --replicas of
@@ -168,8 +168,8 @@ static enum status mark(struct purge *purge)
     if (st)
         return st;
     if (rec->maybe_count == before)
-        return ask_to_mark(purge);
-    index_change_begin(&purge->change, purge->worker->loop, purge_noted, purge);
+        return send_tombstones(purge);
+    index_change_begin(&purge->change, purge->worker->loop, purge_intent_saved, purge);
     index_change_record(&purge->change, purge->key, rec);
     index_commit(purge->worker->master->index, &purge->change);
     return ST_OK;
@@ -187,20 +187,20 @@ static enum status unmark(struct purge *purge)
         if (volume_erasable(volumes_state(purge->worker->master->volumes, place)))
             st = add_target(purge, place, 0, NAMING_LARDER);
     }
-    return st ? st : ask(purge, "Larder-Tombstone: drop", purge_unmarked);
+    return st ? st : send_deletes(purge, "Larder-Tombstone: drop", purge_unmarked);
 }
 
 /* What comes next hangs on what is left. Where nothing is to be marked or unmarked that was it. A
  * file that was not there may be one whose upload was given up while the volume hung, and which it
  * completes just after it wakes: it stays on the list. */
-static void purge_erased(void *arg, const struct fanout_answer *answers, size_t count)
+static void purge_erased(void *arg, const struct fanout_answer *responses, size_t count)
 {
     struct purge *purge = arg;
     struct record *rec = purge->rec;
     for (size_t i = 0; i < count; i++) {
         const struct target *target = &purge->targets[i];
-        if (is_gone(&answers[i]) &&
-            (answers[i].http != 404 ||
+        if (is_gone(&responses[i]) &&
+            (responses[i].http != 404 ||
              volumes_settled(purge->worker->master->volumes, target->place)))
             record_drop_garbage(rec, target->generation, target->place);
     }
@@ -216,32 +216,32 @@ static void purge_erased(void *arg, const struct fanout_answer *answers, size_t 
 }
 
 /* Only now a volume may get the tombstone: the index knows of it. */
-static void purge_noted(void *arg, enum status st)
+static void purge_intent_saved(void *arg, enum status st)
 {
     struct purge *purge = arg;
     if (!st)
-        st = ask_to_mark(purge);
+        st = send_tombstones(purge);
     if (st)
         purge_fail(purge, st);
 }
 
 /* A place that took the tombstone is a holder from now on; all others stay maybes. */
-static void purge_marked(void *arg, const struct fanout_answer *answers, size_t count)
+static void purge_marked(void *arg, const struct fanout_answer *responses, size_t count)
 {
     struct purge *purge = arg;
     for (size_t i = 0; i < count; i++)
-        if (is_gone(&answers[i]) && answers[i].http != 404 &&
+        if (is_gone(&responses[i]) && responses[i].http != 404 &&
             record_add_holder(purge->rec, purge->targets[i].place))
             log_event(LOG_WARN, "bury", "request=%s error=\"out of memory\"", purge->request);
     purge_finish(purge);
 }
 
 /* Those that did not answer stay holders, and are asked again the next time. */
-static void purge_unmarked(void *arg, const struct fanout_answer *answers, size_t count)
+static void purge_unmarked(void *arg, const struct fanout_answer *responses, size_t count)
 {
     struct purge *purge = arg;
     for (size_t i = 0; i < count; i++)
-        if (is_gone(&answers[i]))
+        if (is_gone(&responses[i]))
             record_drop_holder(purge->rec, purge->targets[i].place);
     purge_finish(purge);
 }

@@ -27,9 +27,9 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    AT_ONCE = 64,   /* claims of a volume's disks under way */
-    TELL_MS = 1000, /* between two lists: shards may differ about addresses for a while */
-    CLAIM_MS = 8000 /* changes under way end first, and it is written to a disk */
+    PARALLEL_CLAIMS = 64,    /* claims of a volume's disks under way */
+    LIST_INTERVAL_MS = 1000, /* between two lists: shards may differ about addresses for a while */
+    CLAIM_MS = 8000          /* changes under way end first, and it is written to a disk */
 };
 
 /* A disk, as the last look has found it. */
@@ -37,7 +37,7 @@ struct disk {
     struct claims *claims;
     char name[16];
     struct epoch saw; /* of the owner that the claim replaces */
-    bool free;        /* it is to be claimed, */
+    bool claimable;   /* it is to be claimed, */
     bool if_empty;    /* … which holds only where there is no value on it */
     int refused;      /* status of the last claim, -1 without an answer; 0: it was none */
     struct http_call *call;
@@ -53,19 +53,19 @@ struct claims {
     struct owner owner; /* that its disks are to have; the place is that of the last one */
     struct disk *disks; /* in the order of the volume's reports; stay while claims are under way */
     size_t count, next; /* the next to be claimed */
-    size_t under_way;
-    struct http_call *last;    /* lets go of all disks; NULL: none */
-    struct http_call *telling; /* the list of shards; NULL: not now */
-    struct buf list;           /* … its body */
-    uint64_t told_ms;          /* of loop_now_ms() */
-    bool untold;               /* the last list was refused, and the log has that */
-    bool ours;                 /* some disk is this store's */
-    bool taken;                /* DIR is ours, and a look has found no other disk left to claim */
-    bool changed;              /* a claim since the last look has succeeded */
-    const char *hold;          /* See claims_hold(). */
-    enum vote vote;            /* See claims_vote(). */
-    bool owns;                 /* See claims_owns(). */
-    bool outdated;             /* See claims_found_newer(). */
+    size_t in_progress;
+    struct http_call *release_call; /* lets go of all disks; NULL: none */
+    struct http_call *list_call;    /* the list of shards; NULL: not now */
+    struct buf list;                /* … its body */
+    uint64_t list_sent_ms;          /* of loop_now_ms() */
+    bool list_failed;               /* the last list was refused, and the log has that */
+    bool ours;                      /* some disk is this store's */
+    bool all_claimed; /* DIR is ours, and a look has found no other disk left to claim */
+    bool changed;     /* a claim since the last look has succeeded */
+    const char *hold; /* See claims_hold(). */
+    enum vote vote;   /* See claims_vote(). */
+    bool owns;        /* See claims_owns(). */
+    bool outdated;    /* See claims_found_newer(). */
 };
 
 struct claims *claims_new(struct worker *worker, struct plain_owner *plain,
@@ -88,10 +88,10 @@ void claims_free(struct claims *claims)
     for (size_t i = 0; i < claims->count; i++)
         if (claims->disks[i].call)
             http_call_cancel(claims->disks[i].call);
-    if (claims->last)
-        http_call_cancel(claims->last);
-    if (claims->telling)
-        http_call_cancel(claims->telling);
+    if (claims->release_call)
+        http_call_cancel(claims->release_call);
+    if (claims->list_call)
+        http_call_cancel(claims->list_call);
     buf_free(&claims->list);
     free(claims->disks);
     free(claims);
@@ -107,12 +107,12 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
 {
     const struct epoch *epoch = &claims->owner.turn;
     struct buf line = BUF_INIT;
-    char path[64], own[80], seen[80];
+    char path[64], current[80], seen[80];
     (void)snprintf(path, sizeof path, "/admin/owner?disk=%s", disk);
-    (void)snprintf(own, sizeof own, "Larder-Turn: %s %" PRIu64, epoch->id, epoch->number);
+    (void)snprintf(current, sizeof current, "Larder-Turn: %s %" PRIu64, epoch->id, epoch->number);
     buf_addf(&line, "Larder-Owner: %s", owner);
 
-    const char *headers[5] = {buf_text(&line), own};
+    const char *headers[5] = {buf_text(&line), current};
     size_t count = 2;
     if (saw && saw->id[0]) {
         (void)snprintf(seen, sizeof seen, "Larder-Saw: %s %" PRIu64, saw->id, saw->number);
@@ -129,7 +129,7 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
     return call;
 }
 
-static void claim_answered(void *arg, struct http_call *call, enum status st);
+static void claim_done(void *arg, struct http_call *call, enum status st);
 
 /* False: no disk has such a name. */
 static bool set_place(struct claims *claims, const char *disk)
@@ -143,22 +143,22 @@ static bool set_place(struct claims *claims, const char *disk)
 /* Those that are free, some at a time. */
 static void claim_next(struct claims *claims)
 {
-    while (claims->next < claims->count && claims->under_way < AT_ONCE) {
+    while (claims->next < claims->count && claims->in_progress < PARALLEL_CLAIMS) {
         struct disk *disk = &claims->disks[claims->next++];
         struct buf line = BUF_INIT;
-        if (!disk->free || !set_place(claims, disk->name))
+        if (!disk->claimable || !set_place(claims, disk->name))
             continue;
         owner_write(&claims->owner, &line);
         if (buf_ok(&line))
             disk->call = post(claims, disk->name, buf_text(&line), &disk->saw, disk->if_empty,
-                              claim_answered, disk);
-        claims->under_way += disk->call != NULL;
+                              claim_done, disk);
+        claims->in_progress += disk->call != NULL;
         buf_free(&line);
     }
 }
 
 /* What was refused is tried again after the next look, and said once. */
-static void claim_answered(void *arg, struct http_call *call, enum status st)
+static void claim_done(void *arg, struct http_call *call, enum status st)
 {
     struct disk *disk = arg;
     struct claims *claims = disk->claims;
@@ -174,44 +174,44 @@ static void claim_answered(void *arg, struct http_call *call, enum status st)
                   claims->name, disk->name, (int)strcspn(text, "\r\n"), text);
     }
     disk->refused = refused;
-    claims->under_way--;
+    claims->in_progress--;
     claim_next(claims);
-    if (claims->under_way == 0 && claims->changed)
+    if (claims->in_progress == 0 && claims->changed)
         claims->settled(claims->arg);
 }
 
-static void list_told(void *arg, struct http_call *call, enum status st)
+static void list_sent(void *arg, struct http_call *call, enum status st)
 {
     struct claims *claims = arg;
     size_t len;
-    bool taken = !st && http_call_status(call) == 200;
+    bool accepted = !st && http_call_status(call) == 200;
     const char *text = st ? status_text(st) : http_call_body(call, &len);
-    if (!taken && !claims->untold)
+    if (!accepted && !claims->list_failed)
         log_event(LOG_WARN, "claims", "volume=%s event=shards-not-told error=\"%.*s\"",
                   claims->name, (int)strcspn(text, "\r\n"), text);
-    claims->untold = !taken;
-    claims->telling = NULL;
-    if (taken)
+    claims->list_failed = !accepted;
+    claims->list_call = NULL;
+    if (accepted)
         claims->settled(claims->arg);
 }
 
 /* What is not taken the next look finds missing again. */
-static void tell_list(struct claims *claims, const char *list)
+static void send_list(struct claims *claims, const char *list)
 {
-    if (claims->telling || loop_now_ms() - claims->told_ms < TELL_MS)
+    if (claims->list_call || loop_now_ms() - claims->list_sent_ms < LIST_INTERVAL_MS)
         return;
-    claims->told_ms = loop_now_ms();
+    claims->list_sent_ms = loop_now_ms();
     buf_clear(&claims->list);
     buf_adds(&claims->list, list);
     const struct http_call_spec spec = {.method = "POST",
                                         .has_body = true,
                                         .body = buf_text(&claims->list),
                                         .body_length = (int64_t)claims->list.len,
-                                        .done = list_told,
+                                        .done = list_sent,
                                         .arg = claims,
                                         .timeout_ms = CLAIM_MS};
     if (buf_ok(&claims->list))
-        claims->telling =
+        claims->list_call =
             reach_address(claims->worker, claims->address, "/admin/shards", REACH_AS_OWNER, &spec);
 }
 
@@ -225,7 +225,7 @@ static struct disk *disk_at(struct claims *claims, size_t i, const char *name)
 
 /* One for each disk of the report; what was refused before is remembered. Not while claims are
  * under way. */
-static void take_disks(struct claims *claims, const struct volume_report *report)
+static void reset_disks(struct claims *claims, const struct volume_report *report)
 {
     struct disk *more = realloc(claims->disks, (report->subvolume_count + 1) * sizeof *more);
     if (!more)
@@ -242,26 +242,27 @@ static void take_disks(struct claims *claims, const struct volume_report *report
 }
 
 /* Who has owned the disk, as the rule needs to know it. */
-static void describe_owner(struct ownership_case *is, struct master *master,
-                           const struct disk_owner *has)
+static void describe_owner(struct ownership_case *disk_case, struct master *master,
+                           const struct disk_owner *found)
 {
-    const struct owner *owner = &has->owner;
+    const struct owner *owner = &found->owner;
     bool owned = owner->store[0];
-    is->owner = owner;
-    is->heard = has->heard;
-    is->other_shard = has->other_shard;
+    disk_case->owner = owner;
+    disk_case->heard = found->heard;
+    disk_case->other_shard = found->other_shard;
     /* The place names a volume that was taken out of the store: it may stand anywhere now. */
-    is->moved = owned && volumes_is_removed(master->volumes, owner->place);
-    is->knows = owned && strcmp(owner->turn.id, is->turn.id) != 0 &&
-                index_epoch_last(master->index, owner->turn.id, &is->last) == ST_OK;
-    is->blank = owned && strcmp(owner->store, is->store) != 0 && index_is_blank(master->index);
+    disk_case->moved = owned && volumes_is_removed(master->volumes, owner->place);
+    disk_case->knows = owned && strcmp(owner->turn.id, disk_case->turn.id) != 0 &&
+                       index_epoch_last(master->index, owner->turn.id, &disk_case->last) == ST_OK;
+    disk_case->blank =
+        owned && strcmp(owner->store, disk_case->store) != 0 && index_is_blank(master->index);
 }
 
 /* What the master may do with a disk that is not its own yet. */
-static enum volume_state state_for(enum ownership owned, bool has_values, bool starting)
+static enum volume_state state_for(enum ownership owned, bool has_objects, bool starting)
 {
     bool refused = owned == OWNERSHIP_OTHER || (owned == OWNERSHIP_OLDER && !starting) ||
-                   (owned == OWNERSHIP_EMPTY && has_values);
+                   (owned == OWNERSHIP_EMPTY && has_objects);
     return refused ? VOLUME_FOREIGN : VOLUME_READ_ONLY;
 }
 
@@ -272,22 +273,22 @@ static bool is_refused(const struct disk *disk)
 }
 
 /* Calls sharing_judge(), and sends the volume the shard list if it needs one. */
-static enum ownership look_at_shards(struct claims *claims, struct volume_report *report,
-                                     enum ownership root)
+static enum ownership check_shards(struct claims *claims, struct volume_report *report,
+                                   enum ownership root)
 {
     struct buf list = BUF_INIT;
     enum ownership best = sharing_judge(claims->worker->master, claims->name, report, root, &list);
     if (list.len && buf_ok(&list) && report->kind == VOLUME_PLAIN)
         plain_owner_tell(claims->plain, buf_text(&list));
     else if (list.len && buf_ok(&list))
-        tell_list(claims, buf_text(&list));
+        send_list(claims, buf_text(&list));
     buf_free(&list);
     return best;
 }
 
 /* DIR itself is the first of the disks. Where that is ours, so are disks that bear no owner. */
-static bool look_at_disks(struct claims *claims, const char *name, struct volume_report *report,
-                          bool starting)
+static bool check_disks(struct claims *claims, const char *name, struct volume_report *report,
+                        bool starting)
 {
     struct master *master = claims->worker->master;
     struct volume_facts facts;
@@ -302,7 +303,7 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
     if (facts.id[0] && strcmp(facts.id, report->id) != 0)
         return false;
     bool plain = report->kind == VOLUME_PLAIN;
-    bool idle = claims->under_way == 0;
+    bool idle = claims->in_progress == 0;
     (void)snprintf(claims->address, sizeof claims->address, "%s", report->address);
     (void)snprintf(claims->name, sizeof claims->name, "%s", name);
     index_store(master->index, self->store);
@@ -310,44 +311,45 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
                    sizeof self->master);
     claims->changed = false;
     if (idle)
-        take_disks(claims, report);
-    struct ownership_case is = {.store = self->store,
-                                .master = self->master,
-                                .place = self->place,
-                                .volume = name,
-                                .fresh = facts.fresh && !plain, /* nobody owned those before */
-                                .restored = index_restored(master->index)};
-    is.has_epoch = index_epoch(master->index, &is.turn);
-    self->turn = is.turn;
+        reset_disks(claims, report);
+    struct ownership_case disk_case = {.store = self->store,
+                                       .master = self->master,
+                                       .place = self->place,
+                                       .volume = name,
+                                       .fresh =
+                                           facts.fresh && !plain, /* nobody owned those before */
+                                       .restored = index_restored(master->index)};
+    disk_case.has_epoch = index_epoch(master->index, &disk_case.turn);
+    self->turn = disk_case.turn;
     enum ownership root = OWNERSHIP_OTHER, best = OWNERSHIP_OURS;
     for (size_t i = 0; i < report->subvolume_count; i++) {
         struct subvolume_report *disk = &report->subvolumes[i];
-        const struct disk_owner *has = &report->owners[i];
+        const struct disk_owner *found = &report->owners[i];
         struct disk *claim = disk_at(claims, i, disk->name);
         bool is_root = disk->name[0] == '\0';
         if (!set_place(claims, disk->name))
             continue;
-        describe_owner(&is, master, has);
-        enum ownership owned = ownership_judge(&is, why);
+        describe_owner(&disk_case, master, found);
+        enum ownership owned = ownership_judge(&disk_case, why);
         if (claims->hold && (owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY)) {
             owned = OWNERSHIP_WAIT;
             (void)snprintf(why, sizeof why, "%s", claims->hold);
         }
-        bool of_store = strcmp(has->owner.store, self->store) == 0;
-        bool beside = of_store && has->other_shard;
+        bool same_store = strcmp(found->owner.store, self->store) == 0;
+        bool other_shard = same_store && found->other_shard;
         if (i == 0)
-            best = look_at_shards(claims, report, owned);
+            best = check_shards(claims, report, owned);
         if (owned < best) {
             owned = best;
             (void)snprintf(why, sizeof why, "%s", report->why);
         }
-        if (is_root && has->owner.store[0] && owned <= OWNERSHIP_FREE)
-            is.fresh = false;
+        if (is_root && found->owner.store[0] && owned <= OWNERSHIP_FREE)
+            disk_case.fresh = false;
         if (is_root)
             root = owned;
         else if (owned == OWNERSHIP_EMPTY && root != OWNERSHIP_OURS)
             owned = OWNERSHIP_WAIT; /* the volume first: that one tells whose its values are */
-        if (beside && owned == OWNERSHIP_FREE && root > OWNERSHIP_FREE)
+        if (other_shard && owned == OWNERSHIP_FREE && root > OWNERSHIP_FREE)
             owned = OWNERSHIP_WAIT; /* … and which copy of this shard's index is the right one */
         if (plain && owned <= OWNERSHIP_FREE)
             plain_owner_write(claims->plain, self, owned == OWNERSHIP_FREE);
@@ -356,8 +358,8 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
             continue;
         }
         /* Whether it is empty is known when it could not be claimed; of a plain one never. */
-        bool has_values = owned == OWNERSHIP_EMPTY && (plain || (claim && claim->refused == 409));
-        if (owned == OWNERSHIP_EMPTY && !has_values)
+        bool has_objects = owned == OWNERSHIP_EMPTY && (plain || (claim && claim->refused == 409));
+        if (owned == OWNERSHIP_EMPTY && !has_objects)
             why[0] = '\0';
         if (why[0] && !report->why[0]) {
             (void)snprintf(report->why, sizeof report->why, "%s", why);
@@ -367,34 +369,35 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
         }
         claims->outdated = claims->outdated || owned == OWNERSHIP_OLDER;
         /* Unknown shards count as a master in use, which no repair gets past. */
-        if (of_store && (!beside || report->unknown_shards)) {
-            disk->owner = has->owner.turn;
-            disk->owner_heard = has->heard || report->unknown_shards;
+        if (same_store && (!other_shard || report->unknown_shards)) {
+            disk->owner = found->owner.turn;
+            disk->owner_heard = found->heard || report->unknown_shards;
         }
-        if (is.restored && owned == OWNERSHIP_WAIT)
+        if (disk_case.restored && owned == OWNERSHIP_WAIT)
             continue; /* nothing is written to it as long as the index is not whole */
-        enum volume_state state = state_for(owned, has_values && why[0], starting);
+        enum volume_state state = state_for(owned, has_objects && why[0], starting);
         if (is_root) {
             report->waits = state != VOLUME_FOREIGN;
             report->foreign = state == VOLUME_FOREIGN;
         }
         bool usable = disk->state <= VOLUME_FULL;
         if (idle && claim && usable && !plain) {
-            claim->free = owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY;
+            claim->claimable = owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY;
             claim->if_empty = owned == OWNERSHIP_EMPTY;
-            claim->saw = beside ? (struct epoch){.number = 0} : has->owner.turn;
+            claim->saw = other_shard ? (struct epoch){.number = 0} : found->owner.turn;
         }
         /* A disk that an upload has just made, of this shard or another, takes values unclaimed. */
-        bool made =
-            beside ? !is.moved : claims->taken && !has->owner.store[0] && !is_refused(claim);
-        if (made && owned == OWNERSHIP_FREE && root == OWNERSHIP_OURS)
+        bool just_created =
+            other_shard ? !disk_case.moved
+                        : claims->all_claimed && !found->owner.store[0] && !is_refused(claim);
+        if (just_created && owned == OWNERSHIP_FREE && root == OWNERSHIP_OURS)
             continue;
         report->claims += usable && !why[0];
         if (disk->state < state)
             disk->state = state;
     }
     claims->owns = root == OWNERSHIP_OURS;
-    claims->taken = root == OWNERSHIP_OURS && (claims->taken || !report->claims);
+    claims->all_claimed = root == OWNERSHIP_OURS && (claims->all_claimed || !report->claims);
     /* An index that is too old for one disk takes no other: that would lock the newer one out. */
     if (idle && !(starting && claims->outdated)) {
         claims->next = 0;
@@ -407,10 +410,10 @@ static bool look_at_disks(struct claims *claims, const char *name, struct volume
 static bool knows_owners(struct index *index, const char *store, const struct volume_report *report)
 {
     for (size_t i = 0; i < report->subvolume_count; i++) {
-        const struct disk_owner *has = &report->owners[i];
-        if (strcmp(has->owner.store, store) == 0 && !has->other_shard &&
-            strcmp(has->owner.turn.id, OWNER_NO_EPOCH) != 0 &&
-            !index_knows_epoch(index, &has->owner.turn))
+        const struct disk_owner *found = &report->owners[i];
+        if (strcmp(found->owner.store, store) == 0 && !found->other_shard &&
+            strcmp(found->owner.turn.id, OWNER_NO_EPOCH) != 0 &&
+            !index_knows_epoch(index, &found->owner.turn))
             return false;
     }
     return true;
@@ -436,8 +439,8 @@ static enum vote find_vote(struct master *master, const char *name,
         return VOTE_SHARD_GONE;
     if (outdated)
         return VOTE_NEWER_INDEX;
-    struct epoch turn;
-    bool judged = index_epoch(master->index, &turn) || knows_owners(master->index, store, report);
+    struct epoch epoch;
+    bool judged = index_epoch(master->index, &epoch) || knows_owners(master->index, store, report);
     return judged ? VOTE_ACCEPTS : VOTE_UNJUDGED;
 }
 
@@ -445,7 +448,7 @@ bool claims_look(struct claims *claims, const char *name, struct volume_report *
                  bool starting)
 {
     claims->owns = claims->outdated = false;
-    bool ours = look_at_disks(claims, name, report, starting);
+    bool ours = check_disks(claims, name, report, starting);
     claims->vote = find_vote(claims->worker->master, name, report, claims->outdated);
     return ours;
 }
@@ -474,14 +477,14 @@ bool claims_found_newer(const struct claims *claims)
 
 bool claims_idle(const struct claims *claims)
 {
-    return claims->under_way == 0 && !claims->last && plain_owner_is_idle(claims->plain);
+    return claims->in_progress == 0 && !claims->release_call && plain_owner_is_idle(claims->plain);
 }
 
-static void has_let_go(void *arg, struct http_call *call, enum status st)
+static void released(void *arg, struct http_call *call, enum status st)
 {
     struct claims *claims = arg;
     int status = st ? 0 : http_call_status(call);
-    claims->last = NULL;
+    claims->release_call = NULL;
     if (status != 200)
         log_event(
             LOG_WARN, "claims",
@@ -492,22 +495,22 @@ static void has_let_go(void *arg, struct http_call *call, enum status st)
 }
 
 /* One request a volume: it knows best which disks we have. */
-static void end(struct claims *claims, const char *owner, bool leaves)
+static void release(struct claims *claims, const char *owner, bool leaves)
 {
     plain_owner_end(claims->plain, claims->address, leaves);
-    if (claims->ours && !claims->last &&
+    if (claims->ours && !claims->release_call &&
         index_epoch(claims->worker->master->index, &claims->owner.turn))
-        claims->last = post(claims, "", owner, NULL, leaves, has_let_go, claims);
+        claims->release_call = post(claims, "", owner, NULL, leaves, released, claims);
     claims->ours = false;
 }
 
 void claims_release(struct claims *claims)
 {
-    end(claims, "gone", false);
+    release(claims, "gone", false);
 }
 
 void claims_end(struct claims *claims)
 {
-    if (claims->under_way == 0) /* a claim that came later would stay */
-        end(claims, "none", true);
+    if (claims->in_progress == 0) /* a claim that came later would stay */
+        release(claims, "none", true);
 }

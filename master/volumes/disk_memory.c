@@ -16,14 +16,14 @@ enum { RECHECK_MS = 10 * 1000 };
 enum status disk_memory_load(struct master *master)
 {
     static const size_t skip = sizeof INDEX_DISKS - 1;
-    struct index_cursor at;
-    index_cursor_begin(&at, master->index, INDEX_DISKS, skip, NULL);
-    while (index_cursor_next(&at)) {
+    struct index_cursor cursor;
+    index_cursor_begin(&cursor, master->index, INDEX_DISKS, skip, NULL);
+    while (index_cursor_next(&cursor)) {
         char name[VOLUME_NAME_MAX + 1];
-        (void)snprintf(name, sizeof name, "%.*s", (int)(at.key_len - skip), at.key + skip);
-        disks_read_memory(master->volumes, name, at.value);
+        (void)snprintf(name, sizeof name, "%.*s", (int)(cursor.key_len - skip), cursor.key + skip);
+        disks_read_memory(master->volumes, name, cursor.value);
     }
-    return index_cursor_end(&at);
+    return index_cursor_end(&cursor);
 }
 
 /* The index logs a failed write. */

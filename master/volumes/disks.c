@@ -116,8 +116,8 @@ static bool is_older_copy(const struct disk_stamps *stamps, uint64_t remembered)
 
 /* Returns what is known of a disk since its last committed replacement. A replacement of the whole
  * volume counts for each of its disks. */
-static struct disk_memory recall(const struct volume *volume, const struct volume_facts *facts,
-                                 size_t slot)
+static struct disk_memory current_memory(const struct volume *volume,
+                                         const struct volume_facts *facts, size_t slot)
 {
     const struct disk_facts *disks = facts->local.disks;
     uint64_t replacements = disks[0].replacements + (slot ? disks[slot].replacements : 0);
@@ -127,9 +127,10 @@ static struct disk_memory recall(const struct volume *volume, const struct volum
 }
 
 /* True if the disk was replaced, and `facts` do not say so yet. */
-static bool is_news(const struct volume *volume, const struct volume_facts *facts, size_t slot)
+static bool is_newly_replaced(const struct volume *volume, const struct volume_facts *facts,
+                              size_t slot)
 {
-    struct disk_memory memory = recall(volume, facts, slot);
+    struct disk_memory memory = current_memory(volume, facts, slot);
     return is_replacement(memory.mark, volume->marks[slot]) ||
            is_older_copy(&volume->stamps[slot], memory.stamp) ||
            (slot == 0 && facts->replaced_ms != facts->local.replaced_ms);
@@ -137,7 +138,8 @@ static bool is_news(const struct volume *volume, const struct volume_facts *fact
 
 bool disks_is_unswept(const struct volume *volume, size_t number)
 {
-    return volume->facts.local.disks[number].unswept || is_news(volume, &volume->facts, number);
+    return volume->facts.local.disks[number].unswept ||
+           is_newly_replaced(volume, &volume->facts, number);
 }
 
 bool disks_is_in_doubt(const struct volume *volume, const char *disk)
@@ -164,9 +166,9 @@ bool disks_need_sweep(const struct volume *volume, const struct volume_facts *be
     const struct volume_facts *facts = &volume->facts;
     bool needed = facts->local.replaced_ms != before->local.replaced_ms;
     for (size_t i = 0; i < VOLUME_DISKS; i++) {
-        const struct disk_facts *was = &before->local.disks[i], *is = &facts->local.disks[i];
+        const struct disk_facts *old = &before->local.disks[i], *now = &facts->local.disks[i];
         char name[DISK_NAME];
-        bool replaced = is->unswept && is->replacements != was->replacements;
+        bool replaced = now->unswept && now->replacements != old->replacements;
         if (replaced)
             log_event(LOG_WARN, "volumes",
                       "volume=%s%s%s event=disk-replaced advice=\"its replicas count as missing "
@@ -195,9 +197,9 @@ bool disks_learn(struct volumes *volumes, const char *name)
     (void)pthread_rwlock_wrlock(&volumes->lock);
     struct volume *volume = volumes_by_name(volumes, name);
     for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
-        if (is_news(volume, &volume->facts, i))
+        if (is_newly_replaced(volume, &volume->facts, i))
             continue;
-        struct disk_memory memory = recall(volume, &volume->facts, i);
+        struct disk_memory memory = current_memory(volume, &volume->facts, i);
         uint64_t mark = volume->marks[i];
         if (mark == MARK_UNKNOWN && memory.mark < MARK_FIRST_IDENTITY)
             mark = expected_mark(volume, i);
@@ -224,9 +226,9 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
     for (size_t i = VOLUME_DISKS; volume && i-- > 0;) {
         struct disk_facts *disk = &facts->local.disks[i];
         uint64_t mark = volume->marks[i];
-        bool replaced = is_news(volume, facts, i);
+        bool replaced = is_newly_replaced(volume, facts, i);
         bool swept = !replaced && disk->unswept && volumes->swept_loss_count == volumes->loss_count;
-        bool back = decides && facts->given_up[i] && mark != MARK_UNKNOWN;
+        bool returned = decides && facts->given_up[i] && mark != MARK_UNKNOWN;
         if (replaced) {
             disk->replacements++;
             disk->mark = mark;
@@ -236,9 +238,9 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
             disk->unswept = replaced;
         if (swept)
             disk->swept_ms = loop_wall_ms();
-        if (back)
+        if (returned)
             facts->given_up[i] = false;
-        changed = changed || replaced || swept || back;
+        changed = changed || replaced || swept || returned;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     facts->local.replaced_ms = facts->replaced_ms;
@@ -339,20 +341,20 @@ void disks_describe_local(struct buf *out, const struct volume_facts *facts)
     buf_adds(out, count ? "}" : "");
 }
 
-static struct disk_memory parse_disk(const struct json *value)
+static struct disk_memory parse_disk(const struct json *json)
 {
-    const char *mark = json_text(json_member(value, "mark"));
+    const char *mark = json_text(json_member(json, "mark"));
     return (struct disk_memory){.replacements =
-                                    (uint64_t)json_int(json_member(value, "replacements"), 0),
+                                    (uint64_t)json_int(json_member(json, "replacements"), 0),
                                 .mark = mark ? strtoull(mark, NULL, 16) : MARK_UNKNOWN,
-                                .stamp = (uint64_t)json_int(json_member(value, "stamp"), 0)};
+                                .stamp = (uint64_t)json_int(json_member(json, "stamp"), 0)};
 }
 
-static void read_memory(void *arg, const char *name, const struct json *value)
+static void read_memory(void *arg, const char *name, const struct json *json)
 {
     struct volume *volume = arg;
     if (slot_of(name) || !*name)
-        volume->memory[slot_of(name)] = parse_disk(value);
+        volume->memory[slot_of(name)] = parse_disk(json);
 }
 
 void disks_read_memory(struct volumes *volumes, const char *name, const char *text)
@@ -366,18 +368,18 @@ void disks_read_memory(struct volumes *volumes, const char *name, const char *te
     json_free(json);
 }
 
-static void read_disk(void *arg, const char *name, const struct json *value)
+static void read_disk(void *arg, const char *name, const struct json *json)
 {
     struct volume_facts *facts = arg;
-    struct disk_memory disk = parse_disk(value);
+    struct disk_memory disk = parse_disk(json);
     size_t slot = slot_of(name);
     if (slot || !*name)
         facts->local.disks[slot] =
             (struct disk_facts){.replacements = disk.replacements,
                                 .mark = disk.mark,
                                 .stamp = disk.stamp,
-                                .swept_ms = (uint64_t)json_int(json_member(value, "swept"), 0),
-                                .unswept = json_bool(json_member(value, "unswept"), false)};
+                                .swept_ms = (uint64_t)json_int(json_member(json, "swept"), 0),
+                                .unswept = json_bool(json_member(json, "unswept"), false)};
 }
 
 void disks_read(struct volume_facts *facts, const struct json *json)

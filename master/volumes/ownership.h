@@ -39,6 +39,6 @@ struct ownership_case {
 
 /* `why`: for people, with the next step, where it is OTHER or WAIT; else "". */
 enum { OWNERSHIP_WHY = 3 * VOLUME_NAME_MAX + 256 };
-enum ownership ownership_judge(const struct ownership_case *is, char why[OWNERSHIP_WHY]);
+enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNERSHIP_WHY]);
 
 #endif

@@ -43,15 +43,15 @@ struct plain_owner {
     unsigned shard;                    /* whose owner is read and written */
     struct plain_shards shards;
     bool hides_list;    /* of the shards; and so their owners, which the same rule would allow */
-    bool surveyed;      /* this READ has had its round of `shards` */
-    bool marks;         /* the claim is for the store, not yet for this shard: it goes to `owner` */
+    bool shards_read;   /* this READ has had its round of `shards` */
+    bool store_marker;  /* the claim is for the store, not yet for this shard: it goes to `owner` */
     unsigned leftovers; /* files still to be removed from a volume that has left */
-    bool knows_id;
-    bool keeps;  /* an owner was read there once: it is never used without */
+    bool has_id;
+    bool supports_owner; /* an owner was read there once: it is never used without */
     int refused; /* status by which the server did not take the file: it is used without; 0: none */
-    bool told;   /* … which was logged */
-    bool fresh;  /* the owner was read, and nothing was decided about it yet */
-    bool claims; /* what was written last, or is to be, is a claim that was not read again yet */
+    bool refusal_logged; /* … which was logged */
+    bool fresh;          /* the owner was read, and nothing was decided about it yet */
+    bool claiming; /* what was written last, or is to be, is a claim that was not read again yet */
     bool ours;
     bool written; /* by this master, and no other was read there since */
     char id[IDENTITY_SIZE + 1];
@@ -60,8 +60,8 @@ struct plain_owner {
     uint64_t read_ms, due_ms, claimed_ms;
     struct owner owner; /* this master's */
     unsigned count;
-    struct buf body;        /* of the PUT under way */
-    struct http_call *last; /* that lets go of the volume; NULL: none */
+    struct buf body;                /* of the PUT under way */
+    struct http_call *release_call; /* that lets go of the volume; NULL: none */
 };
 
 struct plain_owner *plain_owner_new(struct worker *worker)
@@ -76,8 +76,8 @@ void plain_owner_free(struct plain_owner *plain)
 {
     if (!plain)
         return;
-    if (plain->last)
-        http_call_cancel(plain->last);
+    if (plain->release_call)
+        http_call_cancel(plain->release_call);
     plain_shards_free(&plain->shards);
     buf_free(&plain->text);
     buf_free(&plain->body);
@@ -115,7 +115,7 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
                                   .connect_timeout_ms = timeout,
                                   .timeout_ms = timeout};
     if (strcmp(method, "PUT") == 0) {
-        const struct buf *body = owner_of_file(file) ? &plain->body : &plain->shards.tell;
+        const struct buf *body = owner_of_file(file) ? &plain->body : &plain->shards.new_list;
         write_body(plain);
         spec.has_body = true;
         spec.body = buf_text(body);
@@ -126,12 +126,12 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
     return reach_address(plain->worker, address, path, REACH_ANONYMOUS, &spec);
 }
 
-static void forget(struct plain_owner *plain)
+static void reset(struct plain_owner *plain)
 {
     plain->step = HEALTH;
-    plain->knows_id = plain->keeps = plain->claims = plain->ours = false;
+    plain->has_id = plain->supports_owner = plain->claiming = plain->ours = false;
     plain->refused = 0;
-    plain->surveyed = plain->written = plain->hides_list = false;
+    plain->shards_read = plain->written = plain->hides_list = false;
     plain->shards.step = PLAIN_DONE;
     plain_shards_free(&plain->shards);
 }
@@ -147,21 +147,21 @@ struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address
     if (strcmp(plain->address, address) != 0 || plain->shard != shard) {
         plain->shard = shard;
         (void)snprintf(plain->address, sizeof plain->address, "%s", address);
-        forget(plain);
+        reset(plain);
     }
     if (plain->step >= READ && !may_own(plain->worker->master)) {
         plain->step = HEALTH; /* the owner is another master's business now */
-        plain->claims = plain->ours = false;
+        plain->claiming = plain->ours = false;
     }
     if (plain->step == WRITE && loop_now_ms() - plain->read_ms > FRESH_MS) {
         plain->step = READ;
-        plain->claims = false;
+        plain->claiming = false;
     }
     if (plain->step != READ) {
-        plain->surveyed = false;
+        plain->shards_read = false;
         plain->shards.step = PLAIN_DONE;
-    } else if (!plain->surveyed && (sharded || !plain->ours)) {
-        plain->surveyed = true;
+    } else if (!plain->shards_read && (sharded || !plain->ours)) {
+        plain->shards_read = true;
         plain_shards_begin(&plain->shards, sharded ? shard : 0);
     }
     if (plain->shards.step != PLAIN_DONE)
@@ -170,7 +170,7 @@ struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address
         return probe_start(plain->worker, address, id, done, arg);
     if (plain->step == IDENTITY)
         return start(plain, "GET", address, "id", done, arg);
-    owner_file(plain->step == WRITE && plain->marks ? 1 : shard, file);
+    owner_file(plain->step == WRITE && plain->store_marker ? 1 : shard, file);
     return start(plain, plain->step == WRITE ? "PUT" : "GET", address, file, done, arg);
 }
 
@@ -179,12 +179,13 @@ struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address
 /* Whether the status may mean that this server never keeps the file, and not "later". */
 static bool may_be_final(const struct plain_owner *plain, int status)
 {
-    return !plain->keeps && status != 408 && status != 429 && (status < 500 || status == 501);
+    return !plain->supports_owner && status != 408 && status != 429 &&
+           (status < 500 || status == 501);
 }
 
 static void refuse(struct plain_owner *plain, int status)
 {
-    plain->claims = plain->ours = false;
+    plain->claiming = plain->ours = false;
     if (!may_be_final(plain, status))
         return;
     plain->refused = status;
@@ -192,41 +193,41 @@ static void refuse(struct plain_owner *plain, int status)
 }
 
 /* Only of a server that is known to be none of larder's: one of those refuses the file as well. */
-static void tell_refusal(struct plain_owner *plain, const char *name)
+static void log_refusal(struct plain_owner *plain, const char *name)
 {
-    if (!plain->told)
+    if (!plain->refusal_logged)
         log_event(LOG_WARN, "plain-owner",
                   "volume=%s event=no-owner status=%d error=\"this server does not keep the file "
                   "/.larder/owner, so nothing holds another store, or an older copy of this index, "
                   "off this volume\" advice=\"allow GET, PUT and DELETE of all files in /.larder/ "
                   "there, and start this master again\"",
                   name, plain->refused);
-    plain->told = true;
+    plain->refusal_logged = true;
 }
 
 /* What comes behind the answer of a plain server. */
 static void step_from_health(struct plain_owner *plain, const char *name)
 {
-    if (!plain->knows_id) {
+    if (!plain->has_id) {
         plain->step = IDENTITY;
     } else if (plain->refused) {
-        tell_refusal(plain, name);
+        log_refusal(plain, name);
     } else if (may_own(plain->worker->master)) {
         plain->step = READ;
         buf_clear(&plain->text);
     }
 }
 
-static void take_id(struct plain_owner *plain, const char *text, size_t len)
+static void read_id(struct plain_owner *plain, const char *text, size_t len)
 {
-    bool sound = len >= IDENTITY_SIZE && strspn(text, "0123456789abcdef") == IDENTITY_SIZE;
-    (void)snprintf(plain->id, sizeof plain->id, "%s", sound ? text : "");
-    plain->knows_id = true;
+    bool valid = len >= IDENTITY_SIZE && strspn(text, "0123456789abcdef") == IDENTITY_SIZE;
+    (void)snprintf(plain->id, sizeof plain->id, "%s", valid ? text : "");
+    plain->has_id = true;
     plain->step = HEALTH;
 }
 
 /* A claim that is answered well, and not there then, was not kept. */
-static void take_owner(struct plain_owner *plain, int status, const char *text, size_t len)
+static void read_owner(struct plain_owner *plain, int status, const char *text, size_t len)
 {
     struct owner owner;
     plain->read_ms = loop_now_ms();
@@ -235,14 +236,14 @@ static void take_owner(struct plain_owner *plain, int status, const char *text, 
         buf_clear(&plain->text);
         buf_add(&plain->text, text, len);
     }
-    bool claimed = plain->claims;
+    bool claimed = plain->claiming;
     plain->fresh = true;
-    plain->claims = plain->ours = false;
+    plain->claiming = plain->ours = false;
     bool owned = owner_parse(&owner, buf_text(&plain->text));
-    plain->written =
-        plain->written && (!owned || !strcmp(owner.turn.id, plain->owner.turn.id) || plain->marks);
+    plain->written = plain->written && (!owned || !strcmp(owner.turn.id, plain->owner.turn.id) ||
+                                        plain->store_marker);
     if (owned || (plain->shard > 1 && plain_shards_first(&plain->shards)))
-        plain->keeps = true;
+        plain->supports_owner = true;
     else if (claimed || (status != 200 && status != 404))
         refuse(plain, status);
 }
@@ -265,16 +266,16 @@ static void report_owner(const struct plain_owner *plain, struct volume_report *
 
 /* False: the server is silent. What cannot be written, as on a full disk, is found missing again.
  */
-static bool take_shards(struct plain_owner *plain, int status, const char *text)
+static bool read_shards(struct plain_owner *plain, int status, const char *text)
 {
-    bool later = status == 408 || status == 429 || (status >= 500 && status != 501);
-    if (status && !(later && plain->shards.step >= PLAIN_LIST)) {
+    bool transient = status == 408 || status == 429 || (status >= 500 && status != 501);
+    if (status && !(transient && plain->shards.step >= PLAIN_LIST)) {
         if (plain->shards.step == PLAIN_LIST)
             plain->hides_list = status != 200 && status != 404;
         plain_shards_answered(&plain->shards, text);
         return true;
     }
-    plain->surveyed = plain->claims = false;
+    plain->shards_read = plain->claiming = false;
     plain->shards.step = PLAIN_DONE;
     return false;
 }
@@ -288,17 +289,17 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
     enum step step = plain->step;
     plain->due_ms = 0;
     if (!st && probe_is_master(call)) {
-        forget(plain);
+        reset(plain);
         probe_read(report, call, st);
         return true;
     }
     if (plain->shards.step != PLAIN_DONE)
-        return !take_shards(plain, status, text);
-    plain->surveyed = false;
+        return !read_shards(plain, status, text);
+    plain->shards_read = false;
     if (step == HEALTH) {
         probe_read(report, call, st);
         if (report->kind == VOLUME_LARDER)
-            forget(plain);
+            reset(plain);
         if (!report->answered || report->kind == VOLUME_LARDER)
             return true;
         step_from_health(plain, name);
@@ -308,16 +309,16 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         plain->step = step == WRITE ? READ : step;
         if (status / 100 == 4) /* it may be one of larder's by now */
             plain->step = HEALTH;
-        plain->claims = false;
+        plain->claiming = false;
         return true;
     } else if (step == IDENTITY) {
-        take_id(plain, text, len);
+        read_id(plain, text, len);
         step_from_health(plain, name);
     } else if (step == READ) {
-        take_owner(plain, status, text, len);
+        read_owner(plain, status, text, len);
     } else {
         plain->step = READ;
-        if (plain->claims && status / 100 != 2)
+        if (plain->claiming && status / 100 != 2)
             refuse(plain, status);
     }
     if (plain->step != step && step != WRITE)
@@ -328,7 +329,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
     report->sharing->shard = plain->shard;
     memcpy(report->id, plain->id, sizeof report->id);
     if (plain->step == READ) {
-        plain->due_ms = loop_now_ms() + (plain->claims ? READ_BACK_MS : PERIOD_MS);
+        plain->due_ms = loop_now_ms() + (plain->claiming ? READ_BACK_MS : PERIOD_MS);
         report_owner(plain, report);
     }
     return true;
@@ -336,29 +337,29 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
 
 /* --- what is decided --- */
 
-void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claims)
+void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claiming)
 {
     if (!plain->fresh)
         return;
     plain->fresh = false;
     plain->written = true;
     plain->owner = *owner;
-    plain->marks = plain->shard > 1 && !plain_shards_first(&plain->shards);
-    if (plain->marks) {
+    plain->store_marker = plain->shard > 1 && !plain_shards_first(&plain->shards);
+    if (plain->store_marker) {
         plain->owner.turn = (struct epoch){.id = OWNER_NO_EPOCH};
         (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_GONE);
     }
-    plain->claims = claims;
-    plain->ours = !claims;
-    if (claims)
+    plain->claiming = claiming;
+    plain->ours = !claiming;
+    if (claiming)
         plain->claimed_ms = loop_now_ms();
     plain->step = WRITE;
 }
 
 void plain_owner_tell(struct plain_owner *plain, const char *list)
 {
-    buf_clear(&plain->shards.tell);
-    buf_addf(&plain->shards.tell, "%s\n", list);
+    buf_clear(&plain->shards.new_list);
+    buf_addf(&plain->shards.new_list, "%s\n", list);
 }
 
 bool plain_owner_is_due(const struct plain_owner *plain)
@@ -368,19 +369,20 @@ bool plain_owner_is_due(const struct plain_owner *plain)
 
 bool plain_owner_claims(const struct plain_owner *plain)
 {
-    return plain->claims && plain->step == WRITE;
+    return plain->claiming && plain->step == WRITE;
 }
 
 /* --- the end --- */
 
-static void ended(void *arg, struct http_call *call, enum status st)
+static void released(void *arg, struct http_call *call, enum status st)
 {
     struct plain_owner *plain = arg;
     int status = st ? 0 : http_call_status(call);
-    plain->last = NULL;
+    plain->release_call = NULL;
     if (plain->leftovers)
-        plain->last = start(plain, "DELETE", plain->address,
-                            --plain->leftovers ? OWNER_FILE : OWNER_LIST_FILE, ended, plain);
+        plain->release_call =
+            start(plain, "DELETE", plain->address,
+                  --plain->leftovers ? OWNER_FILE : OWNER_LIST_FILE, released, plain);
     if (status / 100 != 2 && status != 404)
         log_event(
             LOG_WARN, "plain-owner",
@@ -397,17 +399,17 @@ void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves
     bool ours = plain->ours || (leaves && plain->written);
     const struct owner *first = plain_shards_first(&plain->shards);
     shared = shared && (!first || strcmp(first->store, plain->owner.store) == 0);
-    if (!ours || plain->last || !may_own(plain->worker->master))
+    if (!ours || plain->release_call || !may_own(plain->worker->master))
         return;
-    plain->ours = plain->claims = plain->written = false;
+    plain->ours = plain->claiming = plain->written = false;
     plain->leftovers = !shared ? 0 : plain->shard > 1 ? 2 : 1;
     owner_file(plain->shard, file);
     plain->step = HEALTH;
     (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_GONE);
-    plain->last = start(plain, leaves ? "DELETE" : "PUT", address, file, ended, plain);
+    plain->release_call = start(plain, leaves ? "DELETE" : "PUT", address, file, released, plain);
 }
 
 bool plain_owner_is_idle(const struct plain_owner *plain)
 {
-    return !plain->last;
+    return !plain->release_call;
 }

@@ -36,7 +36,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
 
 /* The owner that was read is this one, or (`claims`) may be replaced by it: written with the next
  * request. */
-void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claims);
+void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claiming);
 /* The volume is to have this list of shards: written before the next look at the owner. */
 void plain_owner_tell(struct plain_owner *plain, const char *list);
 /* It is time for the next request; `claims`: for the one that writes a claim. */

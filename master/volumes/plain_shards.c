@@ -15,7 +15,7 @@ enum { NAMES_MAX = 4096 }; /* the last so many names are looked for when the sha
 void plain_shards_free(struct plain_shards *shards)
 {
     sharing_free(&shards->found);
-    buf_free(&shards->tell);
+    buf_free(&shards->new_list);
 }
 
 /* The lowest name above `after`; 0: none. */
@@ -35,27 +35,27 @@ static unsigned next_listed(const struct buf *text, unsigned after)
 static void remove_next(struct plain_shards *shards)
 {
     struct owner_list list;
-    (void)!owner_parse_list(&list, buf_text(&shards->tell));
+    (void)!owner_parse_list(&list, buf_text(&shards->new_list));
     if (list.number) {
         do
-            shards->at = next_listed(&shards->found.list, shards->at);
-        while (shards->at && !owner_has_left(&list, shards->at));
-    } else if (shards->at < list.last) {
-        shards->at =
-            list.last - shards->at > NAMES_MAX ? list.last - NAMES_MAX + 1 : shards->at + 1;
+            shards->current = next_listed(&shards->found.list, shards->current);
+        while (shards->current && !owner_has_left(&list, shards->current));
+    } else if (shards->current < list.last) {
+        shards->current = list.last - shards->current > NAMES_MAX ? list.last - NAMES_MAX + 1
+                                                                  : shards->current + 1;
     } else {
-        shards->at = 0;
+        shards->current = 0;
     }
-    shards->step = shards->at ? PLAIN_REMOVE : PLAIN_TELL;
+    shards->step = shards->current ? PLAIN_REMOVE : PLAIN_TELL;
 }
 
 /* Who has stood still would write over a later list. */
 void plain_shards_begin(struct plain_shards *shards, unsigned self)
 {
     shards->self = self;
-    shards->at = 1;
+    shards->current = 1;
     shards->step = PLAIN_LIST;
-    if (shards->tell.len && buf_ok(&shards->tell) &&
+    if (shards->new_list.len && buf_ok(&shards->new_list) &&
         loop_now_ms() - shards->read_ms < PLAIN_SILENT_MS)
         remove_next(shards);
 }
@@ -63,7 +63,7 @@ void plain_shards_begin(struct plain_shards *shards, unsigned self)
 const char *plain_shards_request(const struct plain_shards *shards, char file[OWNER_FILE_SIZE])
 {
     if (shards->step == PLAIN_REMOVE || shards->step == PLAIN_OWNER)
-        owner_file(shards->at, file);
+        owner_file(shards->current, file);
     else
         (void)snprintf(file, OWNER_FILE_SIZE, OWNER_LIST_FILE);
     return shards->step == PLAIN_REMOVE ? "DELETE" : shards->step == PLAIN_TELL ? "PUT" : "GET";
@@ -84,15 +84,15 @@ void plain_shards_answered(struct plain_shards *shards, const char *text)
         buf_adds(&found->list, text);
         shards->read_ms = loop_now_ms();
         shards->hash = 0;
-        shards->at = shards->self ? shards->self > 1 : next_listed(&found->list, 1);
+        shards->current = shards->self ? shards->self > 1 : next_listed(&found->list, 1);
         break;
     default:
         sharing_add_other(found, text, true);
         shards->hash = hash_bytes(shards->hash, text, strlen(text));
-        shards->at = shards->self ? 0 : next_listed(&found->list, shards->at);
+        shards->current = shards->self ? 0 : next_listed(&found->list, shards->current);
     }
-    shards->step = shards->at ? PLAIN_OWNER : PLAIN_DONE;
-    if (!shards->at && shards->hash != shards->hash_before) {
+    shards->step = shards->current ? PLAIN_OWNER : PLAIN_DONE;
+    if (!shards->current && shards->hash != shards->hash_before) {
         shards->hash_before = shards->hash;
         shards->changed_ms = loop_now_ms();
     }
@@ -108,15 +108,15 @@ void plain_shards_report(const struct plain_shards *shards, struct volume_report
 {
     const struct sharing *found = &shards->found;
     const struct owner *first = plain_shards_first(shards);
-    struct sharing *to = report->sharing;
+    struct sharing *sharing = report->sharing;
     bool heard = loop_now_ms() - shards->changed_ms < PLAIN_SILENT_MS;
-    buf_adds(&to->list, buf_text(&found->list));
-    to->failed = found->failed || !buf_ok(&found->list);
+    buf_adds(&sharing->list, buf_text(&found->list));
+    sharing->failed = found->failed || !buf_ok(&found->list);
     for (size_t i = 0; !shards->self && i < found->other_count; i++) {
         struct buf line = BUF_INIT;
         owner_write(&found->others[i].owner, &line);
-        sharing_add_other(to, buf_text(&line), heard);
-        to->failed = to->failed || !buf_ok(&line);
+        sharing_add_other(sharing, buf_text(&line), heard);
+        sharing->failed = sharing->failed || !buf_ok(&line);
         buf_free(&line);
     }
     if (shards->self > 1 && !first)

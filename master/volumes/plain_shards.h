@@ -18,10 +18,10 @@ enum { PLAIN_SILENT_MS = 2000 }; /* an owner that has written nothing for so lon
 /* Zeroed is empty. */
 struct plain_shards {
     enum { PLAIN_DONE, PLAIN_REMOVE, PLAIN_TELL, PLAIN_LIST, PLAIN_OWNER } step;
-    unsigned self; /* 0: an index without shards */
-    unsigned at;   /* the shard whose file is removed or read */
+    unsigned self;    /* 0: an index without shards */
+    unsigned current; /* the shard whose file is removed or read */
     struct sharing found;
-    struct buf tell;              /* the list that is to be written; empty: none */
+    struct buf new_list;          /* the list that is to be written; empty: none */
     uint64_t hash, hash_before;   /* of the owners that this round has read, and the last */
     uint64_t read_ms, changed_ms; /* of loop_now_ms(): the list; the owners */
 };

@@ -42,9 +42,9 @@ static enum volume_state parse_state(const char *text)
 }
 
 /* Of all disks or of none: who tells one tells all. */
-static void add_owner(struct volume_report *report, const struct json *value)
+static void add_owner(struct volume_report *report, const struct json *json)
 {
-    const char *owner = json_text(json_member(value, "owner"));
+    const char *owner = json_text(json_member(json, "owner"));
     bool first = report->subvolume_count == 1;
     if (!owner || (!first && !report->owners))
         return;
@@ -56,13 +56,13 @@ static void add_owner(struct volume_report *report, const struct json *value)
     }
     report->owners = more;
     struct disk_owner *disk = &more[report->subvolume_count - 1];
-    disk->heard = json_bool(json_member(value, "heard"), false);
-    const char *other = json_text(json_member(value, "other"));
+    disk->heard = json_bool(json_member(json, "heard"), false);
+    const char *other = json_text(json_member(json, "other"));
     disk->other_shard = other != NULL;
     (void)!owner_parse(&disk->owner, other ? other : owner); /* "" where nobody has it */
 }
 
-static void add_subvolume(void *arg, const char *name, const struct json *value)
+static void add_subvolume(void *arg, const char *name, const struct json *json)
 {
     struct volume_report *report = arg;
     struct subvolume_report *more =
@@ -70,43 +70,43 @@ static void add_subvolume(void *arg, const char *name, const struct json *value)
     if (!more)
         return; /* not known: as if it were up */
     report->subvolumes = more;
-    struct subvolume_report *sub = &more[report->subvolume_count++];
-    memset(sub, 0, sizeof *sub);
-    strncpy(sub->name, name, sizeof sub->name - 1);
-    sub->state = parse_state(json_text(json_member(value, "state")));
-    sub->free = (uint64_t)json_int(json_member(value, "free"), 0);
-    sub->total = (uint64_t)json_int(json_member(value, "total"), 0);
-    sub->errors = (uint64_t)json_int(json_member(value, "errors"), 0);
-    sub->quarantined = (uint64_t)json_int(json_member(value, "quarantined"), 0);
-    const char *id = json_text(json_member(value, "id"));
+    struct subvolume_report *disk = &more[report->subvolume_count++];
+    memset(disk, 0, sizeof *disk);
+    strncpy(disk->name, name, sizeof disk->name - 1);
+    disk->state = parse_state(json_text(json_member(json, "state")));
+    disk->free = (uint64_t)json_int(json_member(json, "free"), 0);
+    disk->total = (uint64_t)json_int(json_member(json, "total"), 0);
+    disk->errors = (uint64_t)json_int(json_member(json, "errors"), 0);
+    disk->quarantined = (uint64_t)json_int(json_member(json, "quarantined"), 0);
+    const char *id = json_text(json_member(json, "id"));
     if (id && strlen(id) == IDENTITY_SIZE)
-        memcpy(sub->id, id, sizeof sub->id);
-    const struct json *stamps = json_member(value, "stamps");
-    sub->stamps = (struct disk_stamps){.found = (uint64_t)json_int(json_item(stamps, 0), 0),
-                                       .first = (uint64_t)json_int(json_item(stamps, 1), 0),
-                                       .last = (uint64_t)json_int(json_item(stamps, 2), 0)};
-    sub->stalled_ms = (uint64_t)json_int(json_member(value, "stalled_ms"), 0);
-    if (sub->stalled_ms && sub->state == VOLUME_UP)
-        sub->state = sub->stalled_ms < HUNG_MS ? VOLUME_SLOW : VOLUME_READ_ONLY;
-    const char *device = json_text(json_member(value, "device"));
-    sub->device = device ? strtoull(device, NULL, 16) : 0;
-    sub->plain_files = !json_bool(json_member(value, "attributes"), true);
-    add_owner(report, value);
+        memcpy(disk->id, id, sizeof disk->id);
+    const struct json *stamps = json_member(json, "stamps");
+    disk->stamps = (struct disk_stamps){.found = (uint64_t)json_int(json_item(stamps, 0), 0),
+                                        .first = (uint64_t)json_int(json_item(stamps, 1), 0),
+                                        .last = (uint64_t)json_int(json_item(stamps, 2), 0)};
+    disk->stalled_ms = (uint64_t)json_int(json_member(json, "stalled_ms"), 0);
+    if (disk->stalled_ms && disk->state == VOLUME_UP)
+        disk->state = disk->stalled_ms < HUNG_MS ? VOLUME_SLOW : VOLUME_READ_ONLY;
+    const char *device = json_text(json_member(json, "device"));
+    disk->device = device ? strtoull(device, NULL, 16) : 0;
+    disk->plain_files = !json_bool(json_member(json, "attributes"), true);
+    add_owner(report, json);
 }
 
-static void read_sharing(struct sharing *to, const struct json *json)
+static void read_sharing(struct sharing *sharing, const struct json *json)
 {
     const struct json *shards = json_member(json, "shards"), *others = json_member(json, "others");
     const char *list = json_text(json_member(json, "list"));
-    to->shard = (unsigned)json_int(json_member(json, "shard"), 0);
-    to->tell = json_bool(json_member(json, "tell"), false);
+    sharing->shard = (unsigned)json_int(json_member(json, "shard"), 0);
+    sharing->tell = json_bool(json_member(json, "tell"), false);
     if (list)
-        buf_adds(&to->list, list);
+        buf_adds(&sharing->list, list);
     if (json_count(shards))
-        to->highest = (unsigned)json_int(json_item(shards, json_count(shards) - 1), 0);
+        sharing->highest = (unsigned)json_int(json_item(shards, json_count(shards) - 1), 0);
     for (size_t i = 0; i < json_count(others); i++) {
         const struct json *other = json_item(others, i);
-        sharing_add_other(to, json_text(json_member(other, "owner")),
+        sharing_add_other(sharing, json_text(json_member(other, "owner")),
                           json_bool(json_member(other, "heard"), false));
     }
 }

@@ -59,24 +59,24 @@ void registry_change_free(struct registry_change *change)
 }
 
 /* The facts that it shall have, in the hands of the index. */
-static enum status take_turn(struct registry *registry, struct registry_change *change)
+static enum status start_change(struct registry *registry, struct registry_change *change)
 {
-    struct buf value = BUF_INIT;
+    struct buf json = BUF_INIT;
     uint64_t term = index_reading_term(registry->index); /* of the facts that it goes by */
     bool known = volumes_facts(registry->volumes, change->name, &change->facts);
     enum status st = change->decide(change->arg, known, &change->facts);
     if (st)
         return st;
-    volumes_describe(&value, change->name, &change->facts);
-    if (buf_ok(&value)) { /* half of it would stand in the index from now on */
+    volumes_describe(&json, change->name, &change->facts);
+    if (buf_ok(&json)) { /* half of it would stand in the index from now on */
         index_change_begin(&change->change, change->loop, registry_committed, change);
         change->change.term = term;
-        index_change_volume(&change->change, change->name, buf_text(&value));
+        index_change_volume(&change->change, change->name, buf_text(&json));
         index_commit(registry->index, &change->change);
     } else {
         st = ST_NO_MEMORY;
     }
-    buf_free(&value);
+    buf_free(&json);
     return st;
 }
 
@@ -96,11 +96,11 @@ static struct registry_change *next_change(struct registry *registry)
 }
 
 /* Until one is in the index's hands. Those that are refused are told so on their own loops. */
-static void go_on(struct registry *registry)
+static void run_queue(struct registry *registry)
 {
     struct registry_change *change;
     while ((change = next_change(registry))) {
-        enum status st = take_turn(registry, change);
+        enum status st = start_change(registry, change);
         if (!st)
             return; /* the change may be gone already */
         change->st = st;
@@ -121,7 +121,7 @@ void registry_submit(struct registry *registry, struct registry_change *change)
     registry->busy = true;
     (void)pthread_mutex_unlock(&registry->lock);
     if (!waits)
-        go_on(registry);
+        run_queue(registry);
 }
 
 static void registry_committed(void *arg, enum status st)
@@ -130,7 +130,7 @@ static void registry_committed(void *arg, enum status st)
     struct registry *registry = change->registry;
     if (!st) /* where memory is short, from the next start on */
         st = volumes_set(registry->volumes, change->name, &change->facts);
-    go_on(registry);
+    run_queue(registry);
     change->done(change->arg, st);
 }
 

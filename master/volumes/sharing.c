@@ -11,12 +11,12 @@
 
 _Static_assert((int)SHARDS_MAX <= (int)OWNER_SHARDS_MAX, "a list has room for every map");
 
-void sharing_add_other(struct sharing *sharing, const char *line, bool heard)
+void sharing_add_other(struct sharing *sharing, const char *line, bool active)
 {
     struct disk_owner other = {.other_shard = true};
     if (!line || !owner_parse(&other.owner, line))
         return;
-    other.heard = heard && !owner_has_released(&other.owner);
+    other.heard = active && !owner_has_released(&other.owner);
     struct disk_owner *more = realloc(sharing->others, (sharing->other_count + 1) * sizeof *more);
     if (!more) {
         sharing->failed = true;
@@ -53,7 +53,7 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
 }
 
 /* One judgement, while it is made. */
-struct look {
+struct judgment {
     const struct master *master;
     const char *name;
     struct volume_report *report;
@@ -63,90 +63,90 @@ struct look {
 };
 
 /* Such an index takes all files for its own, so it must know all that any shard has written. */
-static enum ownership judge_without_shards(const struct look *look, struct buf *tell)
+static enum ownership judge_without_shards(const struct judgment *judgment, struct buf *new_list)
 {
-    struct volume_report *report = look->report;
-    struct index *index = look->master->index;
+    struct volume_report *report = judgment->report;
+    struct index *index = judgment->master->index;
     const struct sharing *found = report->sharing;
-    const struct owner_list *list = &look->list;
-    if (look->root == OWNERSHIP_OURS)
+    const struct owner_list *list = &judgment->list;
+    if (judgment->root == OWNERSHIP_OURS)
         return OWNERSHIP_OURS;
     bool listed = list->count > 1 || owner_has_left(list, 1);
-    bool older = listed && (look->root == OWNERSHIP_OLDER || index_restored(index));
-    bool heard = false;
+    bool older = listed && (judgment->root == OWNERSHIP_OLDER || index_restored(index));
+    bool active = false;
     unsigned last = list->last;
     for (size_t i = 0; i < found->other_count; i++) {
         const struct owner *other = &found->others[i].owner;
         uint64_t known;
-        if (strcmp(other->store, look->store) != 0)
+        if (strcmp(other->store, judgment->store) != 0)
             continue;
         older =
             older || index_epoch_last(index, other->turn.id, &known) || known < other->turn.number;
-        heard = heard || found->others[i].heard;
+        active = active || found->others[i].heard;
         last = found->highest > last ? found->highest : last;
     }
     if (older) {
         (void)snprintf(report->why, sizeof report->why,
-                       "%s says that " SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE, look->name);
+                       "%s says that " SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE, judgment->name);
         report->unknown_shards = true;
-        shards_note_unknown(look->master->shards);
+        shards_note_unknown(judgment->master->shards);
         return index_restored(index) ? OWNERSHIP_WAIT : OWNERSHIP_OLDER;
     }
     if (!list->number && last == list->last)
         return OWNERSHIP_OURS;
-    if (!heard && look->root == OWNERSHIP_FREE)
-        buf_addf(tell, "%s 0 %u 1=", look->store, last);
+    if (!active && judgment->root == OWNERSHIP_FREE)
+        buf_addf(new_list, "%s 0 %u 1=", judgment->store, last);
     return OWNERSHIP_WAIT;
 }
 
-static bool is_same(const struct owner_shard *a, const struct owner_shard *b)
+static bool same_masters(const struct owner_shard *a, const struct owner_shard *b)
 {
     return a && b && a->len == b->len && memcmp(a->masters, b->masters, a->len) == 0;
 }
 
-static enum ownership judge_shard(const struct look *look, unsigned self,
-                                  const struct shard_map *map, struct buf *tell)
+static enum ownership judge_shard(const struct judgment *judgment, unsigned self,
+                                  const struct shard_map *map, struct buf *new_list)
 {
-    struct volume_report *report = look->report;
-    const struct owner_list *list = &look->list;
-    struct owner_list own = {.number = map->number,
-                             .last = map->last > list->last ? map->last : list->last};
-    memcpy(own.store, look->store, sizeof own.store);
-    bool same = own.number == list->number && map->count == list->count;
-    for (; own.count < map->count; own.count++) {
-        struct owner_shard *shard = &own.shards[own.count];
-        shard->name = map->shards[own.count].name;
-        shard->masters = map->shards[own.count].masters;
+    struct volume_report *report = judgment->report;
+    const struct owner_list *list = &judgment->list;
+    struct owner_list current = {.number = map->number,
+                                 .last = map->last > list->last ? map->last : list->last};
+    memcpy(current.store, judgment->store, sizeof current.store);
+    bool same = current.number == list->number && map->count == list->count;
+    for (; current.count < map->count; current.count++) {
+        struct owner_shard *shard = &current.shards[current.count];
+        shard->name = map->shards[current.count].name;
+        shard->masters = map->shards[current.count].masters;
         shard->len = (unsigned)strlen(shard->masters);
-        same = same && is_same(shard, owner_find_shard(list, shard->name));
+        same = same && same_masters(shard, owner_find_shard(list, shard->name));
     }
     if (owner_has_left(list, self)) {
         (void)snprintf(report->why, sizeof report->why,
                        "%s does not know this master as shard %u: if that has left the store, or "
                        "the store was rebuilt without it, stop this master",
-                       look->name, self);
+                       judgment->name, self);
         return OWNERSHIP_WAIT;
     }
-    if (look->root == OWNERSHIP_OURS && own.number && own.number >= list->number &&
+    if (judgment->root == OWNERSHIP_OURS && current.number && current.number >= list->number &&
         !report->lacks_shards && (!same || report->sharing->tell))
-        owner_write_list(&own, tell);
+        owner_write_list(&current, new_list);
     return OWNERSHIP_OURS;
 }
 
 enum ownership sharing_judge(struct master *master, const char *name, struct volume_report *report,
-                             enum ownership root, struct buf *tell)
+                             enum ownership root, struct buf *new_list)
 {
-    struct look look = {.master = master, .name = name, .report = report, .root = root};
-    index_store(master->index, look.store);
-    if (owner_parse_list(&look.list, buf_text(&report->sharing->list)) &&
-        strcmp(look.list.store, look.store) != 0)
-        memset(&look.list, 0, sizeof look.list);
-    if (look.list.last > master->last_shard)
-        master->last_shard = look.list.last;
+    struct judgment judgment = {.master = master, .name = name, .report = report, .root = root};
+    index_store(master->index, judgment.store);
+    if (owner_parse_list(&judgment.list, buf_text(&report->sharing->list)) &&
+        strcmp(judgment.list.store, judgment.store) != 0)
+        memset(&judgment.list, 0, sizeof judgment.list);
+    if (judgment.list.last > master->last_shard)
+        master->last_shard = judgment.list.last;
     if (!shards_active(master->shards))
-        return judge_without_shards(&look, tell);
+        return judge_without_shards(&judgment, new_list);
     unsigned self = shards_self(master->shards);
-    enum ownership best = judge_shard(&look, self, shards_hold(master->shards), tell);
+    enum ownership best = judge_shard(&judgment, self, shards_hold(master->shards), new_list);
     shards_release(master->shards);
     return best;
 }

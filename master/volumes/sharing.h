@@ -36,7 +36,7 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
  * `root`: what its own directory is by its owner alone. Appends to `tell` the list that the volume
  * is to be told, if any. */
 enum ownership sharing_judge(struct master *master, const char *name, struct volume_report *report,
-                             enum ownership root, struct buf *tell);
+                             enum ownership root, struct buf *new_list);
 
 /* Returns true if the volume says that the store no longer has this shard, although the shard's own
  * map has it. */

@@ -19,7 +19,7 @@
 
 /* ENOUGH: keys that stand where the given number has them. USUAL: larder's and minikeyvalue's
  * default, the likeliest where few keys leave several. */
-enum { ENOUGH = 256, USUAL = 10 };
+enum { SAMPLE_KEYS = 256, DEFAULT_SUBVOLUMES = 10 };
 
 struct numbers {
     bool possible[PLACEMENT_SUBVOLUMES_MAX + 1];
@@ -44,13 +44,13 @@ static enum status rule_out(struct numbers *numbers, const struct volumes *volum
 }
 
 /* Records that cannot be understood are others' to complain about. */
-static enum status look_at(struct numbers *numbers, const struct volumes *volumes,
-                           const struct index_cursor *at)
+static enum status check_record(struct numbers *numbers, const struct volumes *volumes,
+                                const struct index_cursor *cursor)
 {
     struct key key;
     struct record_view view;
-    if (key_from_bytes(&key, at->key, at->key_len) ||
-        record_view_decode(&view, at->value, at->value_len))
+    if (key_from_bytes(&key, cursor->key, cursor->key_len) ||
+        record_view_decode(&view, cursor->value, cursor->value_len))
         return ST_OK;
     enum status st = ST_OK;
     for (size_t i = 0; i < view.place_count && !st; i++)
@@ -60,7 +60,7 @@ static enum status look_at(struct numbers *numbers, const struct volumes *volume
 
 static unsigned likeliest(const struct numbers *numbers)
 {
-    unsigned number = USUAL;
+    unsigned number = DEFAULT_SUBVOLUMES;
     if (!numbers->possible[number])
         for (number = PLACEMENT_SUBVOLUMES_MAX; !numbers->possible[number];)
             number--;
@@ -75,9 +75,9 @@ enum status subvolumes_check(struct index *index, struct volumes *volumes, unsig
     memset(numbers.possible, true, sizeof numbers.possible);
     index_cursor_begin(&cursor, index, "/", 1, NULL);
     for (unsigned keys = 0; !st && numbers.left && index_cursor_next(&cursor); keys++) {
-        if (keys >= ENOUGH && numbers.possible[subvolumes])
+        if (keys >= SAMPLE_KEYS && numbers.possible[subvolumes])
             break;
-        st = look_at(&numbers, volumes, &cursor);
+        st = check_record(&numbers, volumes, &cursor);
     }
     enum status end = index_cursor_end(&cursor);
     if (st || end == ST_NO_MEMORY)

@@ -43,17 +43,17 @@ struct trust {
     char hold[256];
 };
 
-struct tally {
+struct vote_count {
     size_t votes[VOTES]; /* of all volumes of the store */
     size_t members;
     size_t claimed; /* volumes that this index has claimed before */
     /* Of the volumes that it has never claimed: */
     size_t joining;  /* were added a moment ago, and are being checked or claimed */
-    size_t unheard;  /* have not responded */
+    size_t silent;   /* have not responded */
     size_t foreign;  /* belong to another store */
     size_t founders; /* are foreign, and came with the index */
     /* Of the volumes that count for the quorum: */
-    size_t voters, unasked, unjudged, responded;
+    size_t voters, unchecked, unjudged, responded;
 };
 
 static bool has_keys(struct trust *trust)
@@ -68,10 +68,10 @@ static bool has_keys(struct trust *trust)
 
 /* A new store does not wait for volumes that it has never used. A WebDAV server without an identity
  * stays `fresh` for ever, so every volume counts if the index has keys. */
-static struct tally count_votes(struct trust *trust)
+static struct vote_count count_votes(struct trust *trust)
 {
     struct volumes *volumes = trust->master->volumes;
-    struct tally tally = {.voters = 0};
+    struct vote_count counts = {.voters = 0};
     bool all_count = !trust->has_quorum && has_keys(trust);
     for (size_t i = 0, count = volumes_count(volumes); i < count; i++) {
         struct volume_facts facts;
@@ -79,84 +79,84 @@ static struct tally count_votes(struct trust *trust)
         enum vote vote = i < trust->count ? trust->votes[i] : VOTE_UNASKED;
         if (!volumes_facts(volumes, name, &facts) || facts.removed)
             continue;
-        tally.votes[vote]++;
-        tally.members++;
-        tally.claimed += !facts.fresh;
-        tally.unheard += facts.fresh && vote <= VOTE_SILENT;
-        tally.joining += facts.fresh && (vote == VOTE_UNASKED || vote == VOTE_UNCLAIMED) &&
-                         loop_wall_ms() - facts.added_ms < REGISTER_MS;
+        counts.votes[vote]++;
+        counts.members++;
+        counts.claimed += !facts.fresh;
+        counts.silent += facts.fresh && vote <= VOTE_SILENT;
+        counts.joining += facts.fresh && (vote == VOTE_UNASKED || vote == VOTE_UNCLAIMED) &&
+                          loop_wall_ms() - facts.added_ms < REGISTER_MS;
         if (facts.fresh && vote == VOTE_OTHER_STORE) {
-            tally.foreign++;
-            tally.founders += facts.added_ms < index_born_ms(trust->master->index) + FOUNDING_MS;
+            counts.foreign++;
+            counts.founders += facts.added_ms < index_born_ms(trust->master->index) + FOUNDING_MS;
         }
         bool lost = vote == VOTE_SILENT && !volumes_keeps(volumes, name);
         if (lost || (facts.fresh && !all_count))
             continue;
-        tally.voters++;
-        tally.unasked += vote == VOTE_UNASKED;
-        tally.unjudged += vote == VOTE_UNJUDGED;
-        tally.responded += vote > VOTE_SILENT;
+        counts.voters++;
+        counts.unchecked += vote == VOTE_UNASKED;
+        counts.unjudged += vote == VOTE_UNJUDGED;
+        counts.responded += vote > VOTE_SILENT;
     }
-    return tally;
+    return counts;
 }
 
 /* The index is about to be marked as outdated (health.c), and must do nothing until then. */
-static bool is_exposed(const struct master *master, const struct tally *tally)
+static bool is_outdated(const struct master *master, const struct vote_count *counts)
 {
-    return tally->votes[VOTE_NEWER_INDEX] && !master->vouched && !index_restored(master->index);
+    return counts->votes[VOTE_NEWER_INDEX] && !master->vouched && !index_restored(master->index);
 }
 
 /* A restored index claims nothing before it is repaired, and the repair reads every volume that the
  * operator has not left out. */
-static bool reaches_quorum(const struct trust *trust, const struct tally *tally)
+static bool reaches_quorum(const struct trust *trust, const struct vote_count *counts)
 {
     if (index_restored(trust->master->index))
         return true;
-    if (tally->unasked || tally->unjudged || is_exposed(trust->master, tally))
+    if (counts->unchecked || counts->unjudged || is_outdated(trust->master, counts))
         return false;
-    if (2 * tally->responded == tally->voters)
-        return !tally->voters || loop_now_ms() - trust->started_ms >= TIE_MS;
-    return 2 * tally->responded > tally->voters;
+    if (2 * counts->responded == counts->voters)
+        return !counts->voters || loop_now_ms() - trust->started_ms >= TIE_MS;
+    return 2 * counts->responded > counts->voters;
 }
 
 /* Any index can claim a blank volume, so that does not outweigh a volume of another store. */
-static enum index_doubt doubt_empty_index(const struct trust *trust, const struct tally *tally,
-                                          size_t accepts)
+static enum index_doubt doubt_empty_index(const struct trust *trust,
+                                          const struct vote_count *counts, size_t accepts)
 {
-    const size_t *votes = tally->votes;
-    if (!tally->members)
+    const size_t *votes = counts->votes;
+    if (!counts->members)
         return loop_now_ms() - trust->started_ms < REGISTER_MS ? DOUBT_ASKING : DOUBT_NONE;
     if (votes[VOTE_OTHER_STORE] || !accepts) {
-        if ((votes[VOTE_UNASKED] || votes[VOTE_UNCLAIMED]) && !tally->claimed)
+        if ((votes[VOTE_UNASKED] || votes[VOTE_UNCLAIMED]) && !counts->claimed)
             return DOUBT_ASKING;
         if (votes[VOTE_OTHER_STORE])
             return DOUBT_OTHER_STORE;
-        if (!tally->claimed)
+        if (!counts->claimed)
             return DOUBT_NO_VOLUME;
     }
     return DOUBT_NONE;
 }
 
 /* Reads need not wait for the last volume, or for the end of a tie. */
-static enum index_doubt doubt_quorum(const struct trust *trust, const struct tally *tally)
+static enum index_doubt doubt_quorum(const struct trust *trust, const struct vote_count *counts)
 {
-    if (is_exposed(trust->master, tally))
+    if (is_outdated(trust->master, counts))
         return DOUBT_ASKING;
     if (trust->has_quorum)
         return DOUBT_NONE;
-    if (tally->unjudged && master_term(trust->master))
+    if (counts->unjudged && master_term(trust->master))
         return DOUBT_ASKING;
-    if (2 * tally->responded > tally->voters)
+    if (2 * counts->responded > counts->voters)
         return DOUBT_NONE;
-    if (tally->unasked)
+    if (counts->unchecked)
         return DOUBT_ASKING;
-    return 2 * tally->responded == tally->voters ? DOUBT_NONE : DOUBT_NO_QUORUM;
+    return 2 * counts->responded == counts->voters ? DOUBT_NONE : DOUBT_NO_QUORUM;
 }
 
-static enum index_doubt find_doubt(struct trust *trust, const struct tally *tally)
+static enum index_doubt find_doubt(struct trust *trust, const struct vote_count *counts)
 {
     struct master *master = trust->master;
-    const size_t *votes = tally->votes;
+    const size_t *votes = counts->votes;
     size_t accepts = votes[VOTE_ACCEPTS] + votes[VOTE_UNJUDGED] + votes[VOTE_NEWER_INDEX];
     if (votes[VOTE_SHARD_GONE] > accepts)
         return DOUBT_SHARD_GONE;
@@ -164,33 +164,34 @@ static enum index_doubt find_doubt(struct trust *trust, const struct tally *tall
     if (master->vouched && !master->cluster && votes[VOTE_NEWER_INDEX] > votes[VOTE_ACCEPTS] &&
         !index_restored(master->index))
         return DOUBT_SUPERSEDED;
-    bool alone = !shards_active(master->shards);
-    bool empty = alone && !has_keys(trust);
-    enum index_doubt doubt = empty ? doubt_empty_index(trust, tally, accepts) : DOUBT_NONE;
+    bool unsharded = !shards_active(master->shards);
+    bool empty = unsharded && !has_keys(trust);
+    enum index_doubt doubt = empty ? doubt_empty_index(trust, counts, accepts) : DOUBT_NONE;
     if (!doubt)
-        doubt = doubt_quorum(trust, tally);
+        doubt = doubt_quorum(trust, counts);
     if (doubt)
         return doubt;
     /* One stray volume does not discredit the index of a store that has been running for long. */
-    if (alone && (tally->founders || (tally->foreign > 1 && 2 * tally->foreign >= tally->members)))
+    if (unsharded &&
+        (counts->founders || (counts->foreign > 1 && 2 * counts->foreign >= counts->members)))
         return DOUBT_MIXED;
-    if (empty && tally->joining)
+    if (empty && counts->joining)
         return DOUBT_ASKING;
-    return empty && tally->unheard && 2 * tally->unheard >= tally->members ? DOUBT_UNHEARD
-                                                                           : DOUBT_NONE;
+    return empty && counts->silent && 2 * counts->silent >= counts->members ? DOUBT_UNHEARD
+                                                                            : DOUBT_NONE;
 }
 
 void trust_update(struct trust *trust)
 {
-    struct tally tally = count_votes(trust);
-    trust->has_quorum = trust->has_quorum || reaches_quorum(trust, &tally);
-    enum index_doubt doubt = find_doubt(trust, &tally);
+    struct vote_count counts = count_votes(trust);
+    trust->has_quorum = trust->has_quorum || reaches_quorum(trust, &counts);
+    enum index_doubt doubt = find_doubt(trust, &counts);
     trust->hold[0] = '\0';
     if (doubt == DOUBT_NO_QUORUM)
         (void)snprintf(trust->hold, sizeof trust->hold,
                        "the master does not write to it yet, because only %zu of %zu volumes have "
                        "responded since the start, and the others may know of a newer index",
-                       tally.responded, tally.voters);
+                       counts.responded, counts.voters);
     shards_set_doubt(trust->master->shards, doubt);
 }
 

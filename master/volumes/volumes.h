@@ -174,7 +174,7 @@ void volumes_add_address(struct volumes *volumes, const char *place, struct buf 
  * set to the length that `out` has up to the end of the volume's address, otherwise to 0. */
 enum { VOLUMES_HEADER = 64 };
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
-                          char field[VOLUMES_HEADER], size_t *batch_base);
+                          char header[VOLUMES_HEADER], size_t *batch_base);
 
 size_t volumes_count(struct volumes *volumes);
 /* The same without those that were removed. */
@@ -189,7 +189,7 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
 
 /* The places where the copies of a key should be: the first `most` in that order on volumes that
  * keep copies (volumes_keeps()). The list is the caller's. */
-enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t most,
+enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count) MUST_CHECK;
 
 /* Of a place as it stands in a record; VOLUME_UNKNOWN for one of no volume in the table. */
@@ -271,12 +271,12 @@ struct volume_copy {
  * where the places are those of volumes_wanted() for `most`, in that order. To find that out takes
  * an MD5 a volume, so it is noted in *stamp, which is 0 at first: the next call for the same key,
  * places and `most` needs none as long as the same volumes keep copies. */
-bool volumes_look(struct volumes *volumes, const struct key *key, size_t most,
+bool volumes_look(struct volumes *volumes, const struct key *key, size_t wanted,
                   const char *const *places, size_t count, struct buf *text,
-                  struct volume_copy *copies, uint64_t *stamp);
+                  struct volume_copy *replicas, uint64_t *stamp);
 
 /* The stamp alone; 0 where there is none to give. */
-uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t most,
+uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wanted,
                        const char *const *places, size_t count);
 
 /* Takes what a health check of volume i found; nothing where it is reached at another address by

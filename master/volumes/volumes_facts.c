@@ -82,7 +82,7 @@ bool volumes_facts(struct volumes *volumes, const char *name, struct volume_fact
 }
 
 /* With the lock held for writing. NULL: no memory. */
-static struct volume *make(struct volumes *volumes, const char *name)
+static struct volume *add_volume(struct volumes *volumes, const char *name)
 {
     struct volume *volume = calloc(1, sizeof *volume);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): a list of pointers it is */
@@ -103,8 +103,8 @@ static struct volume *make(struct volumes *volumes, const char *name)
 /* With the lock held for writing. Everything that follows from new facts: an address that changed
  * makes the state unknown, draining and removal make copies cease to count (loss_count), and
  * `turns` tells a removal whether its volume was kept in between. */
-static void replace(struct volumes *volumes, struct volume *volume,
-                    const struct volume_facts *facts)
+static void apply_facts(struct volumes *volumes, struct volume *volume,
+                        const struct volume_facts *facts)
 {
     struct volume_facts before = volume->facts;
     volume->facts = *facts;
@@ -129,9 +129,9 @@ enum status volumes_set(struct volumes *volumes, const char *name, const struct 
     (void)pthread_rwlock_wrlock(&volumes->lock);
     struct volume *volume = volumes_by_name(volumes, name);
     if (!volume)
-        volume = make(volumes, name);
+        volume = add_volume(volumes, name);
     if (volume)
-        replace(volumes, volume, facts);
+        apply_facts(volumes, volume, facts);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return volume ? ST_OK : ST_NO_MEMORY;
 }
@@ -139,7 +139,7 @@ enum status volumes_set(struct volumes *volumes, const char *name, const struct 
 /* --- finding one --- */
 
 /* Takes the name of a volume, if it is one of the store. With the lock held. */
-static bool take_name(const struct volume *volume, char name[VOLUME_NAME_MAX + 1])
+static bool copy_name(const struct volume *volume, char name[VOLUME_NAME_MAX + 1])
 {
     if (!volume || volume->facts.removed)
         return false;
@@ -169,8 +169,8 @@ static const struct volume *by_address(const struct volumes *volumes, const char
 bool volumes_find(struct volumes *volumes, const char *text, char name[VOLUME_NAME_MAX + 1])
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    bool found = take_name(volumes_by_name(volumes, text), name) ||
-                 take_name(by_address(volumes, text), name);
+    bool found = copy_name(volumes_by_name(volumes, text), name) ||
+                 copy_name(by_address(volumes, text), name);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
@@ -178,7 +178,7 @@ bool volumes_find(struct volumes *volumes, const char *text, char name[VOLUME_NA
 bool volumes_at(struct volumes *volumes, const char *address, char name[VOLUME_NAME_MAX + 1])
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    bool found = take_name(by_address(volumes, address), name);
+    bool found = copy_name(by_address(volumes, address), name);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
@@ -199,7 +199,7 @@ const struct volume *volumes_by_id(const struct volumes *volumes, const char *id
 bool volumes_with_id(struct volumes *volumes, const char *id, char name[VOLUME_NAME_MAX + 1])
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    bool found = take_name(volumes_by_id(volumes, id, false, NULL), name);
+    bool found = copy_name(volumes_by_id(volumes, id, false, NULL), name);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
@@ -228,7 +228,7 @@ void volumes_add_address(struct volumes *volumes, const char *place, struct buf 
 }
 
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
-                          char field[VOLUMES_HEADER], size_t *batch_base)
+                          char header[VOLUMES_HEADER], size_t *batch_base)
 {
     const char *rest;
     (void)pthread_rwlock_rdlock(&volumes->lock);
@@ -237,7 +237,7 @@ const char *volumes_reach(struct volumes *volumes, const char *place, struct buf
     volumes_write_address(volume, place, out);
     bool known = volume && volume->facts.id[0];
     if (known)
-        (void)stpcpy(stpcpy(field, "Larder-Identity: "), volume->facts.id);
+        (void)stpcpy(stpcpy(header, "Larder-Identity: "), volume->facts.id);
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return known ? field : NULL;
+    return known ? header : NULL;
 }

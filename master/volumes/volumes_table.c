@@ -94,11 +94,11 @@ struct volume *volumes_by_place(const struct volumes *volumes, const char *place
         if (strncmp(place, volume->name, volume->name_len) != 0 ||
             (best && best->name_len > volume->name_len))
             continue;
-        const char *behind = place + volume->name_len;
-        if (*behind && *behind != '/')
+        const char *after = place + volume->name_len;
+        if (*after && *after != '/')
             continue;
         best = volume;
-        *rest = *behind ? behind + 1 : behind;
+        *rest = *after ? after + 1 : after;
     }
     return best;
 }
@@ -133,15 +133,15 @@ const char *volumes_name(struct volumes *volumes, size_t i)
  * not exist yet. Returns NULL if there is neither. */
 static const struct subvolume_report *report_of(const struct volume *volume, const char *subvolume)
 {
-    const struct subvolume_report *own = NULL;
+    const struct subvolume_report *root = NULL;
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *report = &volume->subvolumes[i];
         if (strcmp(report->name, subvolume) == 0)
             return report;
         if (!*report->name)
-            own = report;
+            root = report;
     }
-    return own;
+    return root;
 }
 
 enum volume_state volumes_state_of(const struct volume *volume, const char *subvolume)
@@ -169,53 +169,54 @@ bool volumes_keeps_copies(const struct volume *volume, const char *subvolume)
 /* --- what is known of a place --- */
 
 /* Of one of no volume in the table: nothing speaks against it. */
-struct knowledge {
+struct place_status {
     enum volume_state state;
     enum volume_kind kind;
-    bool keeps, removed, silent, settled;
+    bool keeps, removed, unresponsive, settled;
 };
 
-static struct knowledge look(struct volumes *volumes, const char *place)
+static struct place_status status_of(struct volumes *volumes, const char *place)
 {
-    struct knowledge is = {.state = VOLUME_UNKNOWN, .kind = VOLUME_PLAIN, .keeps = true};
+    struct place_status status = {.state = VOLUME_UNKNOWN, .kind = VOLUME_PLAIN, .keeps = true};
     const char *disk;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_place(volumes, place, &disk);
     if (volume)
-        is = (struct knowledge){.state = volumes_state_of(volume, disk),
-                                .kind = volume->kind,
-                                .keeps = volumes_keeps_copies(volume, disk),
-                                .removed = volume->facts.removed || disks_is_given_up(volume, disk),
-                                .silent = volume->silences >= 2,
-                                .settled = !volume->recent && volume->up_since_ms &&
-                                           loop_now_ms() - volume->up_since_ms >= SETTLED_MS};
+        status = (struct place_status){
+            .state = volumes_state_of(volume, disk),
+            .kind = volume->kind,
+            .keeps = volumes_keeps_copies(volume, disk),
+            .removed = volume->facts.removed || disks_is_given_up(volume, disk),
+            .unresponsive = volume->silences >= 2,
+            .settled = !volume->recent && volume->up_since_ms &&
+                       loop_now_ms() - volume->up_since_ms >= SETTLED_MS};
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return is;
+    return status;
 }
 
 enum volume_state volumes_state(struct volumes *volumes, const char *place)
 {
-    return look(volumes, place).state;
+    return status_of(volumes, place).state;
 }
 
 enum volume_kind volumes_kind(struct volumes *volumes, const char *place)
 {
-    return look(volumes, place).kind;
+    return status_of(volumes, place).kind;
 }
 
 bool volumes_keeps(struct volumes *volumes, const char *place)
 {
-    return look(volumes, place).keeps;
+    return status_of(volumes, place).keeps;
 }
 
 bool volumes_is_removed(struct volumes *volumes, const char *place)
 {
-    return look(volumes, place).removed;
+    return status_of(volumes, place).removed;
 }
 
 bool volumes_lost(struct volumes *volumes, const char *place)
 {
-    return look(volumes, place).silent;
+    return status_of(volumes, place).unresponsive;
 }
 
 bool volumes_stalled(struct volumes *volumes, const char *place)
@@ -231,16 +232,16 @@ bool volumes_stalled(struct volumes *volumes, const char *place)
 
 bool volumes_settled(struct volumes *volumes, const char *place)
 {
-    return look(volumes, place).settled;
+    return status_of(volumes, place).settled;
 }
 
-enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t most,
+enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count)
 {
     size_t all;
     *count = 0;
     enum status st = volumes_rank(volumes, key, list, &all);
-    for (size_t i = 0; !st && i < all && *count < most; i++)
+    for (size_t i = 0; !st && i < all && *count < wanted; i++)
         if ((*list)[i].keeps)
             (*list)[(*count)++] = (*list)[i];
     return st;
@@ -459,7 +460,7 @@ void volumes_asked(struct volumes *volumes, size_t i)
 
 /* Records a health check that got no response. `why` is empty unless TLS or the cluster secret is
  * the cause. Such a cause is shown to operators only for as long as it persists. */
-static void silent(struct volume *volume, const char *why)
+static void check_failed(struct volume *volume, const char *why)
 {
     if (*why && strcmp(why, volume->why) != 0)
         log_event(LOG_WARN, "volumes", "volume=%s error=\"%s\"", volume->name, why);
@@ -476,7 +477,7 @@ static void silent(struct volume *volume, const char *why)
 
 /* For how long a disk has been away is known from the reports before. One that is there again is
  * used at once, as a volume is. */
-static void since_when(const struct volume *volume, struct subvolume_report *now)
+static void carry_down_time(const struct volume *volume, struct subvolume_report *now)
 {
     now->down_since_ms = now->state >= VOLUME_DOWN ? loop_now_ms() : 0;
     now->lost = false;
@@ -489,7 +490,8 @@ static void since_when(const struct volume *volume, struct subvolume_report *now
     }
 }
 
-static bool answered(struct volumes *volumes, struct volume *volume, struct volume_report *report)
+static bool check_succeeded(struct volumes *volumes, struct volume *volume,
+                            struct volume_report *report)
 {
     bool first = false;
     struct volume_facts *facts = &volume->facts;
@@ -509,7 +511,7 @@ static bool answered(struct volumes *volumes, struct volume *volume, struct volu
     volume->refused = report->foreign;
     memcpy(volume->why, report->why, sizeof volume->why);
     for (size_t i = 0; i < report->subvolume_count; i++)
-        since_when(volume, &report->subvolumes[i]);
+        carry_down_time(volume, &report->subvolumes[i]);
     free(volume->subvolumes);
     volume->subvolumes = report->subvolumes;
     volume->subvolume_count = report->subvolume_count;
@@ -552,9 +554,9 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
     volume->asked_ms = 0;
     if (strcmp(report->address, volume->facts.address) == 0) {
         if (report->answered)
-            first = answered(volumes, volume, report);
+            first = check_succeeded(volumes, volume, report);
         else
-            silent(volume, report->why);
+            check_failed(volume, report->why);
         volume->checked = true;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
