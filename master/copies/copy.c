@@ -209,7 +209,7 @@ static void copy_replicated(void *arg, enum status st)
     }
     if (st == ST_DIGEST) {
         log_event(LOG_ERROR, "copy",
-                  "request=%s source=%s error=\"its copy is damaged: MD5 differs\"",
+                  "request=%s source=%s error=\"the replica is corrupt: wrong MD5\"",
                   job->spec.request, source(job));
         job->st = ST_CORRUPT;
         copy_from_next(job);
@@ -232,7 +232,7 @@ static void copy_fetched(void *arg, const struct fanout_answer *responses, size_
             accepted && (planted("skip-md5") || strcmp(responses[i].md5, job->spec.md5) == 0);
         if (accepted && !job->stored[i])
             log_event(LOG_WARN, "copy",
-                      "request=%s place=%s error=\"it stored something else: its MD5 differs\"",
+                      "request=%s place=%s error=\"the new replica has the wrong MD5\"",
                       job->spec.request, job->spec.targets[i]);
         any = any || job->stored[i];
     }

@@ -74,7 +74,7 @@ static void log_failure(const struct fanout_call *slot, struct http_call *call, 
     log_event(LOG_WARN, slot->fanout->fetches ? "copy" : "ask",
               "request=%s place=%s http=%d error=\"%s\" said=\"%.*s\"", slot->fanout->request,
               slot->place, st ? 0 : http_call_status(call),
-              st ? status_text(st) : "the volume did not take it",
+              st ? status_text(st) : "the volume rejected the request",
               len < BODY_MAX ? (int)len : BODY_MAX, body);
 }
 

@@ -486,12 +486,11 @@ static void released(void *arg, struct http_call *call, enum status st)
     int status = st ? 0 : http_call_status(call);
     claims->release_call = NULL;
     if (status != 200)
-        log_event(
-            LOG_WARN, "claims",
-            "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master waits "
-            "until this one has been silent for a second\"",
-            claims->name, status,
-            st == ST_UNAVAILABLE ? "it does not answer" : status_text(st ? st : ST_PEER));
+        log_event(LOG_WARN, "claims",
+                  "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master will "
+                  "wait one second before it claims the volume\"",
+                  claims->name, status,
+                  st == ST_UNAVAILABLE ? "no response" : status_text(st ? st : ST_PEER));
 }
 
 /* One request a volume: it knows best which disks we have. */

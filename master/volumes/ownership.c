@@ -11,7 +11,7 @@ static enum ownership judge_unowned(const struct ownership_case *disk, char why[
         return OWNERSHIP_FREE;
     (void)snprintf(
         why, OWNERSHIP_WHY,
-        "%s has values and no owner: start the master with their index, or make one with "
+        "%s has objects but no owner: start the master with their index, or create one with "
         "'larder rebuild'",
         disk->volume);
     return OWNERSHIP_EMPTY;
@@ -40,8 +40,8 @@ static enum ownership judge_epoch(const struct ownership_case *disk, char why[OW
     if (!disk->has_epoch)
         return OWNERSHIP_WAIT;
     (void)snprintf(why, OWNERSHIP_WHY,
-                   "this index is older than %s: %s%s wrote there later; stop this master and use "
-                   "that one's index, or if it is lost 'larder verify --repair'",
+                   "this index is older than %s: %s%s wrote to it later; stop this master and use "
+                   "the newer index, or, if that is lost, run 'larder verify --repair'",
                    disk->volume, owner_has_released(owner) ? "another master" : "the master ",
                    owner_has_released(owner) ? "" : owner->master);
     return disk->restored ? OWNERSHIP_WAIT : OWNERSHIP_OLDER;
@@ -58,13 +58,13 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
         if (disk->blank)
             (void)snprintf(why, OWNERSHIP_WHY,
                            "%s belongs to store %s (master %s), and this index is new: is --db "
-                           "right? If the index of that store is lost, 'larder rebuild' makes it "
-                           "anew from the volumes",
+                           "right? If that store's index is lost, 'larder rebuild' recreates it "
+                           "from the volumes",
                            disk->volume, owner->store, master);
         else
             (void)snprintf(why, OWNERSHIP_WHY,
-                           "%s belongs to store %s (master %s), not to this one, %s: drain and "
-                           "remove it there first",
+                           "%s belongs to store %s (master %s), not to this one (%s): drain it and "
+                           "remove it from that store first",
                            disk->volume, owner->store, master, disk->store);
         /* Where there is no value nothing would be lost. */
         bool inactive = owner_has_released(owner) || !disk->heard;

@@ -197,10 +197,10 @@ static void log_refusal(struct plain_owner *plain, const char *name)
 {
     if (!plain->refusal_logged)
         log_event(LOG_WARN, "plain-owner",
-                  "volume=%s event=no-owner status=%d error=\"this server does not keep the file "
-                  "/.larder/owner, so nothing holds another store, or an older copy of this index, "
-                  "off this volume\" advice=\"allow GET, PUT and DELETE of all files in /.larder/ "
-                  "there, and start this master again\"",
+                  "volume=%s event=no-owner status=%d error=\"this server does not store the file "
+                  "/.larder/owner, so nothing stops another store, or an older copy of this index, "
+                  "from using it\" advice=\"allow GET, PUT and DELETE of all files in /.larder/ "
+                  "on it, then restart this master\"",
                   name, plain->refused);
     plain->refusal_logged = true;
 }
@@ -384,12 +384,11 @@ static void released(void *arg, struct http_call *call, enum status st)
             start(plain, "DELETE", plain->address,
                   --plain->leftovers ? OWNER_FILE : OWNER_LIST_FILE, released, plain);
     if (status / 100 != 2 && status != 404)
-        log_event(
-            LOG_WARN, "plain-owner",
-            "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master waits "
-            "until this one has been silent for two seconds\"",
-            plain->owner.place, status,
-            st == ST_UNAVAILABLE ? "it does not answer" : status_text(st ? st : ST_PEER));
+        log_event(LOG_WARN, "plain-owner",
+                  "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master will "
+                  "wait two seconds before it claims the volume\"",
+                  plain->owner.place, status,
+                  st == ST_UNAVAILABLE ? "no response" : status_text(st ? st : ST_PEER));
 }
 
 void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves)

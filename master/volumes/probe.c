@@ -155,7 +155,7 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
     if (!st && probe_is_master(call)) {
         report->answered = report->foreign = true;
         (void)snprintf(report->why, sizeof report->why,
-                       "a master answers there, not a volume: is the port right?");
+                       "the server is a master, not a volume: is the port right?");
         return;
     }
     if (st == ST_UNAVAILABLE && (strstr(http_call_why(call), HTTP_TLS_FAULT) ||

@@ -86,7 +86,7 @@ enum status subvolumes_check(struct index *index, struct volumes *volumes, unsig
         return ST_OK;
     log_event(LOG_ERROR, "master",
               "event=other-subvolumes given=%u made-with=%u advice=\"this store was made with "
-              "--subvolumes %u: start it with that, it cannot be changed\"",
+              "--subvolumes %u: use that value, which cannot be changed\"",
               subvolumes, likeliest(&numbers), likeliest(&numbers));
     return ST_BAD_REQUEST;
 }

@@ -190,7 +190,7 @@ void trust_update(struct trust *trust)
     if (doubt == DOUBT_NO_QUORUM)
         (void)snprintf(trust->hold, sizeof trust->hold,
                        "the master does not write to it yet, because only %zu of %zu volumes have "
-                       "responded since the start, and the others may know of a newer index",
+                       "responded since the start, and a newer index may have used the others",
                        counts.responded, counts.voters);
     shards_set_doubt(trust->master->shards, doubt);
 }

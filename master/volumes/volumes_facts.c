@@ -115,7 +115,7 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
         memcpy(volume->facts.address, volume->name, volume->name_len + 1);
     volume->facts.turns = before.turns + (before.draining != facts->draining);
     if (strcmp(before.address, volume->facts.address) != 0 && volume->checked) {
-        volumes_set_state(volume, VOLUME_UNKNOWN, "it is reached at another address");
+        volumes_set_state(volume, VOLUME_UNKNOWN, "its address has changed");
         volume->lost = false;
         volume->silences = 0;
     }

@@ -375,7 +375,7 @@ void volumes_failed(struct volumes *volumes, const char *place)
     if (volume) {
         volume->errors++;
         if (volume->state != VOLUME_FOREIGN)
-            volumes_set_state(volume, VOLUME_DOWN, "a request had no answer");
+            volumes_set_state(volume, VOLUME_DOWN, "a request got no response");
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
@@ -470,9 +470,9 @@ static void check_failed(struct volume *volume, const char *why)
     volume->silences++;
     volume->claims = 0;
     if (volume->silences >= 2 || !volume->checked)
-        volumes_set_state(volume, VOLUME_DOWN, "health checks have no answer");
+        volumes_set_state(volume, VOLUME_DOWN, "health checks get no response");
     else if (volume->state == VOLUME_UP)
-        volumes_set_state(volume, VOLUME_SLOW, "a health check had no answer");
+        volumes_set_state(volume, VOLUME_SLOW, "a health check got no response");
 }
 
 /* For how long a disk has been away is known from the reports before. One that is there again is
@@ -519,10 +519,11 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     const struct volume *other =
         report->id[0] ? volumes_by_id(volumes, report->id, false, volume) : NULL;
     if (other) {
-        (void)snprintf(volume->why, sizeof volume->why,
-                       "it is the volume %s under a second name; to have that reached here, run "
-                       "'larder add-volume %s'",
-                       other->name, facts->address);
+        (void)snprintf(
+            volume->why, sizeof volume->why,
+            "it is the volume %s under a second name; if that volume has moved here, run "
+            "'larder add-volume %s'",
+            other->name, facts->address);
         volumes_set_state(volume, VOLUME_FOREIGN,
                           "it is another volume of this store under a second name");
     } else if (facts->id[0] && strcmp(facts->id, report->id) != 0) {
@@ -530,8 +531,8 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
         volumes_set_state(
             volume, VOLUME_FOREIGN,
             report->id[0]
-                ? "its directory is not the one it was; see 'Replaced' in larder-volume(8)"
-                : "what answers at its address is no larder-volume; see 'Replaced' in "
+                ? "its directory has a different identity; see 'Replaced' in larder-volume(8)"
+                : "the server at its address is not a larder-volume; see 'Replaced' in "
                   "larder-volume(8)");
     } else if (report->foreign) { /* it is the one that it was, all the same */
         memcpy(facts->id, report->id, sizeof facts->id);
@@ -539,7 +540,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     } else {
         first = report->id[0] && !facts->id[0];
         memcpy(facts->id, report->id, sizeof facts->id);
-        volumes_set_state(volume, VOLUME_UP, "it answers");
+        volumes_set_state(volume, VOLUME_UP, "it responds");
     }
     disks_seen(volume, volume->state == VOLUME_UP ? report : NULL);
     report->subvolumes = NULL;
