@@ -1,9 +1,13 @@
 /*
- * The path: copy_start → copy_fetched: the targets have fetched the value from the first source by
- * themselves. Where it is short, one of them is not larder's, no MD5 is known that they could
- * compare, or none has managed it, its bytes pass through here: copy_from_next (a GET to a source)
- * → copy_arrived (its bytes, on to the targets) → copy_source_ended → copy_replicated; or, where
- * the source fails or is not what the index says, back to copy_from_next.
+ * This file copies an object between volumes, in one of two ways.
+ *
+ * Normally each target fetches the object directly from the first source: start_fetch() sends the
+ * requests, and copy_fetched() handles the responses.
+ *
+ * The bytes pass through the master instead if the object is small, if a WebDAV volume is involved,
+ * if the MD5 is unknown, or if every direct fetch has failed. call_source() sends a GET,
+ * copy_arrived() passes the bytes to replicate.c, and copy_replicated() finishes the job. If a
+ * source fails or has the wrong MD5, copy_from_next() tries the next one.
  */
 #include "master/copies/copy.h"
 
@@ -25,10 +29,13 @@
 
 enum {
     SMALL_OBJECT =
-        64 * 1024,   /* costs less over connections that are kept here than over new ones */
-    STALL_MS = 3000, /* a source that is silent for so long is given up */
-    /* A volume gives up after 30 s and a millisecond for each KiB, and may need a while for the end
-     * of it before: so after this time nothing is to be expected. */
+        /* Objects up to this size are cheaper to send over the master's open connections than over
+         * new ones. */
+    64 * 1024,
+    STALL_MS = 3000, /* A source that sends nothing for this long is abandoned. */
+    /* The timeout of a direct fetch is FETCH_MS plus one millisecond per KiB. The volume server
+     * itself gives up after 30 seconds plus one millisecond per KiB, and may need some time to
+     * finish. */
     FETCH_MS = 60000,
     FETCH_MAX_MS = 1 << 30,
     BYTES_PER_MS = 1024
@@ -39,13 +46,13 @@ struct copy_job {
     struct buf path;
     bool *stored;
     size_t next_source;
-    struct http_call *call;   /* the GET under way */
-    struct replicate *rep;    /* the PUTs under way */
-    struct buf type, headers; /* of the value, as the source says */
-    struct buf pending;       /* bytes that came in while there was no room for them */
+    struct http_call *call;   /* The GET in progress, or NULL. */
+    struct replicate *rep;    /* The PUTs in progress, or NULL. */
+    struct buf type, headers; /* The object's Content-Type and stored headers, from the source. */
+    struct buf pending;       /* Bytes that replicate_data() has not accepted yet. */
     size_t pending_used;
     bool source_ended;
-    enum status st; /* of the last source that was tried */
+    enum status st; /* The error from the last source that was tried. */
 };
 
 static bool copy_arrived(void *arg, const char *data, size_t len);
@@ -71,14 +78,15 @@ static void copy_finish(struct copy_job *job, enum status st, uint64_t bytes)
     copy_free(job);
 }
 
-/* --- through this process --- */
+/* --- Copying through the master --- */
 
 static const char *source(const struct copy_job *job)
 {
     return job->spec.sources[job->next_source - 1];
 }
 
-/* Nothing is asked of it but the bytes: they are compared at their destination. */
+/* Starts a GET from the next source. The source need not verify the content, because the MD5 is
+ * checked further on. */
 static enum status call_source(struct copy_job *job)
 {
     static const char *const headers[] = {"Larder-Check: none", NULL};
@@ -122,7 +130,8 @@ static void copy_resume(void *arg)
         http_call_resume(job->call);
 }
 
-/* Whether all of them are larder's, and there is something that they can compare. */
+/* Returns true if the targets can verify the MD5 themselves: it is known, and they are all
+ * larder-volumes. */
 static bool targets_verify(const struct copy_spec *spec)
 {
     bool check = spec->md5[0] != 0;
@@ -131,7 +140,8 @@ static bool targets_verify(const struct copy_spec *spec)
     return check;
 }
 
-/* As the source announces it. */
+/* Starts the PUTs, with the length and the headers of the source's response. Returns false if
+ * memory runs out. */
 static bool start_replicas(struct copy_job *job)
 {
     const char *length = http_call_header(job->call, "Content-Length");
@@ -149,7 +159,7 @@ static bool start_replicas(struct copy_job *job)
         .candidate_count = job->spec.target_count,
         .wanted = job->spec.target_count,
         .minimum = 1,
-        .impatient = true, /* it holds the key, and is tried again later */
+        .impatient = true, /* The key is locked meanwhile, and the copy can be retried later. */
         .length = length ? strtoll(length, NULL, 10) : -1,
         .type = type ? buf_text(&job->type) : NULL,
         .fields = buf_text(&job->headers),
@@ -182,7 +192,7 @@ static void copy_source_ended(void *arg, struct http_call *call, enum status st)
 {
     struct copy_job *job = arg;
     int http = st ? 0 : http_call_status(call);
-    /* An empty file is an empty value only where an MD5 can confirm it. */
+    /* An empty file is accepted as an empty object only if an MD5 can confirm that. */
     bool begun = http == 200 && (job->rep || (job->spec.md5[0] && start_replicas(job)));
     job->call = NULL;
     if (begun) {
@@ -195,7 +205,7 @@ static void copy_source_ended(void *arg, struct http_call *call, enum status st)
               source(job), http, status_text(st));
     if (st == ST_UNAVAILABLE || st == ST_PEER_TIMEOUT)
         volumes_failed(job->spec.worker->master->volumes, source(job));
-    /* ST_CLOSED: copy_arrived() wanted no more of it. */
+    /* ST_CLOSED means that copy_arrived() aborted the transfer. */
     job->st = st && st != ST_CLOSED ? st : http_call_status(call) == 404 ? ST_NOT_FOUND : ST_PEER;
     copy_from_next(job);
 }
@@ -220,7 +230,7 @@ static void copy_replicated(void *arg, enum status st)
     copy_finish(job, st, replicate_length(job->rep));
 }
 
-/* --- from volume to volume --- */
+/* --- Copying directly between volumes --- */
 
 static void copy_fetched(void *arg, const struct fanout_answer *responses, size_t count)
 {
@@ -242,7 +252,8 @@ static void copy_fetched(void *arg, const struct fanout_answer *responses, size_
         copy_from_next(job);
 }
 
-/* Of one source only: whatever goes wrong, the other way finds out whose fault it is. */
+/* Makes the targets fetch the object from the first source. If they all fail, the copy is repeated
+ * through the master, which can determine whether the source is at fault. */
 static enum status start_fetch(struct copy_job *job)
 {
     const struct copy_spec *spec = &job->spec;

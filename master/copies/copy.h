@@ -1,6 +1,4 @@
-/*
- * Copies a value from a place that has it to places that lack it.
- */
+/* This module copies an object from a replica location that has it to locations that lack it. */
 #ifndef LARDER_MASTER_COPY_H
 #define LARDER_MASTER_COPY_H
 
@@ -15,26 +13,28 @@
 struct key;
 struct worker;
 
-/* What it points to is the caller's, and must stay until `done` is called. */
+/* The description of a copy. Everything that it points to belongs to the caller, and must stay
+ * valid until `done` is called. */
 struct copy_spec {
     struct worker *worker;
-    const char *request; /* id for logs */
+    const char *request; /* The request ID, for the log. */
     const struct key *key;
-    uint64_t generation; /* of the version, and how its files are named */
+    uint64_t generation; /* The version to copy. */
     enum naming naming;
-    const char *md5;            /* 32 hex digits, or "" where it is not known */
-    const char *const *sources; /* places to read from, one at least, tried in this order */
+    const char *md5; /* The MD5 as 32 hex digits, or "" if it is unknown. */
+    /* The locations to read from, tried in order. There must be at least one. */
+    const char *const *sources;
     size_t source_count;
-    const char *const *targets; /* places to write to, all of them */
+    const char *const *targets; /* The locations to write to. */
     size_t target_count;
-    uint64_t length; /* of the value, as far as it is known: a large one may take longer */
-    /* Once: ST_OK where at least one target has a durable copy: stored[i] says which. `bytes` is
-     * the value's length. */
+    uint64_t length; /* The object's length, if known, which determines the timeout. */
+    /* Called once. ST_OK means that at least one target has a durable replica, and stored[i] is
+     * true for each target that does. `bytes` is the object's length. */
     void (*done)(void *arg, enum status st, const bool *stored, uint64_t bytes);
     void *arg;
 };
 
-/* Never calls `done` before it returns. ST_NO_MEMORY: nothing will be called. */
+/* Starts the copy. If it returns an error, `done` is not called. */
 enum status copy_start(const struct copy_spec *spec) MUST_CHECK;
 
 #endif

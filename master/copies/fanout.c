@@ -1,10 +1,11 @@
 /*
- * The path: fanout_start → (a call for each item) → question_answered, once for each → finish. A
- * fanout owns itself: nobody holds it, and it cannot be cancelled, as its calls have deadlines.
+ * This file sends one request to each of several replica locations and collects the responses.
+ * fanout_start() starts the requests, call_done() records each response, and finish() calls the
+ * caller's callback and frees the fanout. A fanout cannot be cancelled, but every request has a
+ * timeout.
  *
- * What may fail is made before the first call goes out; after that a failure is an answer. `left`
- * is set to all before anything is launched, as a call that fails at once would otherwise end the
- * whole too early.
+ * The fanout is allocated before the first request starts. After that, a failure to start a request
+ * is reported as that item's response.
  */
 #include "master/copies/fanout.h"
 
@@ -22,25 +23,27 @@
 
 enum { WATCH_MS = 250 };
 
-/* One of the requests under way. */
+/* The request for one item. */
 struct fanout_call {
     struct fanout *fanout;
-    struct http_call *call;           /* NULL: it is over */
-    char place[VOLUME_NAME_MAX + 16]; /* the caller's record may change meanwhile */
+    struct http_call *call;           /* NULL once the request has ended. */
+    char place[VOLUME_NAME_MAX + 16]; /* A copy, because the caller's record may change. */
 };
 
-/* Lives on one loop, which is the worker's; only its thread touches it. */
+/* A fanout is used only from the worker's event loop. */
 struct fanout {
     struct worker *worker;
-    char request[32]; /* for the log */
-    bool fetches;     /* its volumes fetch a copy, which may take long */
+    char request[32]; /* The request ID, for the log. */
+    bool fetches;     /* The requests make volumes fetch a replica, which may take long. */
     void (*done)(void *arg, const struct fanout_answer *responses, size_t count);
     void *arg;
     struct loop_timer
-        *timer; /* where nothing could be launched, or volumes may go down meanwhile */
+        /* Watches the volumes during fetches, and finishes a fanout in which no request was
+         * started. */
+        *timer;
     struct fanout_answer *responses;
     size_t count;
-    size_t left; /* answers that are still to come */
+    size_t left; /* The number of responses still outstanding. */
     struct fanout_call calls[];
 };
 
@@ -63,8 +66,8 @@ static void read_response(struct fanout_answer *response, const struct http_call
         response->md5[0] = 0;
 }
 
-/* With the first line of what the volume says of it: why it refuses a master, and what to do, only
- * it knows. */
+/* Logs a failed request with the first line of the response, in which the volume explains the cause
+ * and what to do. */
 static void log_failure(const struct fanout_call *slot, struct http_call *call, enum status st)
 {
     enum { BODY_MAX = 400 };
@@ -78,8 +81,9 @@ static void log_failure(const struct fanout_call *slot, struct http_call *call, 
               len < BODY_MAX ? (int)len : BODY_MAX, body);
 }
 
-/* A volume that could not be connected to, or was silent, counts as down at once, so that the next
- * request does not wait for it too. A connection that broke off proves nothing. */
+/* Records a response. A volume that refused the connection or timed out is marked as down at once,
+ * so that the next request does not wait for it too. A dropped connection is not enough evidence
+ * for that. */
 static void call_done(void *arg, struct http_call *call, enum status st)
 {
     struct fanout_call *slot = arg;
@@ -97,7 +101,8 @@ static void call_done(void *arg, struct http_call *call, enum status st)
         finish(fanout);
 }
 
-/* Copies are waited for as long as their volumes are up. */
+/* Cancels the fetches on volumes that have stopped responding to health checks, and finishes the
+ * fanout if no request is left. */
 static void on_timer(void *arg)
 {
     struct fanout *fanout = arg;

@@ -1,7 +1,7 @@
 /*
- * Sends a small request without a body to each of several places at once, and collects the answers:
- * deletes, tombstones, unlinks, questions whether a copy is there; and PUTs, by which volumes fetch
- * a copy from another one (larder-protocol(7), 'Copies').
+ * This module sends a request without a body to several replica locations at once, and collects the
+ * responses. It is used for DELETE, UNLINK and HEAD, for tombstones, and for the PUTs that make a
+ * volume fetch a replica from another volume (larder-protocol(7), 'Copies').
  */
 #ifndef LARDER_MASTER_FANOUT_H
 #define LARDER_MASTER_FANOUT_H
@@ -18,28 +18,31 @@
 struct key;
 struct worker;
 
-/* One question: about the file of a version of the key at a place. */
+/* One request, for the file of one version of the key at one location. */
 struct fanout_item {
     const char *place;
     uint64_t generation;
     enum naming naming;
-    const char *field; /* a "Name: value" line of the request, or NULL */
+    const char *field; /* An extra "Name: value" header, or NULL. */
 };
 
 struct fanout_answer {
-    enum status st; /* ST_OK: there was an answer */
+    enum status st; /* ST_OK if there was a response, with any HTTP status. */
     int http;
-    int64_t length;        /* of the value, -1 where it is not told */
-    char md5[MD5_HEX + 1]; /* of the value, as it is told; "" where it is not */
+    int64_t length;        /* The Content-Length, or -1 if there is none. */
+    char md5[MD5_HEX + 1]; /* The object's MD5 in hex, or "" if none was reported. */
 };
 
 /*
- * `answered` is called once, with an answer for each item in their order (its to look at only), on
- * the loop, never before fanout_start() returned; the items are the caller's again by then. With 0
- * items it is called too. Silence longer than `timeout_ms` is an answer with ST_PEER_TIMEOUT; the
- * place's volume then counts as down, but for a PUT: it may wait for the source. ST_NO_MEMORY:
- * nothing was begun, and nothing will be called. Where another master may write by now, only HEAD
- * is sent: else each answer is ST_NOT_LEADER.
+ * Starts a request for each item. The items need not outlive this call. `done` is called once, even
+ * if `count` is 0, with one response per item in the same order. The responses are valid only
+ * during that callback.
+ *
+ * A request that exceeds `timeout_ms` ends with ST_PEER_TIMEOUT, and its volume is marked as down.
+ * A PUT does not mark the volume, because the delay may be the source's fault. If this master is no
+ * longer the leader, every request except HEAD ends with ST_NOT_LEADER without being sent.
+ *
+ * Returns ST_NO_MEMORY if nothing was started; `done` is then not called.
  */
 enum status
 fanout_start(struct worker *worker, const char *request, const char *method, const struct key *key,

@@ -1,8 +1,13 @@
 /*
- * The path: place_copies_start → place_copies_looked (which copies are there) →
- * place_copies_intent_saved → place_copies_copied → place_copies_flagged (copies of an unlinked key
- * are marked as such) → place_copies_finish. Copies that do not count (of a volume that is drained)
- * are looked at only where no other is found: then place_copies_looked comes twice.
+ * This file brings the replicas of one key to the locations where they belong. It takes these
+ * steps:
+ *
+ * 1. check_replicas() sends a HEAD for each replica that counts (volumes_keeps()). If none is
+ *    found, it runs again for all replicas, including those on draining volumes.
+ * 2. place_copies_checked() chooses the targets and commits the intent to write to them.
+ * 3. place_copies_intent_saved() copies the object.
+ * 4. If the key is unlinked, place_copies_copied() marks the new replicas as unlinked too.
+ * 5. update_record() changes the record, and place_copies_finish() calls the caller back.
  */
 #include "master/copies/place_copies.h"
 
@@ -20,37 +25,38 @@
 #include "master/index/index.h"
 #include "master/volumes/volumes.h"
 
-/* For a HEAD, or the mark of an unlinked copy. */
+/* The timeout for HEAD and UNLINK requests. */
 enum { TIMEOUT_MS = 5000 };
 
-/* A place that is wanted for a copy, or has one by the record. */
+/* A location that should have a replica (`wanted`), or that the record lists (`recorded`). */
 struct location {
     char place[VOLUME_NAME_MAX + 16];
     bool wanted;
     bool recorded;
-    bool keeps;            /* a copy there counts: volumes_keeps() */
-    bool checked;          /* whether its copy is there, and has said so */
-    bool seen;             /* it is there */
-    bool missing, corrupt; /* see struct bad_replicas; such a copy is not `seen` */
-    bool target;           /* it is to get one, */
-    bool stored;           /* and has it durably */
+    bool keeps; /* A replica here counts; see volumes_keeps(). */
+    /* A HEAD was sent. Once it has ended, this means that the response was 200 or 404. */
+    bool checked;
+    bool seen;             /* The HEAD found a good replica. */
+    bool missing, corrupt; /* See struct bad_replicas. Either flag excludes `seen`. */
+    bool target;           /* The object is to be copied here. */
+    bool stored;           /* The new replica is durable. */
 };
 
-/* Owns itself, from place_copies_start() to place_copies_finish(), on the worker's loop. */
+/* The state of one job. It runs on the worker's event loop, and frees itself when it finishes. */
 struct place_copies {
     struct worker *worker;
     struct volumes *volumes;
     char request[32];
-    const struct key *key;      /* the owner's, locked */
-    struct record *rec;         /* the owner's, who commits it; changed here */
-    struct location *locations; /* those that are wanted, best first, then the others */
+    const struct key *key; /* The caller's key, which the caller has locked. */
+    struct record *rec;    /* The caller's record. The job changes it, and the caller commits it. */
+    struct location *locations; /* The wanted locations, best first, followed by the others. */
     size_t count;
-    const char **sources, **targets; /* into `spots`; room for all of them */
+    const char **sources, **targets; /* Arrays of pointers to the names in `locations`. */
     size_t target_count;
-    const char *last_source; /* the source to blame if the copy fails with ST_CORRUPT */
-    bool check_all;          /* all copies are looked at, also those that do not count */
-    uint64_t length;         /* of the value, as a copy says it */
-    uint64_t moved;          /* bytes written, over all targets */
+    const char *last_source; /* The source to blame if the copy fails with ST_CORRUPT. */
+    bool check_all;          /* Replicas that do not count are checked too. */
+    uint64_t length;         /* The object's length, as reported by a replica. */
+    uint64_t moved;          /* The total number of bytes written to all targets. */
     struct index_change change;
     void (*done)(void *arg, enum status st, uint64_t moved);
     void *arg;
@@ -62,7 +68,7 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
 static void place_copies_unlinked(void *arg, const struct fanout_answer *responses, size_t count);
 static void place_copies_finish(struct place_copies *job, enum status st);
 
-/* --- what is wanted, what is there --- */
+/* --- Finding the wanted and the existing replicas --- */
 
 static void add_location(struct place_copies *job, const char *place, bool wanted)
 {
@@ -84,7 +90,8 @@ static bool has_location(const struct place_copies *job, const char *place)
     return false;
 }
 
-/* Wanted are the first --replicas places that hold a copy already or could take one. */
+/* Fills `locations`. The wanted ones are the first --replicas locations in placement order that
+ * have a replica already or can accept one. */
 static enum status choose_locations(struct place_copies *job)
 {
     const struct record *rec = job->rec;
@@ -112,8 +119,9 @@ static enum status choose_locations(struct place_copies *job)
     return st;
 }
 
-/* Copies that count are asked for also where they stand right: what the record says of them may be
- * out of date, and a source must be one that answers. Where there are none, all others. */
+/* Sends a HEAD for each readable replica that counts, or for all readable replicas if `check_all`
+ * is set or none counts. Correctly placed replicas are checked too, because the record may be out
+ * of date and a source must be known to respond. */
 static enum status check_replicas(struct place_copies *job)
 {
     struct fanout_item items[RECORD_COPIES_MAX];
@@ -149,7 +157,8 @@ static void update_bad_replicas(struct place_copies *job)
     }
 }
 
-/* What the answers say; true where there is a copy. No answer is no proof that it is gone. */
+/* Records the results of the HEAD requests, and returns true if a good replica was found. A replica
+ * is not considered missing merely because its volume did not respond. */
 static bool apply_responses(struct place_copies *job, const struct fanout_answer *response)
 {
     const char *md5 = job->rec->md5;
@@ -163,7 +172,8 @@ static bool apply_responses(struct place_copies *job, const struct fanout_answer
         loc->checked = !response->st && (response->http == 200 || response->http == 404);
         if (loc->seen && response->length > 0)
             job->length = (uint64_t)response->length;
-        if (loc->checked) { /* A HEAD does not show that the content is corrupt. */
+        /* A HEAD cannot detect corrupt content, so that flag stays as long as the file exists. */
+        if (loc->checked) {
             loc->missing = !loc->seen;
             loc->corrupt = loc->corrupt && loc->seen;
             loc->seen = loc->seen && !loc->corrupt;
@@ -175,14 +185,16 @@ static bool apply_responses(struct place_copies *job, const struct fanout_answer
     return found;
 }
 
-/* One that cannot be asked now is believed for a while: its volume may come back. */
+/* Returns true if the location is known or assumed to have a replica. A replica that could not be
+ * checked is assumed to exist until its volume counts as lost. */
 static bool has_replica(const struct location *loc)
 {
     return loc->stored || loc->seen || (loc->recorded && !loc->checked && loc->keeps);
 }
 
-/* Wanted places without a copy, as far as they can take one now. How many. A corrupt copy is
- * overwritten only if an intact one was `found`, and an MD5 can confirm that. */
+/* Chooses as targets the wanted locations that lack a replica and are writable, and returns their
+ * number. A corrupt replica is overwritten only if an intact one was `found` and there is an MD5 to
+ * confirm that. */
 static size_t choose_targets(struct place_copies *job, bool found)
 {
     bool overwrites = found && job->rec->md5[0];
@@ -196,8 +208,9 @@ static size_t choose_targets(struct place_copies *job, bool found)
     return job->target_count;
 }
 
-/* Every target goes on the garbage list before the first byte is sent: after a crash the janitor
- * knows what may lie there. note_result() takes them off again. */
+/* Puts the targets on the garbage list and commits the record before any byte is sent. After a
+ * crash, the janitor can then remove whatever was written. update_record() takes the successful
+ * targets off the list again. */
 static enum status save_intent(struct place_copies *job)
 {
     struct record *rec = job->rec;
@@ -214,13 +227,15 @@ static enum status save_intent(struct place_copies *job)
     return ST_OK;
 }
 
-/* --- the result --- */
+/* --- Updating the record --- */
 
-/* The record's places become those on the list; copies elsewhere are garbage, due after the grace
- * time. Of an incomplete list those are places that were asked and have no good copy: what lies
- * there, or may still come (a volume that fetches it by itself), must not be forgotten. An empty
- * list changes no places. The garbage first: only that can fail, and while it does no place has
- * gone yet. */
+/*
+ * Makes `list` the record's replica locations. Every other location in the record becomes garbage,
+ * to be removed at `due`. That includes locations where no replica was found, because a bad file
+ * may be there or a fetch may still complete. An empty list leaves the locations unchanged.
+ *
+ * The garbage is added first, so that no location is forgotten if memory runs out.
+ */
 static enum status move_places(struct record *rec, const char *const *list, size_t count,
                                uint64_t due)
 {
@@ -239,18 +254,21 @@ static enum status move_places(struct record *rec, const char *const *list, size
     return st;
 }
 
-/* With all wanted places filled the others' copies are garbage; else they stay where they are, also
- * what a volume that is away may hold. Copies that nobody has seen make no others superfluous that
- * were seen.
+/*
+ * Updates the record with the results. If every wanted location has a confirmed replica, all other
+ * replicas become garbage. Otherwise the record keeps every replica that may exist, including those
+ * on offline volumes. An unconfirmed replica therefore never causes a confirmed one to be removed.
  *
- * `few` also where a copy stands on a volume that does not count: it will have to be moved. A
- * suspect stays one until each copy was seen; and a copy too many makes one, since which of them is
- * superfluous is known only then. */
+ * `few_copies` is also set if a replica is on a volume that does not count, because that replica
+ * has to be moved. A suspect key stays suspect until all its replicas are confirmed. A key with
+ * surplus replicas becomes suspect if some are unconfirmed, because it is not yet clear which ones
+ * to remove.
+ */
 static enum status update_record(struct place_copies *job)
 {
     const struct config *config = job->worker->master->config;
     struct record *rec = job->rec;
-    const char **list = job->sources; /* they have been read */
+    const char **list = job->sources; /* The array of sources is no longer needed. */
     size_t wanted = 0, count = 0, kept = 0, unconfirmed = 0;
     for (size_t i = 0; i < job->count; i++) {
         const struct location *loc = &job->locations[i];
@@ -281,10 +299,10 @@ static enum status update_record(struct place_copies *job)
     return ST_OK;
 }
 
-/* --- the steps --- */
+/* --- The steps --- */
 
-/* If nothing better is left, a copy that was reported as corrupt is tried as a source. The report
- * may be out of date, and the MD5 keeps wrong bytes from spreading. */
+/* Returns true if a replica that was reported as corrupt can be tried as a source when there is no
+ * other. The report may be out of date, and the MD5 keeps wrong bytes from spreading. */
 static bool has_last_resort(const struct place_copies *job)
 {
     for (size_t i = 0; i < job->count; i++)
@@ -311,8 +329,8 @@ static void place_copies_checked(void *arg, const struct fanout_answer *response
         place_copies_finish(job, st);
 }
 
-/* The first step that changes anything on a volume. Sources are the copies that have just answered,
- * and behind them those that nobody was asked about. */
+/* Starts the copy, which is the first step that changes a volume. The sources are the confirmed
+ * replicas, followed by the readable ones that were not checked. */
 static void place_copies_intent_saved(void *arg, enum status st)
 {
     struct place_copies *job = arg;
@@ -350,8 +368,8 @@ static void place_copies_intent_saved(void *arg, enum status st)
         place_copies_finish(job, st);
 }
 
-/* Copies of an unlinked key are marked on their volumes, too: a rebuild would show the key
- * otherwise. */
+/* Records the result of the copy. New replicas of an unlinked key are marked as unlinked on their
+ * volumes, because `larder rebuild` would otherwise make the key visible again. */
 static void place_copies_copied(void *arg, enum status st, const bool *stored, uint64_t bytes)
 {
     struct place_copies *job = arg;
@@ -376,7 +394,7 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
         place_copies_finish(job, st ? st : update_record(job));
 }
 
-/* A mark that could not be set is no reason to give the copies up: one that has it suffices. */
+/* Finishes the job even if an UNLINK failed, because one marked replica is enough. */
 static void place_copies_unlinked(void *arg, const struct fanout_answer *responses UNUSED,
                                   size_t count UNUSED)
 {
@@ -393,7 +411,7 @@ static void place_copies_free(struct place_copies *job)
     free(job);
 }
 
-/* The one end. The key is not unlocked here: it is the owner's. */
+/* Calls the caller back and frees the job. Unlocking the key is up to the caller. */
 static void place_copies_finish(struct place_copies *job, enum status st)
 {
     if (st)
@@ -416,7 +434,8 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     job->rec = rec;
     job->done = done;
     job->arg = arg;
-    job->check_all = rec->suspect || record_bad_bits(rec); /* each of its copies is in doubt */
+    /* Every replica of such a key is in doubt. */
+    job->check_all = rec->suspect || record_bad_bits(rec);
     enum status st = choose_locations(job);
     if (!st)
         st = check_replicas(job);
@@ -442,7 +461,7 @@ bool place_copies_would_help(struct worker *worker, const struct key *key, const
     size_t count;
     if (volumes_rank(worker->master->volumes, key, &ranked, &count))
         return false;
-    /* Fewer may be wanted than when it was noted that there are too few. */
+    /* --replicas may have been lowered since the key was flagged as under-replicated. */
     bool helps = rec->place_count >= worker->master->config->replicas;
     for (size_t i = 0; i < count && !helps; i++)
         helps = volume_writable(ranked[i].state) && !record_has_place(rec, ranked[i].place);

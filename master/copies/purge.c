@@ -1,8 +1,15 @@
 /*
- * The path: purge_start → purge_erased (copies) → purge_noted → purge_marked, or purge_unmarked
- * (tombstones) → the owner. Each step may be done twice without harm, so a crash anywhere only
- * means that it is done again. A volume that gets a tombstone is in the index before (as a
- * `maybe`): one that was forgotten would cover what the key holds later, in an index made anew.
+ * This file removes a key's garbage from the volumes, and maintains its tombstone there. A "holder"
+ * is a location that is known to have the tombstone, and a "maybe" is one that may have it.
+ *
+ * 1. erase() deletes the garbage that is due.
+ * 2. If garbage remains and the key has a tombstone without holders, mark() writes the tombstone to
+ *    some volumes.
+ * 3. If no garbage remains, unmark() removes the tombstone from all holders and maybes.
+ *
+ * Every step is idempotent, so it can be repeated after a crash. A location is committed as a maybe
+ * before it receives the tombstone. A forgotten tombstone could hide a later version of the key
+ * when the index is rebuilt.
  */
 #include "master/copies/purge.h"
 
@@ -22,11 +29,13 @@
 
 enum {
     TIMEOUT_MS = 10000,
-    CAREFUL_MAX = 64 /* copies at a time: a key that is written all the time has thousands */
+    /* The most replicas that a careful purge deletes at once. A key that is overwritten constantly
+     * can have thousands. */
+    CAREFUL_MAX = 64
 };
 
-/* A file that a volume is asked to remove. The place is copied: the record changes while answers
- * are gone through. */
+/* A file to delete. The location is copied, because the record changes while the responses are
+ * processed. */
 struct target {
     char place[VOLUME_NAME_MAX + 16];
     uint64_t generation;
@@ -36,12 +45,12 @@ struct target {
 struct purge {
     struct worker *worker;
     char request[32];
-    const struct key *key;  /* the owner's, as is the record; locked */
-    struct record *rec;     /* changed step by step; the owner commits it at the end */
-    bool careful;           /* purge.h */
-    struct target *targets; /* of the question under way */
+    const struct key *key; /* The caller's key, which the caller has locked. */
+    struct record *rec; /* The caller's record. The purge changes it, and the caller commits it. */
+    bool careful;       /* See purge_start(). */
+    struct target *targets; /* The targets of the requests in progress. */
     size_t count;
-    struct index_change change; /* where new maybes are noted */
+    struct index_change change; /* The commit that records new maybes. */
     void (*done)(void *arg);
     void *arg;
 };
@@ -52,7 +61,7 @@ static void purge_marked(void *arg, const struct fanout_answer *responses, size_
 static void purge_unmarked(void *arg, const struct fanout_answer *responses, size_t count);
 static void purge_finish(struct purge *purge);
 
-/* What is left stays on the lists, for another time. */
+/* Ends the purge after an error. The remaining work stays in the record for a later attempt. */
 static void purge_fail(struct purge *purge, enum status st)
 {
     log_event(LOG_WARN, "bury", "request=%s error=\"%s\"", purge->request, status_text(st));
@@ -73,14 +82,15 @@ static enum status add_target(struct purge *purge, const char *place, uint64_t g
     return ST_OK;
 }
 
-/* 404 is as good as 204: the copy need not be there to be gone. */
+/* Returns true if the file is gone, which includes a 404. */
 static bool is_gone(const struct fanout_answer *response)
 {
     return response->st == ST_OK &&
            (response->http == 204 || response->http == 200 || response->http == 404);
 }
 
-/* DELETEs: of copies, or of the path of a tombstone with its field. */
+/* Sends a DELETE for each target. `header` is NULL to delete replicas, or a Larder-Tombstone header
+ * to write or remove tombstones. */
 static enum status send_deletes(struct purge *purge, const char *header,
                                 void (*done)(void *, const struct fanout_answer *, size_t))
 {
@@ -104,9 +114,9 @@ static enum status send_tombstones(struct purge *purge)
     return send_deletes(purge, header, purge_marked);
 }
 
-/* --- the steps --- */
+/* --- The steps --- */
 
-/* What is on volumes that were taken out of the store is nobody's business any more. */
+/* Drops the garbage, holders and maybes on volumes that were removed from the store. */
 static void forget_removed(struct purge *purge)
 {
     struct volumes *volumes = purge->worker->master->volumes;
@@ -124,8 +134,8 @@ static void forget_removed(struct purge *purge)
             record_drop_holder(rec, rec->maybes[i]);
 }
 
-/* The first question. Also asked with no items at all, since the steps behind it are to be done in
- * any case. */
+/* Deletes the garbage that is due. The fanout is started even without targets, because the
+ * following steps must run in any case. */
 static enum status erase(struct purge *purge)
 {
     struct volumes *volumes = purge->worker->master->volumes;
@@ -143,9 +153,9 @@ static enum status erase(struct purge *purge)
     return st ? st : send_deletes(purge, NULL, purge_erased);
 }
 
-/* Puts the tombstone on volumes: of ours that are up, in the order of placement, --replicas of
- * them. Places that were no `maybe` before are committed first; where all were (a crash, or an
- * answer that was lost) there is nothing to commit. */
+/* Writes the tombstone to the first --replicas larder-volumes in placement order that accept
+ * deletes. New maybes are committed first. No commit is needed if an earlier attempt has already
+ * recorded them all. */
 static enum status mark(struct purge *purge)
 {
     struct record *rec = purge->rec;
@@ -175,7 +185,7 @@ static enum status mark(struct purge *purge)
     return ST_OK;
 }
 
-/* Takes the tombstone off all volumes that have it, or may have it. */
+/* Removes the tombstone from all holders and maybes that are available. */
 static enum status unmark(struct purge *purge)
 {
     const struct record *rec = purge->rec;
@@ -190,9 +200,9 @@ static enum status unmark(struct purge *purge)
     return st ? st : send_deletes(purge, "Larder-Tombstone: drop", purge_unmarked);
 }
 
-/* What comes next hangs on what is left. Where nothing is to be marked or unmarked that was it. A
- * file that was not there may be one whose upload was given up while the volume hung, and which it
- * completes just after it wakes: it stays on the list. */
+/* Drops the deleted files from the garbage list, and chooses the next step. After a 404, a file
+ * stays on the list unless its volume has been up for a while. A volume that was hanging may still
+ * complete an abandoned upload just after it recovers. */
 static void purge_erased(void *arg, const struct fanout_answer *responses, size_t count)
 {
     struct purge *purge = arg;
@@ -215,7 +225,7 @@ static void purge_erased(void *arg, const struct fanout_answer *responses, size_
         purge_fail(purge, st);
 }
 
-/* Only now a volume may get the tombstone: the index knows of it. */
+/* Sends the tombstones, now that the index lists their locations. */
 static void purge_intent_saved(void *arg, enum status st)
 {
     struct purge *purge = arg;
@@ -225,7 +235,7 @@ static void purge_intent_saved(void *arg, enum status st)
         purge_fail(purge, st);
 }
 
-/* A place that took the tombstone is a holder from now on; all others stay maybes. */
+/* Makes each location that accepted the tombstone a holder. The others remain maybes. */
 static void purge_marked(void *arg, const struct fanout_answer *responses, size_t count)
 {
     struct purge *purge = arg;
@@ -236,7 +246,8 @@ static void purge_marked(void *arg, const struct fanout_answer *responses, size_
     purge_finish(purge);
 }
 
-/* Those that did not answer stay holders, and are asked again the next time. */
+/* Forgets the locations that no longer have the tombstone. The others are retried by a later
+ * purge. */
 static void purge_unmarked(void *arg, const struct fanout_answer *responses, size_t count)
 {
     struct purge *purge = arg;
@@ -255,7 +266,7 @@ static void purge_free(struct purge *purge)
 
 static void purge_finish(struct purge *purge)
 {
-    /* A tombstone has done its work when nothing is left that it speaks of. */
+    /* The tombstone is no longer needed once no garbage, holders or maybes remain. */
     struct record *rec = purge->rec;
     if (rec->garbage.count + rec->holder_count + rec->maybe_count == 0)
         rec->has_tombstone = false;

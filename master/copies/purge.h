@@ -1,7 +1,6 @@
 /*
- * Removes the garbage copies of a key, and keeps or forgets its tombstones on volumes, as its
- * record says. The key is locked by the caller, who commits what has changed in the record
- * afterwards.
+ * This module removes a key's garbage replicas from the volumes, and writes or removes the key's
+ * tombstone there. The caller holds the key's lock, and commits the changed record afterwards.
  */
 #ifndef LARDER_MASTER_PURGE_H
 #define LARDER_MASTER_PURGE_H
@@ -16,13 +15,16 @@ struct record;
 struct worker;
 
 /*
- * Asks the volumes that are up to delete the copies in rec->garbage that are due; those that are
- * known to be gone, and cannot come yet, leave the list. `careful`, for who has time: only volumes
- * that have been up for a while, and no more than a few dozen copies at a time. Where some
- * stay and the key has a tombstone, it is put on volumes that are up, so that an index made anew
- * from the volumes knows it too; where none stay, it is taken off them again. `rec` and `key` stay
- * the caller's, and must stay until `done` is called: once, never before purge_start() returned.
- * ST_NO_MEMORY: nothing will be called.
+ * Deletes the replicas in `rec->garbage` that are due and on available volumes. A replica leaves
+ * the list once it is known to be gone for good. `careful` is meant for background work: it skips
+ * volumes that came up only recently, and deletes at most a few dozen replicas.
+ *
+ * If garbage remains and the key has a tombstone, the tombstone is written to available volumes, so
+ * that a rebuilt index has it too. If no garbage remains, the tombstone is removed from the
+ * volumes.
+ *
+ * `key` and `rec` must stay valid until `done` is called, which happens once. If this function
+ * returns an error, `done` is not called.
  */
 enum status purge_start(struct worker *worker, const char *request, const struct key *key,
                         struct record *rec, bool careful, void (*done)(void *arg),

@@ -1,8 +1,8 @@
 /*
- * Writes one value to several places at the same time, as its bytes come in. They pass through a
- * window of at most 512 KiB, so the slowest replica sets the pace. A replica that fails, stands
- * still or is down is dropped; while the value's beginning is still in the window, the next
- * candidate takes over.
+ * This module writes one object to several replica locations at once, as its bytes arrive. The
+ * bytes pass through a buffer of at most 512 KiB, so the slowest replica sets the pace. A replica
+ * that fails, stalls or goes down is dropped. If the start of the object is still in the buffer,
+ * the next candidate takes over.
  */
 #ifndef LARDER_MASTER_REPLICATE_H
 #define LARDER_MASTER_REPLICATE_H
@@ -18,62 +18,70 @@
 struct replicate;
 struct worker;
 
-/* `request`, `candidates` and `expected_md5` must stay until replicate_free(). */
+/* The description of a write. `request`, `candidates` and `expected_md5` must stay valid until
+ * replicate_free(). */
 struct replicate_spec {
     struct worker *worker;
-    const char *request;           /* the id for logs */
-    const char *path;              /* "/aa/bb/NAME" below each place */
-    const char *const *candidates; /* places, best first */
+    const char *request;           /* The request ID, for the log. */
+    const char *path;              /* The file's path below each location: "/aa/bb/NAME". */
+    const char *const *candidates; /* The replica locations, best first. */
     size_t candidate_count;
-    size_t wanted;      /* copies to make */
-    size_t minimum;     /* fewer: it fails */
-    int64_t length;     /* of the value, -1: not known */
-    const char *type;   /* Content-Type to keep, or NULL */
-    const char *fields; /* others to keep, as lines (stored_headers.h); or NULL */
-    /* If not NULL, replicate_end() replaces `fields` with these, unless they were sent already.
-     * `type` must then stay valid until that call. */
+    size_t wanted;      /* The number of replicas to write. */
+    size_t minimum;     /* The number of replicas required for success. */
+    int64_t length;     /* The object's length, or -1 if it is unknown. */
+    const char *type;   /* The Content-Type to store, or NULL. */
+    const char *fields; /* Other headers to store, as lines (stored_headers.h), or NULL. */
+    /* If this is not NULL, replicate_end() replaces `headers` with the lines that it points to,
+     * unless the headers were sent already. `type` must then stay valid until that call. */
     const char *const *last_headers;
-    bool digest; /* compute the MD5, and compare it with what the volumes say they stored */
+    bool digest; /* Determine the MD5, and compare it with those that the volumes report. */
     const char
-        *expected_md5;  /* 32 hex digits, or NULL. The last byte is held back until it matched */
-    bool checked_there; /* instead, the volumes compare with expected_md5 before they store
-                           anything, and no digest is computed here: all candidates are larder's */
-    bool checked_late;  /* the owner may find fault with the bytes until replicate_end(): the last
-                           one is held back */
-    bool impatient;     /* a volume that stands still is dropped also where it is needed */
-    /* Instead of bytes: the list of the parts that each candidate has, and joins
-     * (larder-protocol(7), 'Parts'). It stays until replicate_free(). Only replicate_end() follows.
-     */
+        /* The required MD5 as 32 hex digits, or NULL. The last byte is held back until the MD5 has
+         * matched. */
+        *expected_md5;
+    /* The volumes check `expected_md5` instead of the master. All candidates must be
+     * larder-volumes. */
+    bool checked_there;
+    /* The caller may still reject the object before replicate_end(), so the last byte is held
+     * back. */
+    bool checked_late;
+    bool impatient; /* A stalled volume is dropped even if it is needed to reach `minimum`. */
+    /* If this is not NULL, it is a list of parts that each candidate already has and is to join
+     * (larder-protocol(7), 'Parts'). The caller then supplies no bytes, and calls only
+     * replicate_end(). The string must stay valid until replicate_free(). */
     const char *parts;
-    /* The window has room again after replicate_data() took less than all. On the loop, never from
-     * inside a function of this module. */
+    /* Called when the buffer has space again, after replicate_data() accepted only part of its
+     * input. */
     void (*room)(void *arg);
-    /* Once: it is over. ST_OK where at least `minimum` copies are durable. Else ST_DIGEST,
-     * ST_UNAVAILABLE, ST_NO_SPACE, ST_TOO_LARGE (for the volumes), ST_NOT_LEADER, ST_PEER (the
-     * volumes do not agree on what it is). Ask what was stored where, then replicate_free(). */
+    /* Called once, when the write has ended. ST_OK means that at least `minimum` replicas are
+     * durable. Errors include ST_DIGEST, ST_UNAVAILABLE, ST_NO_SPACE, ST_TOO_LARGE, ST_NOT_LEADER,
+     * and ST_PEER if the volumes report different MD5s. The caller can then use replicate_result(),
+     * and must call replicate_free(). */
     void (*done)(void *arg, enum status st);
     void *arg;
 };
 
-/* Starts the calls. NULL: no memory. */
+/* Starts the write. Returns NULL if memory runs out. */
 struct replicate *replicate_start(const struct replicate_spec *spec) MUST_CHECK;
 
-/* Takes bytes of the value; how many. Fewer than `len`: wait for `room`. */
+/* Supplies bytes of the object, and returns how many were accepted. If that is fewer than `len`,
+ * wait for the `resume` callback. */
 size_t replicate_data(struct replicate *rep, const void *data, size_t len);
-/* All bytes were given. `done` follows. */
+/* Declares that all bytes have been supplied. `done` is called later. */
 void replicate_end(struct replicate *rep);
 
-/* Breaks off without `done` (or cleans up after it), and frees. What volumes have of it is
- * incomplete, and they drop it. */
+/* Frees `rep`, which may be NULL. If the write is still in progress, it is aborted without calling
+ * `done`, and the volumes discard incomplete uploads. */
 void replicate_free(struct replicate *rep);
 
-/* After `done`: how candidate i ended. */
+/* replicate_result() returns the outcome for candidate `i`. Call it after `done`. */
 enum replica_end { REPLICA_UNUSED, REPLICA_STORED, REPLICA_FAILED };
 enum replica_end replicate_result(const struct replicate *rep, size_t i);
-/* Which volumes did not take it, and why, for people: "PLACE: why; PLACE: why". "": all did. */
+/* Returns the failures as text for people, in the form "LOCATION: reason; LOCATION: reason", or ""
+ * if there were none. */
 const char *replicate_failures(const struct replicate *rep);
 uint64_t replicate_length(const struct replicate *rep);
-/* The MD5 of the value, "" without `digest`. */
+/* Returns the object's MD5 in hex, or "" if it is not known. */
 const char *replicate_md5(const struct replicate *rep);
 
 #endif

@@ -1,9 +1,13 @@
 /*
- * The path: a health check has found whose the disks are → claims_look → (a POST for each disk that
- * is free) → claim_answered → settled, and the next health check finds them ours.
+ * This file claims the disks of one volume for this master (larder-protocol(7), 'Owners').
  *
- * What is judged is in ownership.c; what makes a claim safe against others that come at the same
- * time is the volume's part: it takes one only from who has seen the last owner.
+ * Each health check reports the owner of every disk. claims_look() applies the rules in ownership.c
+ * to those owners, and sends a POST for each disk that may be claimed. When all the responses have
+ * arrived, the `settled` callback starts another health check, which confirms that the disks are
+ * ours.
+ *
+ * The volume server makes concurrent claims safe. It accepts a claim only if the claim names the
+ * disk's current owner.
  */
 #include "master/volumes/claims.h"
 
@@ -27,19 +31,25 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    PARALLEL_CLAIMS = 64,    /* claims of a volume's disks under way */
-    LIST_INTERVAL_MS = 1000, /* between two lists: shards may differ about addresses for a while */
-    CLAIM_MS = 8000          /* changes under way end first, and it is written to a disk */
+    PARALLEL_CLAIMS = 64, /* The maximum number of concurrent claims on one volume. */
+    /* The minimum time between two shard lists. Shards may briefly disagree about addresses, and
+     * would keep overwriting each other's lists. */
+    LIST_INTERVAL_MS = 1000,
+    /* The timeout of a claim. The volume server first finishes its changes in progress, and then
+     * writes to the disk. */
+    CLAIM_MS = 8000
 };
 
-/* A disk, as the last look has found it. */
+/* The state of one disk, as of the last health check. */
 struct disk {
     struct claims *claims;
     char name[16];
-    struct epoch saw; /* of the owner that the claim replaces */
-    bool claimable;   /* it is to be claimed, */
-    bool if_empty;    /* … which holds only where there is no value on it */
-    int refused;      /* status of the last claim, -1 without an answer; 0: it was none */
+    struct epoch saw; /* The epoch of the owner that the claim replaces. */
+    bool claimable;   /* The disk is to be claimed. */
+    bool if_empty;    /* The claim requires a disk without objects. */
+    /* The HTTP status of the last claim if it failed, -1 if there was no response, and otherwise
+     * 0. */
+    int refused;
     struct http_call *call;
 };
 
@@ -48,20 +58,24 @@ struct claims {
     struct plain_owner *plain;
     void (*settled)(void *arg);
     void *arg;
-    char name[VOLUME_NAME_MAX + 1]; /* of the volume */
+    char name[VOLUME_NAME_MAX + 1]; /* The volume's name. */
     char address[VOLUME_NAME_MAX + 1];
-    struct owner owner; /* that its disks are to have; the place is that of the last one */
-    struct disk *disks; /* in the order of the volume's reports; stay while claims are under way */
-    size_t count, next; /* the next to be claimed */
+    struct owner owner; /* The owner to give the disks. Its `place` is set for each disk in turn. */
+    /* The disks, in the order of the volume's report. The array is not resized while claims are in
+     * progress. */
+    struct disk *disks;
+    size_t count, next; /* `next` is the index of the next disk to claim. */
     size_t in_progress;
-    struct http_call *release_call; /* lets go of all disks; NULL: none */
-    struct http_call *list_call;    /* the list of shards; NULL: not now */
-    struct buf list;                /* … its body */
-    uint64_t list_sent_ms;          /* of loop_now_ms() */
-    bool list_failed;               /* the last list was refused, and the log has that */
-    bool ours;                      /* some disk is this store's */
-    bool all_claimed; /* DIR is ours, and a look has found no other disk left to claim */
-    bool changed;     /* a claim since the last look has succeeded */
+    struct http_call *release_call; /* The request that releases the disks, or NULL. */
+    struct http_call *list_call;    /* The request that sends the shard list, or NULL. */
+    struct buf list;                /* The body of `list_call`. */
+    uint64_t list_sent_ms;          /* When the list was last sent (loop_now_ms()). */
+    bool list_failed;               /* The last attempt to send the list failed, and was logged. */
+    bool ours;                      /* This master owns a disk, and has to release it. */
+    /* This master owns the volume's own directory, and has at some point had no disk left to
+     * claim. */
+    bool all_claimed;
+    bool changed;     /* A claim has succeeded since the last health check. */
     const char *hold; /* See claims_hold(). */
     enum vote vote;   /* See claims_vote(). */
     bool owns;        /* See claims_owns(). */
@@ -97,9 +111,11 @@ void claims_free(struct claims *claims)
     free(claims);
 }
 
-/* --- requests --- */
+/* --- Requests --- */
 
-/* `owner` as the volume reads it; `saw` and `if_empty` as in the volume's struct owner_claim. */
+/* Starts a POST that sets the owner of a disk. `owner` is an owner line, "gone" or "none". `saw` is
+ * the epoch to be replaced, and may be NULL. If `if_empty` is set, the disk must have no objects.
+ * Returns NULL if memory runs out. */
 static struct http_call *post(struct claims *claims, const char *disk, const char *owner,
                               const struct epoch *saw, bool if_empty,
                               void (*done)(void *arg, struct http_call *call, enum status st),
@@ -131,7 +147,8 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
 
 static void claim_done(void *arg, struct http_call *call, enum status st);
 
-/* False: no disk has such a name. */
+/* Sets the replica location in `claims->owner` to that of `disk`. Returns false if the name is too
+ * long. */
 static bool set_place(struct claims *claims, const char *disk)
 {
     struct owner *owner = &claims->owner;
@@ -140,7 +157,7 @@ static bool set_place(struct claims *claims, const char *disk)
     return len > 0 && (size_t)len < sizeof owner->place;
 }
 
-/* Those that are free, some at a time. */
+/* Starts claims for the remaining claimable disks, up to PARALLEL_CLAIMS at a time. */
 static void claim_next(struct claims *claims)
 {
     while (claims->next < claims->count && claims->in_progress < PARALLEL_CLAIMS) {
@@ -157,7 +174,8 @@ static void claim_next(struct claims *claims)
     }
 }
 
-/* What was refused is tried again after the next look, and said once. */
+/* Handles the response to a claim. A failed claim is retried after the next health check. Repeated
+ * failures with the same status are logged only once. */
 static void claim_done(void *arg, struct http_call *call, enum status st)
 {
     struct disk *disk = arg;
@@ -195,7 +213,8 @@ static void list_sent(void *arg, struct http_call *call, enum status st)
         claims->settled(claims->arg);
 }
 
-/* What is not taken the next look finds missing again. */
+/* Sends the shard list to the volume. If that fails, a later health check finds that the list is
+ * still needed. */
 static void send_list(struct claims *claims, const char *list)
 {
     if (claims->list_call || loop_now_ms() - claims->list_sent_ms < LIST_INTERVAL_MS)
@@ -215,21 +234,21 @@ static void send_list(struct claims *claims, const char *list)
             reach_address(claims->worker, claims->address, "/admin/shards", REACH_AS_OWNER, &spec);
 }
 
-/* --- a look at all disks --- */
+/* --- Checking the owners of all disks --- */
 
-/* NULL: the last look that could claim has not met it there. */
+/* Returns the entry at position `i`, or NULL if there is none or it belongs to a different disk. */
 static struct disk *disk_at(struct claims *claims, size_t i, const char *name)
 {
     return i < claims->count && strcmp(claims->disks[i].name, name) == 0 ? &claims->disks[i] : NULL;
 }
 
-/* One for each disk of the report; what was refused before is remembered. Not while claims are
- * under way. */
+/* Creates a new entry for each disk in the report, keeping only the status of its last claim. No
+ * claim may be in progress. */
 static void reset_disks(struct claims *claims, const struct volume_report *report)
 {
     struct disk *more = realloc(claims->disks, (report->subvolume_count + 1) * sizeof *more);
     if (!more)
-        return; /* the others are claimed when there is memory */
+        return; /* A later health check tries again. */
     claims->disks = more;
     for (size_t i = 0; i < report->subvolume_count; i++) {
         struct disk *disk = &more[i];
@@ -241,7 +260,7 @@ static void reset_disks(struct claims *claims, const struct volume_report *repor
     claims->count = report->subvolume_count;
 }
 
-/* Who has owned the disk, as the rule needs to know it. */
+/* Fills in the members of `disk_case` that describe the disk's current owner. */
 static void describe_owner(struct ownership_case *disk_case, struct master *master,
                            const struct disk_owner *found)
 {
@@ -250,7 +269,7 @@ static void describe_owner(struct ownership_case *disk_case, struct master *mast
     disk_case->owner = owner;
     disk_case->heard = found->heard;
     disk_case->other_shard = found->other_shard;
-    /* The place names a volume that was taken out of the store: it may stand anywhere now. */
+    /* A disk from a volume that was removed from the store may be mounted anywhere. */
     disk_case->moved = owned && volumes_is_removed(master->volumes, owner->place);
     disk_case->knows = owned && strcmp(owner->turn.id, disk_case->turn.id) != 0 &&
                        index_epoch_last(master->index, owner->turn.id, &disk_case->last) == ST_OK;
@@ -258,7 +277,7 @@ static void describe_owner(struct ownership_case *disk_case, struct master *mast
         owned && strcmp(owner->store, disk_case->store) != 0 && index_is_blank(master->index);
 }
 
-/* What the master may do with a disk that is not its own yet. */
+/* Returns the state of a disk that this master does not own. */
 static enum volume_state state_for(enum ownership owned, bool has_objects, bool starting)
 {
     bool refused = owned == OWNERSHIP_OTHER || (owned == OWNERSHIP_OLDER && !starting) ||
@@ -266,7 +285,8 @@ static enum volume_state state_for(enum ownership owned, bool has_objects, bool 
     return refused ? VOLUME_FOREIGN : VOLUME_READ_ONLY;
 }
 
-/* Its last claim has failed, and not because the disk was slow. */
+/* Returns true if the volume rejected the last claim. A 503 does not count, because it may only
+ * mean that the disk was slow. */
 static bool is_refused(const struct disk *disk)
 {
     return disk && disk->refused > 0 && disk->refused != 503;
@@ -286,7 +306,8 @@ static enum ownership check_shards(struct claims *claims, struct volume_report *
     return best;
 }
 
-/* DIR itself is the first of the disks. Where that is ours, so are disks that bear no owner. */
+/* Does the work of claims_look(), except for the vote. The first disk in the report is the volume's
+ * own directory, called the root here. Other disks without an owner are judged by the root. */
 static bool check_disks(struct claims *claims, const char *name, struct volume_report *report,
                         bool starting)
 {
@@ -299,7 +320,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     if (!report->owners || (master->cluster && !master_term(master)))
         return report->answered && !report->waits;
     (void)volumes_facts(master->volumes, name, &facts);
-    /* Another volume, which has come to that address: its disks are not meant. */
+    /* A different volume has taken over the address, so its disks must not be claimed. */
     if (facts.id[0] && strcmp(facts.id, report->id) != 0)
         return false;
     bool plain = report->kind == VOLUME_PLAIN;
@@ -317,7 +338,9 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                                        .place = self->place,
                                        .volume = name,
                                        .fresh =
-                                           facts.fresh && !plain, /* nobody owned those before */
+                                           /* WebDAV volumes used to have no owners, so they may
+                                            * have objects. */
+                                       facts.fresh && !plain,
                                        .restored = index_restored(master->index)};
     disk_case.has_epoch = index_epoch(master->index, &disk_case.turn);
     self->turn = disk_case.turn;
@@ -348,16 +371,19 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
         if (is_root)
             root = owned;
         else if (owned == OWNERSHIP_EMPTY && root != OWNERSHIP_OURS)
-            owned = OWNERSHIP_WAIT; /* the volume first: that one tells whose its values are */
+            /* The root is claimed first, because its owner determines whose the objects are. */
+            owned = OWNERSHIP_WAIT;
         if (other_shard && owned == OWNERSHIP_FREE && root > OWNERSHIP_FREE)
-            owned = OWNERSHIP_WAIT; /* … and which copy of this shard's index is the right one */
+            /* The root also determines which copy of this shard's index is the current one. */
+            owned = OWNERSHIP_WAIT;
         if (plain && owned <= OWNERSHIP_FREE)
             plain_owner_write(claims->plain, self, owned == OWNERSHIP_FREE);
         if (owned == OWNERSHIP_OURS) {
             claims->ours = !plain;
             continue;
         }
-        /* Whether it is empty is known when it could not be claimed; of a plain one never. */
+        /* The master learns that a disk has objects only when a claim fails with 409. A WebDAV
+         * volume cannot check that, so it is assumed to have some. */
         bool has_objects = owned == OWNERSHIP_EMPTY && (plain || (claim && claim->refused == 409));
         if (owned == OWNERSHIP_EMPTY && !has_objects)
             why[0] = '\0';
@@ -368,13 +394,13 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                               sizeof report->why - strlen(report->why) - 1);
         }
         claims->outdated = claims->outdated || owned == OWNERSHIP_OLDER;
-        /* Unknown shards count as a master in use, which no repair gets past. */
+        /* Unknown shards are treated as an active owner, which blocks `larder verify --repair`. */
         if (same_store && (!other_shard || report->unknown_shards)) {
             disk->owner = found->owner.turn;
             disk->owner_heard = found->heard || report->unknown_shards;
         }
         if (disk_case.restored && owned == OWNERSHIP_WAIT)
-            continue; /* nothing is written to it as long as the index is not whole */
+            continue; /* A restored index writes nothing until it has been repaired. */
         enum volume_state state = state_for(owned, has_objects && why[0], starting);
         if (is_root) {
             report->waits = state != VOLUME_FOREIGN;
@@ -386,7 +412,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             claim->if_empty = owned == OWNERSHIP_EMPTY;
             claim->saw = other_shard ? (struct epoch){.number = 0} : found->owner.turn;
         }
-        /* A disk that an upload has just made, of this shard or another, takes values unclaimed. */
+        /* A disk that an upload from any shard has just created stays writable while it is being
+         * claimed. */
         bool just_created =
             other_shard ? !disk_case.moved
                         : claims->all_claimed && !found->owner.store[0] && !is_refused(claim);
@@ -398,7 +425,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     }
     claims->owns = root == OWNERSHIP_OURS;
     claims->all_claimed = root == OWNERSHIP_OURS && (claims->all_claimed || !report->claims);
-    /* An index that is too old for one disk takes no other: that would lock the newer one out. */
+    /* An index that is outdated for one disk must claim no other, because that would lock out the
+     * newer index. */
     if (idle && !(starting && claims->outdated)) {
         claims->next = 0;
         claim_next(claims);
@@ -406,7 +434,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     return !report->waits && !report->foreign;
 }
 
-/* Returns true if the index has every change that any disk of the volume knows of. */
+/* Returns true if the index contains every change that the volume's disks have recorded. */
 static bool knows_owners(struct index *index, const char *store, const struct volume_report *report)
 {
     for (size_t i = 0; i < report->subvolume_count; i++) {
@@ -419,7 +447,9 @@ static bool knows_owners(struct index *index, const char *store, const struct vo
     return true;
 }
 
-/* A master without a turn of its own cannot tell an older index from one that lags the log. */
+/* Returns what the report indicates about this index. A master without an epoch cannot distinguish
+ * an outdated index from one that is still catching up with the log, so its result may be
+ * VOTE_UNJUDGED. */
 static enum vote find_vote(struct master *master, const char *name,
                            const struct volume_report *report, bool outdated)
 {
@@ -473,7 +503,7 @@ bool claims_found_newer(const struct claims *claims)
     return claims->outdated;
 }
 
-/* --- the end --- */
+/* --- Releasing the disks --- */
 
 bool claims_idle(const struct claims *claims)
 {
@@ -493,7 +523,8 @@ static void released(void *arg, struct http_call *call, enum status st)
                   st == ST_UNAVAILABLE ? "no response" : status_text(st ? st : ST_PEER));
 }
 
-/* One request a volume: it knows best which disks we have. */
+/* Releases the disks with a single request, which the volume server applies to all disks that this
+ * master owns. `leaves` is set if the volume was removed from the store. */
 static void release(struct claims *claims, const char *owner, bool leaves)
 {
     plain_owner_end(claims->plain, claims->address, leaves);
@@ -510,6 +541,7 @@ void claims_release(struct claims *claims)
 
 void claims_end(struct claims *claims)
 {
-    if (claims->in_progress == 0) /* a claim that came later would stay */
+    /* A claim that arrived after the release would remain in effect. */
+    if (claims->in_progress == 0)
         release(claims, "none", true);
 }

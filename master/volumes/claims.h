@@ -1,4 +1,7 @@
-/* Claims the disks of one volume for this store, as health checks find them. On one loop. */
+/*
+ * This module claims the disks of one volume for this master, based on the owners that health
+ * checks report. All calls must come from the event loop of the health checks.
+ */
 #ifndef LARDER_MASTER_CLAIMS_H
 #define LARDER_MASTER_CLAIMS_H
 
@@ -12,38 +15,44 @@ struct plain_owner;
 struct volume_report;
 struct worker;
 
-/* `plain`: the caller's; by it the owner is written where the volume is a plain server.
- * `settled(arg)`: all claims under way were answered, and some succeeded; time for another look.
- * NULL: no memory. */
+/* Creates the claim state for one volume. `plain` belongs to the caller, and is used to write the
+ * owner if the volume is a WebDAV volume. `settled(arg)` is called when the volume should be
+ * checked again, because claims have succeeded or the volume has accepted the shard list. Returns
+ * NULL if memory runs out. */
 struct claims *claims_new(struct worker *worker, struct plain_owner *plain,
                           void (*settled)(void *arg), void *arg) MUST_CHECK;
-/* What is under way is broken off. NULL is fine. */
+/* Cancels the requests in progress and frees `claims`, which may be NULL. */
 void claims_free(struct claims *claims);
 
-/* Looks at whose the disks are that the report of volume `name` tells of, notes there what may not
- * be used, and why, and claims what is free. True where the volume itself is this store's, or does
- * not know of owners. `starting`: no volume was ours yet, so where a newer copy of the index is
- * known it is this one that is at fault, and the volumes may be read. */
+/*
+ * Examines the owners in a health report of volume `name`, and starts claiming the disks that are
+ * available. Records in the report which disks must not be used, and why. Returns true if this
+ * master may use the volume, or if the volume does not track owners.
+ *
+ * `starting` means that no volume has accepted this index yet. In that case, a disk written by a
+ * newer copy of the index shows that this index is outdated, and the disk stays readable.
+ */
 bool claims_look(struct claims *claims, const char *name, struct volume_report *report,
                  bool starting);
 
-/* Makes the following looks claim nothing. `why` is the result of trust_hold(), and must stay valid
- * until the next look has returned; NULL ends the hold. */
+/* Stops later calls to claims_look() from claiming anything. `why` is the result of trust_hold(),
+ * and must stay valid until the next claims_look() has returned. NULL ends the hold. */
 void claims_hold(struct claims *claims, const char *why);
-/* Returns what the last look says about this index. */
+/* Returns what the last report indicates about this index. */
 enum vote claims_vote(const struct claims *claims);
-/* Returns true if the last look found that this master owns the volume's own directory. */
+/* Returns true if the last report showed that this master owns the volume's own directory. */
 bool claims_owns(const struct claims *claims) MUST_CHECK;
 
-/* The last look has found a disk to which a newer copy of this index has written. */
+/* Returns true if the last report showed a disk to which a newer copy of this index has written. */
 bool claims_found_newer(const struct claims *claims) MUST_CHECK;
-/* No claim is under way. */
+/* Returns true if no claim or release is in progress. */
 bool claims_idle(const struct claims *claims) MUST_CHECK;
 
-/* Lets go of all disks of the volume that are ours; claims_idle() tells the end. */
+/* Starts releasing this master's disks, which still belong to the store afterwards. claims_idle()
+ * returns true when that has finished. */
 void claims_release(struct claims *claims);
-/* The same for a volume that has left the store: nobody owns its disks any more, where they are
- * empty. */
+/* Releases the disks of a volume that was removed from the store. Its empty disks are left without
+ * any owner. */
 void claims_end(struct claims *claims);
 
 #endif

@@ -1,3 +1,7 @@
+/*
+ * This file stores the remembered marks and stamps of all disks in the index, and loads them at
+ * startup. Saving runs on the thread pool.
+ */
 #include "master/volumes/disk_memory.h"
 
 #include <stdio.h>
@@ -26,7 +30,8 @@ enum status disk_memory_load(struct master *master)
     return index_cursor_end(&cursor);
 }
 
-/* The index logs a failed write. */
+/* Saves the entries of all volumes. Errors are not logged here, because the index logs failed
+ * writes. */
 static void save_all(void *arg)
 {
     struct disk_saver *saver = arg;

@@ -1,8 +1,9 @@
 /*
- * Saves and loads what this master has seen of each disk (see disks.h).
+ * This module saves and loads the marks and stamps that this master has seen on each disk (see
+ * disks.h).
  *
- * The entries are outside the log, so saving them does not advance the index's sequence number.
- * Each of several masters saves the results of its own health checks.
+ * The entries are not part of the index's log, so saving them does not advance its sequence number.
+ * In a cluster, each master saves the results of its own health checks.
  */
 #ifndef LARDER_MASTER_DISK_MEMORY_H
 #define LARDER_MASTER_DISK_MEMORY_H
@@ -16,20 +17,22 @@
 
 struct master;
 
-/* Starts out zeroed, and must outlive the master's pool. */
+/* The state of the saving job. It must be zeroed at first, and must outlive the master's thread
+ * pool. */
 struct disk_saver {
     struct pool_job job;
     struct master *master;
-    uint64_t started_ms; /* loop_now_ms() when the last job was submitted */
-    bool changed;        /* since then */
+    uint64_t started_ms; /* When the last job was submitted (loop_now_ms()). */
+    bool changed;        /* The memory has changed since the last job was submitted. */
     _Atomic bool busy;
 };
 
 /* Reads the saved entries into the volume table, which must have its volumes already. Blocks. */
 enum status disk_memory_load(struct master *master) MUST_CHECK;
 
-/* Saves the entries on the pool if that is due. Call this after every health check, always from the
- * same loop. `changed` is the result of disks_learn(). */
+/* Saves the entries on the thread pool if they have changed or are due for a recheck. Call this
+ * after every health check, always from the same event loop. `changed` is the result of
+ * disks_learn(). */
 void disk_memory_save(struct disk_saver *saver, struct master *master, bool changed);
 
 #endif

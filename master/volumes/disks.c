@@ -1,3 +1,7 @@
+/*
+ * This file detects replaced disks and converts the facts about disks to and from JSON. disks.h
+ * defines the terms and describes the steps that follow a replacement.
+ */
 #include "master/volumes/disks.h"
 
 #include <inttypes.h>
@@ -11,11 +15,14 @@
 #include "common/base/loop.h"
 #include "master/volumes/volumes_state.h"
 
-/* All other marks are derived from an identity. */
+/* A mark is one of these values, or MARK_FIRST_IDENTITY plus the first 60 bits of the disk's
+ * identity. */
 enum {
     MARK_UNKNOWN, /* The disk is unavailable, or has never been seen. */
-    MARK_BLANK,   /* It has neither an identity nor an owner, or its directory does not exist. */
-    MARK_OWNED,   /* It has an owner, but no identity yet, or its volume is too old to report it. */
+    /* The disk has neither an identity nor an owner, or its directory does not exist. */
+    MARK_BLANK,
+    /* The disk has an owner, but no identity yet or a volume server too old to report one. */
+    MARK_OWNED,
     MARK_FIRST_IDENTITY
 };
 
@@ -36,7 +43,8 @@ const char *disks_name(size_t number, char name[DISK_NAME])
     return name;
 }
 
-/* Disks that are not tracked share the facts of the volume's own directory. */
+/* Returns the disk's index in the per-disk arrays. Disks that are not tracked individually share
+ * index 0 with the volume's own directory. */
 static size_t slot_of(const char *disk)
 {
     size_t number = disks_number(disk);
@@ -75,7 +83,8 @@ static uint64_t mark_of(const char *id)
     return MARK_FIRST_IDENTITY + strtoull(digits, NULL, 16);
 }
 
-/* A disk gains an owner and then an identity during normal use. It never loses either. */
+/* Returns true if this change of mark means that the disk was replaced. In normal use a disk gains
+ * an owner and then an identity, and never loses either. */
 static bool is_replacement(uint64_t before, uint64_t now)
 {
     if (now == MARK_UNKNOWN || before < MARK_OWNED)
@@ -126,7 +135,7 @@ static struct disk_memory current_memory(const struct volume *volume,
     return (struct disk_memory){replacements, disks[slot].mark, disks[slot].stamp};
 }
 
-/* True if the disk was replaced, and `facts` do not say so yet. */
+/* Returns true if the disk was replaced and `facts` do not record that yet. */
 static bool is_newly_replaced(const struct volume *volume, const struct volume_facts *facts,
                               size_t slot)
 {
@@ -179,8 +188,9 @@ bool disks_need_sweep(const struct volume *volume, const struct volume_facts *be
     return needed;
 }
 
-/* A disk may already be down when the master first sees it. Its volume then reports the identity
- * that it expects. */
+/* Returns the mark that a disk which is down should have, or MARK_UNKNOWN. A disk may already be
+ * down when the master first sees it, and its volume server then reports the identity that it
+ * expects. */
 static uint64_t expected_mark(const struct volume *volume, size_t slot)
 {
     for (size_t i = 0; slot && volume->marks[0] && i < volume->subvolume_count; i++) {
@@ -214,15 +224,16 @@ bool disks_learn(struct volumes *volumes, const char *name)
     return changed;
 }
 
-/* Any change that calls for a sweep raises the loss_count, so a sweep of the current loss_count has
- * seen every disk that is unswept in the stored facts. */
+/* Every change that requires a sweep raises `loss_count`. A sweep that began at the current count
+ * has therefore covered every disk that the stored facts list as unswept. */
 bool disks_update(struct volumes *volumes, const char *name, bool decides,
                   struct volume_facts *facts)
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_name(volumes, name);
     bool changed = false;
-    /* The volume's own directory is last, because its count affects the other disks. */
+    /* The volume's own directory is updated last, because its replacement count affects the other
+     * disks. */
     for (size_t i = VOLUME_DISKS; volume && i-- > 0;) {
         struct disk_facts *disk = &facts->local.disks[i];
         uint64_t mark = volume->marks[i];

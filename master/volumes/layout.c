@@ -1,3 +1,4 @@
+/* This file adds up a volume's free space, and warns if its disks do not match --subvolumes. */
 #include "master/volumes/layout.h"
 
 #include <stdio.h>
@@ -33,7 +34,7 @@ static bool counts(const struct volume *volume, unsigned subvolumes, size_t i)
            layout_holds_objects(volume, subvolumes, disk->name);
 }
 
-/* Counts each file system once. */
+/* Adds up the volume's free and total space, counting each file system once. */
 static void sum_space(struct volume *volume, unsigned subvolumes)
 {
     volume->free = volume->total = 0;
@@ -47,8 +48,9 @@ static void sum_space(struct volume *volume, unsigned subvolumes)
     }
 }
 
-/* Warns if some subvolumes are disks of their own and the others are not. A disk that is down
- * reports no device, and is assumed to be a disk of its own. */
+/* Appends a warning if only some of the disk directories have their own file system, so that
+ * objects spill onto the root disk. A disk that is down reports no device, and is assumed to have
+ * its own file system. */
 static void find_spill(const struct volume *volume, unsigned subvolumes, struct buf *out)
 {
     const struct subvolume_report *root = &volume->subvolumes[0];
@@ -101,7 +103,7 @@ static void update(struct layout_warning *warning, const char *event, struct buf
     buf_free(text);
 }
 
-/* A volume that does not tell its file systems apart keeps the sums that it reported. */
+/* If the volume reports no device numbers, the totals that it reported are kept. */
 void layout_check(struct volume *volume, unsigned subvolumes)
 {
     struct buf spill = BUF_INIT, unused = BUF_INIT;

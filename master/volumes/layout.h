@@ -1,5 +1,7 @@
-/* Compares the disks that a volume reports with those that placement uses (--subvolumes). The
- * caller holds the lock of the volume table. */
+/*
+ * These functions compare the disks that a volume reports with those that placement uses
+ * (--subvolumes). The caller holds the lock of the volume table.
+ */
 #ifndef LARDER_MASTER_LAYOUT_H
 #define LARDER_MASTER_LAYOUT_H
 
@@ -10,8 +12,8 @@ struct volume;
 /* Returns true if placement puts objects directly below this disk's directory. */
 bool layout_uses(unsigned subvolumes, const char *disk);
 
-/* Returns true if objects go to this disk's file system. That includes the volume's own directory
- * as long as some subvolumes are still to be created in it. */
+/* Returns true if objects are stored on this disk's file system. That includes the volume's own
+ * directory as long as some disk directories are still to be created in it. */
 bool layout_holds_objects(const struct volume *volume, unsigned subvolumes, const char *disk);
 
 /* Updates the volume's free space and its layout warnings from its last report, and logs a warning

@@ -1,3 +1,7 @@
+/*
+ * This file builds the list of the store's volumes, and sends it to each volume whenever it
+ * changes. See members.h.
+ */
 #include "master/volumes/members.h"
 
 #include <inttypes.h>
@@ -15,26 +19,27 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    ANSWER_MS = 10 * 1000,
-    RETRY_MS = 1000,       /* after a failure that may pass */
-    REFUSED_MS = 60 * 1000 /* for a server that cannot store the list, until it is upgraded */
+    TIMEOUT_MS = 10 * 1000,
+    RETRY_MS = 1000,       /* The delay after a failure that may be temporary. */
+    REFUSED_MS = 60 * 1000 /* The delay if the server rejects the list, as older versions do. */
 };
 
-/* The delivery of the list to one volume. */
+/* The state of sending the list to one volume. */
 struct delivery {
     const char *name;
-    struct http_call *call; /* NULL if no request is in progress */
+    struct http_call *call; /* The request in progress, or NULL. */
     struct buf body;
-    uint64_t sending, stored; /* versions of the list */
-    uint64_t due_ms;          /* of loop_now_ms(): no attempt is made before this */
-    bool failed;              /* the last attempt failed, which was logged */
+    uint64_t sending, stored; /* The list versions that were last sent and last stored. */
+    uint64_t due_ms;          /* The earliest time for the next attempt (loop_now_ms()). */
+    bool failed;              /* The last attempt failed, and was logged. */
 };
 
 struct member_list {
     struct worker *worker;
-    struct buf volumes; /* as JSON objects, separated by commas */
-    uint64_t version;   /* unix milliseconds of the last change; 0 if nothing is to be sent */
-    struct delivery **deliveries; /* by position in the table; NULL until one is needed */
+    struct buf volumes; /* The volumes as JSON objects, separated by commas. */
+    uint64_t version;   /* The Unix time of the last change in milliseconds, or 0. */
+    /* Indexed by position in the volume table. Each entry is allocated on first use. */
+    struct delivery **deliveries;
     size_t count;
 };
 
@@ -63,8 +68,9 @@ void member_list_free(struct member_list *list)
     free(list);
 }
 
-/* Only the leader of the first shard is sure to know all volumes, and not after a restore. */
-static bool knows_all(struct master *master)
+/* Returns true if this master's table is sure to contain every volume. That is true only for the
+ * leader of the first shard, and not after a restore. */
+static bool has_all_volumes(struct master *master)
 {
     if (!master_may_write(master) || index_restored(master->index))
         return false;
@@ -76,12 +82,12 @@ static bool knows_all(struct master *master)
     return first;
 }
 
-/* Names and addresses were checked when they came in, and need no escaping. */
+/* Names and addresses were validated on input, so they need no escaping. */
 void member_list_update(struct member_list *list)
 {
     struct volumes *volumes = list->worker->master->volumes;
     struct buf now = BUF_INIT;
-    size_t count = knows_all(list->worker->master) ? volumes_count(volumes) : 0;
+    size_t count = has_all_volumes(list->worker->master) ? volumes_count(volumes) : 0;
     for (size_t i = 0; i < count; i++) {
         struct volume_facts facts;
         const char *name = volumes_name(volumes, i);
@@ -153,7 +159,7 @@ void member_list_send(struct member_list *list, size_t volume)
                                         .body_length = (int64_t)delivery->body.len,
                                         .done = delivered,
                                         .arg = delivery,
-                                        .timeout_ms = ANSWER_MS};
+                                        .timeout_ms = TIMEOUT_MS};
     bool is_larder = volumes_kind(master->volumes, delivery->name) == VOLUME_LARDER;
     if (buf_ok(&delivery->body))
         delivery->call = reach_call(list->worker, delivery->name,

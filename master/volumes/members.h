@@ -1,7 +1,7 @@
 /*
- * Keeps a list of all volumes of the store on each volume (larder-files(5), 'Members'). A backup of
- * the index does not know the volumes that were added later; `larder verify --repair` and `larder
- * rebuild` find them in this list. It runs on the loop of the health checks.
+ * This module keeps a list of all the store's volumes on each volume (larder-files(5), 'Members').
+ * A backup of the index lacks the volumes that were added later, so `larder verify --repair` and
+ * `larder rebuild` find them in this list. The module runs on the event loop of the health checks.
  */
 #ifndef LARDER_MASTER_MEMBERS_LIST_H
 #define LARDER_MASTER_MEMBERS_LIST_H
@@ -20,7 +20,7 @@ void member_list_free(struct member_list *list);
 
 /* Brings the list up to date with the table of volumes. */
 void member_list_update(struct member_list *list);
-/* Sends the list to the volume at this position in the table, unless that has it already. The
+/* Sends the list to the volume at this position in the table, unless the volume has it already. The
  * master must own the volume. */
 void member_list_send(struct member_list *list, size_t volume);
 

@@ -1,3 +1,7 @@
+/*
+ * This file implements the rules for who may claim a disk, which are listed in larder-protocol(7),
+ * 'Owners'.
+ */
 #include "master/volumes/ownership.h"
 
 #include <stdio.h>
@@ -17,8 +21,9 @@ static enum ownership judge_unowned(const struct ownership_case *disk, char why[
     return OWNERSHIP_EMPTY;
 }
 
-/* The number tells an older copy of the index from the one that went on: with the turn alone a copy
- * that was made in the middle of it would be let in. */
+/* Judges a disk that an epoch of this store owns. The sequence number distinguishes an outdated
+ * copy of the index from the current one. The epoch's ID alone would accept a copy that was made in
+ * the middle of that epoch. */
 static enum ownership judge_epoch(const struct ownership_case *disk, char why[OWNERSHIP_WHY])
 {
     const struct owner *owner = disk->owner;
@@ -29,7 +34,8 @@ static enum ownership judge_epoch(const struct ownership_case *disk, char why[OW
             return OWNERSHIP_WAIT;
         if (owner_has_released(owner) || !disk->heard)
             return OWNERSHIP_FREE;
-        if (strcmp(owner->master, disk->master) == 0) /* ourselves, before we were killed */
+        /* The owner is this master's previous run, which was killed. */
+        if (strcmp(owner->master, disk->master) == 0)
             return OWNERSHIP_WAIT;
         (void)snprintf(why, OWNERSHIP_WHY,
                        "the master %s is using %s with a copy of this index: "
@@ -66,7 +72,7 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
                            "%s belongs to store %s (master %s), not to this one (%s): drain it and "
                            "remove it from that store first",
                            disk->volume, owner->store, master, disk->store);
-        /* Where there is no value nothing would be lost. */
+        /* An empty disk can be taken from another store, because nothing is lost. */
         bool inactive = owner_has_released(owner) || !disk->heard;
         return inactive && disk->has_epoch && !disk->restored ? OWNERSHIP_EMPTY : OWNERSHIP_OTHER;
     }

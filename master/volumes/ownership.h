@@ -1,6 +1,6 @@
 /*
- * Whether a disk is this store's to change (larder-protocol(7), 'Owners'): one rule for all of its
- * situations. A pure function; tests/model has it gone through by a model.
+ * This module decides whether the master may use or claim a disk (larder-protocol(7), 'Owners').
+ * The decision is a pure function, so that tests/model can check it exhaustively.
  */
 #ifndef LARDER_MASTER_OWNERSHIP_H
 #define LARDER_MASTER_OWNERSHIP_H
@@ -12,32 +12,34 @@
 
 enum ownership {
     OWNERSHIP_OURS,
-    OWNERSHIP_FREE,  /* may be claimed */
-    OWNERSHIP_EMPTY, /* may be claimed if there is no value on it */
-    OWNERSHIP_WAIT,  /* may be read, and is looked at again */
-    OWNERSHIP_OLDER, /* is left alone: another copy of this index went on there */
-    OWNERSHIP_OTHER  /* is left alone */
+    OWNERSHIP_FREE,  /* The disk may be claimed. */
+    OWNERSHIP_EMPTY, /* The disk may be claimed if it has no objects. */
+    OWNERSHIP_WAIT,  /* The disk may be read, but not claimed yet. */
+    OWNERSHIP_OLDER, /* A newer copy of this index has written to the disk. */
+    OWNERSHIP_OTHER  /* The disk belongs to another store, or is mounted in the wrong location. */
 };
 
 struct ownership_case {
-    const struct owner *owner; /* as the disk has it; without a store: none */
-    bool heard;                /* the owner, within the last second */
-    bool other_shard;          /* this shard has no owner there: it is another's */
-    const char *store;         /* of this index */
-    const char *master;        /* this one, as owners name it */
-    const char *place;         /* where this store has the disk */
-    const char *volume;        /* how people know it */
-    bool moved;     /* the place that the owner names is no place of this store any more */
-    bool has_epoch; /* this master writes now, in: */
+    const struct owner *owner; /* The disk's owner. Its `store` is "" if there is none. */
+    bool heard;                /* The owner has sent a request within the last second. */
+    bool other_shard;          /* `owner` is another shard's, because this shard has none. */
+    const char *store;         /* The identity of this index's store. */
+    const char *master;        /* This master's address, as it appears in owner lines. */
+    const char *place;         /* The disk's replica location in this store. */
+    const char *volume;        /* The volume's name, for messages. */
+    bool moved;                /* The location in `owner` is no longer part of this store. */
+    bool has_epoch;            /* This master has an epoch, which is `epoch`. */
     struct epoch turn;
-    bool knows;    /* this index has had the owner's turn, */
-    uint64_t last; /* and came so far in it */
-    bool fresh;    /* the volume was added to this store, and never claimed yet */
-    bool blank; /* this index has no keys, and never had: maybe it is not the one that is meant */
-    bool restored; /* the index was made of a backup, and not compared with the volumes yet */
+    bool knows;    /* The owner's epoch is one of this index's earlier epochs. */
+    uint64_t last; /* The last sequence number that this index reached in the owner's epoch. */
+    bool fresh;    /* The volume was added to this store, but has never been claimed. */
+    bool blank;    /* This index has never had a key, so --db may be wrong. */
+    bool restored; /* The index was restored from a backup, and has not been repaired yet. */
 };
 
-/* `why`: for people, with the next step, where it is OTHER or WAIT; else "". */
+/* Returns what the master may do with the disk. Sets `why` to an explanation and advice for the
+ * operator, or to "" if there is nothing to report. With OWNERSHIP_EMPTY, the text applies only if
+ * the disk turns out to have objects. */
 enum { OWNERSHIP_WHY = 3 * VOLUME_NAME_MAX + 256 };
 enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNERSHIP_WHY]);
 

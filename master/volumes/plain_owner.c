@@ -1,11 +1,18 @@
 /*
- * The path: HEALTH (a plain server?) → IDENTITY (a larder-volume had this directory before?) → READ
- * (whose is it?) → claims_look() → plain_owner_write() → WRITE → READ → WRITE …
- * Before a claim, and always in a store with shards, READ begins with a round of plain_shards.c.
+ * This file sends the health checks of one volume, and maintains the owner file if the volume is a
+ * WebDAV server. Each request is one of these steps:
  *
- * There is no conditional PUT, so of two masters that claim a volume at the same time the last one
- * wins: both read it again a second later, when neither has a claim under way any more, and only
- * who finds its own then uses the volume. Who has not read it lately does not write, either.
+ * 1. HEALTH finds out what kind of server it is. A larder-volume stays at this step.
+ * 2. IDENTITY reads the identity that a larder-volume may have left in the directory.
+ * 3. READ reads the owner file. Before a claim, and always in a store with shards, it is preceded
+ *    by a round of requests from plain_shards.c.
+ * 4. WRITE writes the owner file, if claims_look() has called plain_owner_write(). READ and WRITE
+ *    then alternate.
+ *
+ * WebDAV servers have no conditional PUT, so if two masters claim a volume at the same time, the
+ * last write wins. Each master reads the file again a second later, when both writes have finished,
+ * and uses the volume only if it finds its own claim. A master never writes the file unless it has
+ * read it recently.
  */
 #include "master/volumes/plain_owner.h"
 
@@ -27,10 +34,12 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    PERIOD_MS = 400,     /* a little less than two of health.c's */
-    READ_BACK_MS = 1000, /* from a claim until it is read */
-    FRESH_MS = 1000,     /* what was read may be acted on for so long */
-    CLEAN_MS = 10000,    /* from a claim until garbage is removed: others have noticed it by then */
+    PERIOD_MS = 400,     /* The time between requests, just under two periods of health_check.c. */
+    READ_BACK_MS = 1000, /* The time from writing a claim to reading it back. */
+    FRESH_MS = 1000,     /* The longest time allowed between a READ and its WRITE. */
+    /* The time after a claim during which no garbage is removed, so that other masters can notice
+     * the claim. */
+    CLEAN_MS = 10000,
     COUNTS = 64
 };
 
@@ -38,30 +47,36 @@ enum step { HEALTH, IDENTITY, READ, WRITE };
 
 struct plain_owner {
     struct worker *worker;
-    char address[VOLUME_NAME_MAX + 1]; /* of which all below is known */
-    enum step step;                    /* the next request, or the one under way */
-    unsigned shard;                    /* whose owner is read and written */
+    char address[VOLUME_NAME_MAX + 1]; /* The address to which the state below applies. */
+    enum step step;                    /* The step in progress, or the next one. */
+    unsigned shard;                    /* The shard whose owner file is read and written. */
     struct plain_shards shards;
-    bool hides_list;    /* of the shards; and so their owners, which the same rule would allow */
-    bool shards_read;   /* this READ has had its round of `shards` */
-    bool store_marker;  /* the claim is for the store, not yet for this shard: it goes to `owner` */
-    unsigned leftovers; /* files still to be removed from a volume that has left */
+    /* The server denies access to the shard list, and so presumably to the shards' owner files
+     * too. */
+    bool hides_list;
+    bool shards_read; /* The round of `shards` has been started for this READ. */
+    /* The next WRITE creates the file `owner`, which identifies the store, instead of this shard's
+     * file. */
+    bool store_marker;
+    unsigned leftovers; /* The number of files still to be deleted from a removed volume. */
     bool has_id;
-    bool supports_owner; /* an owner was read there once: it is never used without */
-    int refused; /* status by which the server did not take the file: it is used without; 0: none */
-    bool refusal_logged; /* … which was logged */
-    bool fresh;          /* the owner was read, and nothing was decided about it yet */
-    bool claiming; /* what was written last, or is to be, is a claim that was not read again yet */
+    bool supports_owner; /* An owner was read from this server, so it is never used without one. */
+    /* The HTTP status with which the server rejected the owner file, or 0. Such a server is used
+     * without an owner. */
+    int refused;
+    bool refusal_logged;
+    bool fresh;    /* The owner was read, and plain_owner_write() has not acted on it yet. */
+    bool claiming; /* The pending or last write is a claim that has not been read back. */
     bool ours;
-    bool written; /* by this master, and no other was read there since */
+    bool written; /* This master has written the file, and has not seen another owner since. */
     char id[IDENTITY_SIZE + 1];
-    struct buf text;     /* of the owner, as it was read */
-    uint64_t changed_ms; /* of loop_now_ms(): it was another text before */
+    struct buf text;     /* The content of the owner file when it was last read. */
+    uint64_t changed_ms; /* When `text` last changed (loop_now_ms()). */
     uint64_t read_ms, due_ms, claimed_ms;
-    struct owner owner; /* this master's */
+    struct owner owner; /* The owner that this master writes. */
     unsigned count;
-    struct buf body;                /* of the PUT under way */
-    struct http_call *release_call; /* that lets go of the volume; NULL: none */
+    struct buf body;                /* The body of the PUT in progress. */
+    struct http_call *release_call; /* The request that releases the volume, or NULL. */
 };
 
 struct plain_owner *plain_owner_new(struct worker *worker)
@@ -84,16 +99,18 @@ void plain_owner_free(struct plain_owner *plain)
     free(plain);
 }
 
-/* Of several masters the owner is the one that writes, already before its turn has begun. */
+/* Returns true if this master may own volumes. In a cluster that is the leader, even before its
+ * epoch has begun. */
 static bool may_own(const struct master *master)
 {
     return (!master->cluster || master_term(master)) && shards_self(master->shards);
 }
 
-/* --- asking --- */
+/* --- Requests --- */
 
-/* The count stands behind the line as so many spaces: larder's volumes, which may have the
- * directory next, read the same file and pass over them. */
+/* Builds the content of the owner file. A varying number of trailing spaces makes each write differ
+ * from the last, which shows that the owner is active. A larder-volume that takes over the
+ * directory ignores the spaces. */
 static void write_body(struct plain_owner *plain)
 {
     buf_clear(&plain->body);
@@ -150,7 +167,7 @@ struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address
         reset(plain);
     }
     if (plain->step >= READ && !may_own(plain->worker->master)) {
-        plain->step = HEALTH; /* the owner is another master's business now */
+        plain->step = HEALTH; /* Another master maintains the owner file now. */
         plain->claiming = plain->ours = false;
     }
     if (plain->step == WRITE && loop_now_ms() - plain->read_ms > FRESH_MS) {
@@ -174,9 +191,10 @@ struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address
     return start(plain, plain->step == WRITE ? "PUT" : "GET", address, file, done, arg);
 }
 
-/* --- answers --- */
+/* --- Responses --- */
 
-/* Whether the status may mean that this server never keeps the file, and not "later". */
+/* Returns true if the status may mean that this server will never store the file, as opposed to a
+ * temporary failure. */
 static bool may_be_final(const struct plain_owner *plain, int status)
 {
     return !plain->supports_owner && status != 408 && status != 429 &&
@@ -192,7 +210,8 @@ static void refuse(struct plain_owner *plain, int status)
     plain->step = HEALTH;
 }
 
-/* Only of a server that is known to be none of larder's: one of those refuses the file as well. */
+/* Logs, once, that the server rejects the owner file. Call this only for a server that is known to
+ * be a WebDAV server, because a larder-volume rejects the file too. */
 static void log_refusal(struct plain_owner *plain, const char *name)
 {
     if (!plain->refusal_logged)
@@ -205,7 +224,7 @@ static void log_refusal(struct plain_owner *plain, const char *name)
     plain->refusal_logged = true;
 }
 
-/* What comes behind the answer of a plain server. */
+/* Chooses the step that follows HEALTH or IDENTITY on a WebDAV server. */
 static void step_from_health(struct plain_owner *plain, const char *name)
 {
     if (!plain->has_id) {
@@ -226,7 +245,8 @@ static void read_id(struct plain_owner *plain, const char *text, size_t len)
     plain->step = HEALTH;
 }
 
-/* A claim that is answered well, and not there then, was not kept. */
+/* Handles the response to READ. If a claim was written successfully but cannot be read back, the
+ * server does not store the file. */
 static void read_owner(struct plain_owner *plain, int status, const char *text, size_t len)
 {
     struct owner owner;
@@ -259,13 +279,15 @@ static void report_owner(const struct plain_owner *plain, struct volume_report *
     report->recent = loop_now_ms() - plain->claimed_ms < CLEAN_MS;
     report->subvolume_count = 1;
     report->subvolumes->state = VOLUME_UP;
-    (void)!owner_parse(&report->owners->owner, buf_text(&plain->text)); /* "" without one */
+    /* Without an owner, `store` stays "". */
+    (void)!owner_parse(&report->owners->owner, buf_text(&plain->text));
     report->owners->heard = loop_now_ms() - plain->changed_ms < PLAIN_SILENT_MS;
     plain_shards_report(&plain->shards, report);
 }
 
-/* False: the server is silent. What cannot be written, as on a full disk, is found missing again.
- */
+/* Handles a response in the round of plain_shards.c. Returns false if the server counts as
+ * unresponsive. A write that fails, for example on a full disk, is ignored, because a later round
+ * repeats it. */
 static bool read_shards(struct plain_owner *plain, int status, const char *text)
 {
     bool transient = status == 408 || status == 429 || (status >= 500 && status != 501);
@@ -305,9 +327,10 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         step_from_health(plain, name);
     } else if (st ||
                (step != WRITE && status != 200 && status != 404 && !may_be_final(plain, status))) {
-        /* silent; a full disk can still be read */
+        /* The check has failed. An error status for WRITE does not count, because a full disk is
+         * still readable. */
         plain->step = step == WRITE ? READ : step;
-        if (status / 100 == 4) /* it may be one of larder's by now */
+        if (status / 100 == 4) /* The server may have been replaced by a larder-volume. */
             plain->step = HEALTH;
         plain->claiming = false;
         return true;
@@ -335,7 +358,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
     return true;
 }
 
-/* --- what is decided --- */
+/* --- Decisions of claims.c --- */
 
 void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claiming)
 {
@@ -372,7 +395,7 @@ bool plain_owner_claims(const struct plain_owner *plain)
     return plain->claiming && plain->step == WRITE;
 }
 
-/* --- the end --- */
+/* --- Releasing the volume --- */
 
 static void released(void *arg, struct http_call *call, enum status st)
 {

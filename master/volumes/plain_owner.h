@@ -1,8 +1,10 @@
 /*
- * The owner of a plain volume (larder-protocol(7), 'Owners'). Such a server refuses nobody, so the
- * master keeps the owner itself, in the file where larder's volumes have theirs, and writes it
- * anew every second: by that it is heard. These requests are the volume's health checks as well, so
- * a store without shards sends it no others. One a volume, on one loop.
+ * This module maintains the owner of a WebDAV volume (larder-protocol(7), 'Owners'). Such a server
+ * cannot enforce ownership, so the master itself reads and writes the owner file that a
+ * larder-volume would keep. It rewrites the file every second to show that it is active.
+ *
+ * These requests also serve as the volume's health checks. There is one struct plain_owner for
+ * every volume of either kind, and it is used from one event loop.
  */
 #ifndef LARDER_MASTER_PLAIN_OWNER_H
 #define LARDER_MASTER_PLAIN_OWNER_H
@@ -18,33 +20,37 @@ struct plain_owner;
 struct volume_report;
 struct worker;
 
-/* NULL: no memory. */
+/* Returns NULL if memory runs out. */
 struct plain_owner *plain_owner_new(struct worker *worker) MUST_CHECK;
-/* What is under way is broken off. NULL is fine. */
+/* Cancels a release that is in progress and frees `plain`, which may be NULL. */
 void plain_owner_free(struct plain_owner *plain);
 
-/* Asks the volume at `address`, whatever it is, how it is, or for its owner, or writes that; as
- * probe_start(). One at a time. */
+/* Starts the next request to the volume at `address`. This is a health check or, for a WebDAV
+ * volume, a request for one of the ownership files. The arguments and the result are those of
+ * probe_start(). Only one request may be in progress at a time. */
 struct http_call *plain_owner_ask(struct plain_owner *plain, const char *address, const char *id,
                                   void (*done)(void *arg, struct http_call *call, enum status st),
                                   void *arg) MUST_CHECK;
-/* For `done`, as probe_read(); the report of a plain volume has its owner, as of its one disk,
- * unless the server takes no such file. False: there is more to be asked first, at once. `name`:
- * the volume's, for the log. */
+/* Reads the response into `report`, like probe_read(). Call it from `done`. A WebDAV volume is
+ * reported as one disk with an owner, unless the server rejects the owner file. `name` is the
+ * volume's name, for the log. Returns false if there is no report yet, and plain_owner_ask() must
+ * be called again at once. */
 bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume_report *report,
                       struct http_call *call, enum status st) MUST_CHECK;
 
-/* The owner that was read is this one, or (`claims`) may be replaced by it: written with the next
- * request. */
+/* Makes the next request write `owner`. `claiming` is true if that replaces a different owner, and
+ * false if it renews this master's ownership. */
 void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claiming);
-/* The volume is to have this list of shards: written before the next look at the owner. */
+/* Sets the shard list to be written to the volume before the owner is next read. */
 void plain_owner_tell(struct plain_owner *plain, const char *list);
-/* It is time for the next request; `claims`: for the one that writes a claim. */
+/* plain_owner_is_due() returns true if it is time for the next request. plain_owner_claims()
+ * returns true if the next request writes a claim, and should be sent at once. */
 bool plain_owner_is_due(const struct plain_owner *plain) MUST_CHECK;
 bool plain_owner_claims(const struct plain_owner *plain) MUST_CHECK;
 
-/* Lets go of the volume, if it is ours; `leaves`: it has left the store, and nobody owns it any
- * more. plain_owner_is_idle(): that is over. */
+/* Starts releasing the volume if this master owns it. If `leaves` is set, the volume was removed
+ * from the store, and the owner file is deleted. plain_owner_is_idle() returns true when that has
+ * finished. */
 void plain_owner_end(struct plain_owner *plain, const char *address, bool leaves);
 bool plain_owner_is_idle(const struct plain_owner *plain) MUST_CHECK;
 

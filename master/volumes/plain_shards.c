@@ -1,6 +1,12 @@
 /*
- * A round: [REMOVE the owners that have left … → TELL →] LIST → OWNER … Shard 1 reads no other
- * owner, another shard that of shard 1, an index without shards all that are listed.
+ * This file chooses the requests that read and update the shard files on a WebDAV volume. A round
+ * has these steps:
+ *
+ * 1. If there is a new list to write, PLAIN_REMOVE deletes the owner files of shards that have
+ *    left, and PLAIN_TELL writes the list.
+ * 2. PLAIN_LIST reads the list.
+ * 3. PLAIN_OWNER reads the owner files of other shards. Shard 1 reads none, any other shard reads
+ *    that of shard 1, and an index without shards reads those of all other listed shards.
  */
 #include "master/volumes/plain_shards.h"
 
@@ -10,7 +16,9 @@
 #include "common/base/loop.h"
 #include "common/base/table.h"
 
-enum { NAMES_MAX = 4096 }; /* the last so many names are looked for when the shards end */
+/* When a store stops having shards, the files of at most this many of the latest shard names are
+ * deleted. */
+enum { NAMES_MAX = 4096 };
 
 void plain_shards_free(struct plain_shards *shards)
 {
@@ -18,7 +26,7 @@ void plain_shards_free(struct plain_shards *shards)
     buf_free(&shards->new_list);
 }
 
-/* The lowest name above `after`; 0: none. */
+/* Returns the lowest shard name in the list that is greater than `after`, or 0 if there is none. */
 static unsigned next_listed(const struct buf *text, unsigned after)
 {
     struct owner_list list;
@@ -30,8 +38,9 @@ static unsigned next_listed(const struct buf *text, unsigned after)
     return next;
 }
 
-/* A shard may have written once more after it had left; that matters when its name is given anew.
- */
+/* Advances to the next owner file to delete, or to PLAIN_TELL if there is none. A shard may write
+ * its file once more after it has left, and that file would mislead a new shard with the same
+ * name. */
 static void remove_next(struct plain_shards *shards)
 {
     struct owner_list list;
@@ -49,7 +58,8 @@ static void remove_next(struct plain_shards *shards)
     shards->step = shards->current ? PLAIN_REMOVE : PLAIN_TELL;
 }
 
-/* Who has stood still would write over a later list. */
+/* A new list is written only if the old one was read recently. Otherwise a master that was paused
+ * could overwrite a later list. */
 void plain_shards_begin(struct plain_shards *shards, unsigned self)
 {
     shards->self = self;
@@ -103,7 +113,7 @@ const struct owner *plain_shards_first(const struct plain_shards *shards)
     return shards->found.other_count ? &shards->found.others->owner : NULL;
 }
 
-/* A shard's own file counts only beside an `owner` of the same store. */
+/* A shard's own file is valid only if the file `owner` names the same store. */
 void plain_shards_report(const struct plain_shards *shards, struct volume_report *report)
 {
     const struct sharing *found = &shards->found;

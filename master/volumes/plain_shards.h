@@ -1,7 +1,7 @@
 /*
- * The files of other shards on a plain volume, and their list: what a larder-volume tells in its
- * health, and does when it is told a list, a master does there by a round of requests. This says
- * which comes next; plain_owner.c sends them.
+ * This module handles the shard list and the owner files of other shards on a WebDAV volume. A
+ * larder-volume manages these files itself, but on a WebDAV volume the master needs a series of
+ * requests, called a round. This module chooses each request, and plain_owner.c sends it.
  */
 #ifndef LARDER_MASTER_PLAIN_SHARDS_H
 #define LARDER_MASTER_PLAIN_SHARDS_H
@@ -13,29 +13,34 @@
 #include "common/format/owner.h"
 #include "master/volumes/sharing.h"
 
-enum { PLAIN_SILENT_MS = 2000 }; /* an owner that has written nothing for so long is gone */
+/* An owner that has not written its file for this long is inactive. */
+enum { PLAIN_SILENT_MS = 2000 };
 
-/* Zeroed is empty. */
+/* The state of a round. A zeroed struct is valid. */
 struct plain_shards {
     enum { PLAIN_DONE, PLAIN_REMOVE, PLAIN_TELL, PLAIN_LIST, PLAIN_OWNER } step;
-    unsigned self;    /* 0: an index without shards */
-    unsigned current; /* the shard whose file is removed or read */
+    unsigned self;    /* This master's shard, or 0 for an index without shards. */
+    unsigned current; /* The shard whose file is being deleted or read. */
     struct sharing found;
-    struct buf new_list;          /* the list that is to be written; empty: none */
-    uint64_t hash, hash_before;   /* of the owners that this round has read, and the last */
-    uint64_t read_ms, changed_ms; /* of loop_now_ms(): the list; the owners */
+    struct buf new_list;        /* The list to be written, or empty. */
+    uint64_t hash, hash_before; /* Hashes of the owners read in this round and the previous one. */
+    /* When the list was read, and when the owners last changed (loop_now_ms()). */
+    uint64_t read_ms, changed_ms;
 };
 void plain_shards_free(struct plain_shards *shards);
 
 void plain_shards_begin(struct plain_shards *shards, unsigned self);
-/* The method of the next request, and its file in .larder; a PUT is of `tell`. */
+/* Returns the method of the next request, and sets `file` to the name of its file in .larder. The
+ * body of a PUT is `new_list`. */
 const char *plain_shards_request(const struct plain_shards *shards, char file[OWNER_FILE_SIZE]);
-/* `text`: of the file, "" where there is none. The round ends with PLAIN_DONE. */
+/* Advances the round after a response. `text` is the file's content, or "" if there is none. The
+ * round is over when `step` is PLAIN_DONE. */
 void plain_shards_answered(struct plain_shards *shards, const char *text);
 
-/* Of the last round, for a shard but 1: the line that says whose store it is; NULL: none. */
+/* Returns the owner line that identifies the store, as read in the last round, or NULL. This is
+ * meant for shards other than 1. */
 const struct owner *plain_shards_first(const struct plain_shards *shards);
-/* Adds what the last round has found to a report that has this shard's own file. */
+/* Adds the results of the last round to a report that already contains this shard's own owner. */
 void plain_shards_report(const struct plain_shards *shards, struct volume_report *report);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * Who answers at an address. Larder's volumes say so in JSON; any other HTTP server that answers
- * below 500 is a plain volume that is up, whatever it says: 404 is what nginx says to a path that
- * it does not have.
+ * This file sends health checks and parses the responses. A larder-volume identifies itself in a
+ * JSON body. Any other HTTP server that responds with a status below 500 counts as a WebDAV volume
+ * that is up; nginx, for example, returns 404.
  */
 #include "master/volumes/probe.h"
 
@@ -26,10 +26,10 @@
  * none at all. */
 enum { HUNG_MS = 15 * 1000 };
 
-/* --- reading the answer --- */
+/* --- Parsing the response --- */
 
-/* The states that a volume has of its own; what else there is (slow, draining, lost) is the
- * master's judgement. */
+/* Parses a state that a volume server reports. The master derives the other states, such as slow
+ * and draining. */
 static enum volume_state parse_state(const char *text)
 {
     if (!text || strcmp(text, "up") == 0)
@@ -38,10 +38,11 @@ static enum volume_state parse_state(const char *text)
         return VOLUME_FULL;
     if (strcmp(text, "read-only") == 0)
         return VOLUME_READ_ONLY;
-    return VOLUME_DOWN; /* "missing", or something from the future */
+    return VOLUME_DOWN; /* "missing", or a state added by a later version. */
 }
 
-/* Of all disks or of none: who tells one tells all. */
+/* Adds the owner of the disk that was just added to the report. A volume server reports owners
+ * either for all of its disks or for none. */
 static void add_owner(struct volume_report *report, const struct json *json)
 {
     const char *owner = json_text(json_member(json, "owner"));
@@ -59,7 +60,8 @@ static void add_owner(struct volume_report *report, const struct json *json)
     disk->heard = json_bool(json_member(json, "heard"), false);
     const char *other = json_text(json_member(json, "other"));
     disk->other_shard = other != NULL;
-    (void)!owner_parse(&disk->owner, other ? other : owner); /* "" where nobody has it */
+    /* `store` stays "" if there is no owner. */
+    (void)!owner_parse(&disk->owner, other ? other : owner);
 }
 
 static void add_subvolume(void *arg, const char *name, const struct json *json)
@@ -68,7 +70,7 @@ static void add_subvolume(void *arg, const char *name, const struct json *json)
     struct subvolume_report *more =
         realloc(report->subvolumes, (report->subvolume_count + 1) * sizeof *more);
     if (!more)
-        return; /* not known: as if it were up */
+        return; /* The disk is left out of the report. */
     report->subvolumes = more;
     struct subvolume_report *disk = &more[report->subvolume_count++];
     memset(disk, 0, sizeof *disk);
@@ -142,7 +144,8 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     json_free(json);
 }
 
-/* It takes and serves values as any plain server does, but as keys of its own. */
+/* A master must be recognized explicitly. It would otherwise pass for a WebDAV server, and store
+ * the replicas as objects of its own. */
 bool probe_is_master(const struct http_call *call)
 {
     static const char name[] = "larder-master";
@@ -161,7 +164,7 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
     if (st == ST_UNAVAILABLE && (strstr(http_call_why(call), HTTP_TLS_FAULT) ||
                                  strstr(http_call_why(call), HTTP_REFUSED_FAULT)))
         (void)snprintf(report->why, sizeof report->why, "%s", http_call_why(call));
-    /* One that is overloaded or broken says nothing of its kind and identity. */
+    /* A 5xx response reveals neither the server's kind nor its identity. */
     if (st || http_call_status(call) >= 500)
         return;
     size_t len;
@@ -169,11 +172,11 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
     probe_parse(report, text, len);
 }
 
-/* --- asking --- */
+/* --- Sending the request --- */
 
-/* As larder's own request, so that a volume answers for itself alone. Term and turn go together
- * with the identity of whom they are for: another store counts its own, and its volume may be at
- * the address by now. `Larder-Master` is where readers may be sent back to. */
+/* The term and the epoch are sent only together with the identity of the intended volume. The
+ * address may now belong to a volume of another store, which has its own terms. Larder-Master gives
+ * the volume an address to which it can redirect readers. */
 struct http_call *probe_start(struct worker *worker, const char *address, const char *id,
                               void (*done)(void *arg, struct http_call *call, enum status st),
                               void *arg)

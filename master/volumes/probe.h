@@ -1,4 +1,7 @@
-/* Asks who answers at an address, and how it is: GET /admin/health. */
+/*
+ * This module finds out what kind of server is at an address, and whether it is healthy, with GET
+ * /admin/health.
+ */
 #ifndef LARDER_MASTER_PROBE_H
 #define LARDER_MASTER_PROBE_H
 
@@ -12,22 +15,23 @@ struct http_call;
 struct volume_report;
 struct worker;
 
-/* Asks on the worker's loop, with --voltimeout. `id`: the identity of the volume of ours that is
- * meant, and is told the term in which this master writes; NULL: whoever is there, who is told
- * nothing. `done` is http_call_spec's; NULL: no memory, and nothing is called. */
+/* Starts a health check on the worker's event loop, with a timeout of --voltimeout. `id` is the
+ * identity of the expected volume, which also receives this master's term and epoch. If `id` is
+ * NULL, any server may respond, and neither is sent. `done` is called as for http_call_start().
+ * Returns NULL, and calls nothing, if memory runs out. */
 struct http_call *probe_start(struct worker *worker, const char *address, const char *id,
                               void (*done)(void *arg, struct http_call *call, enum status st),
                               void *arg) MUST_CHECK;
 
-/* For `done`: what the answer says, into a zeroed report; without a sound answer it stays so. Its
- * subvolumes are the caller's (free()). */
+/* Reads the response into a zeroed report. Call it from `done`. If there is no usable response, at
+ * most `why` is set. The caller frees `subvolumes` and `owners` with free(). */
 void probe_read(struct volume_report *report, struct http_call *call, enum status st);
 
-/* True where a master of larder's has answered, which is no volume. */
+/* Returns true if the response came from a larder master instead of a volume. */
 bool probe_is_master(const struct http_call *call);
 
-/* Reads a volume's answer to GET /admin/health into `report`; what is not there stays as it is. A
- * text that is no such answer makes it a plain volume that is up. */
+/* Parses the body of a response to GET /admin/health into `report`. Any body that is not from a
+ * larder-volume is reported as a WebDAV volume that is up. */
 void probe_parse(struct volume_report *report, const char *text, size_t len);
 
 #endif

@@ -1,3 +1,12 @@
+/*
+ * This file builds the URL and the headers of requests to volumes.
+ *
+ * Two headers keep a former leader or an outdated master from changing a volume: Larder-Turn
+ * carries the epoch, and Larder-Term carries the leader's term. The epoch is the general mechanism.
+ * The term is still needed for rolling upgrades, because older volume servers ignore epochs and
+ * older masters send only terms. Those volume servers also predate shards, and would confuse the
+ * terms of different shards, so only shard 1 sends its term.
+ */
 #include "master/volumes/reach.h"
 
 #include <string.h>

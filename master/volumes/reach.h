@@ -1,4 +1,7 @@
-/* What requests to volumes say besides their own: whom they mean, and for whom they are. */
+/*
+ * This module starts requests to volumes. It adds the headers that identify the intended volume and
+ * the sending master.
+ */
 #ifndef LARDER_MASTER_REACH_H
 #define LARDER_MASTER_REACH_H
 

@@ -1,15 +1,14 @@
 /*
- * The path of a change: registry_submit → take_turn (decided, handed to the index) →
- * registry_committed (the table has it; the next one's turn) → done. One that is refused goes from
- * take_turn to registry_refused.
+ * This file applies changes to the persistent facts about volumes, one at a time. If two changes
+ * read, modified and committed the facts concurrently, the second would undo the first. So each
+ * change is decided only after the previous one has been committed.
  *
- * The trap that shaped it: read the facts, change them, commit them, for two requests at once, and
- * the second writes back what the first has changed. So there is one change in the index's hands at
- * a time (`busy`), and it is decided only when its turn has come.
+ * registry_submit() queues a change. start_change() calls its decide() function and commits the
+ * result. registry_committed() updates the table, starts the next change and calls `done`. If
+ * decide() fails, registry_refused() calls `done` instead.
  *
- * Threads: changes come from any loop, and a turn runs on whichever loop the one before ended on;
- * hence decide() may run on any thread. The lock is over the queue alone, and held for none of the
- * calls.
+ * Changes come from any event loop, and each starts on the loop on which the previous one ended.
+ * The lock protects only the queue, and is never held during a callback.
  */
 #include "master/volumes/registry.h"
 
@@ -21,10 +20,11 @@
 struct registry {
     struct index *index;
     struct volumes *volumes;
-    pthread_mutex_t lock;          /* for what is below */
-    struct registry_change *first; /* wait for their turn; each is its owner's memory */
+    pthread_mutex_t lock; /* Protects the members below. */
+    /* The queue of waiting changes, which belong to their callers. */
+    struct registry_change *first;
     struct registry_change **end;
-    bool busy; /* one is in the index's hands */
+    bool busy; /* A change is being decided or committed. */
 };
 
 static void registry_committed(void *arg, enum status st);
@@ -58,17 +58,17 @@ void registry_change_free(struct registry_change *change)
     index_change_free(&change->change);
 }
 
-/* The facts that it shall have, in the hands of the index. */
+/* Decides the change and submits its commit. Returns an error if nothing was submitted. */
 static enum status start_change(struct registry *registry, struct registry_change *change)
 {
     struct buf json = BUF_INIT;
-    uint64_t term = index_reading_term(registry->index); /* of the facts that it goes by */
+    uint64_t term = index_reading_term(registry->index); /* The term in which the facts are read. */
     bool known = volumes_facts(registry->volumes, change->name, &change->facts);
     enum status st = change->decide(change->arg, known, &change->facts);
     if (st)
         return st;
     volumes_describe(&json, change->name, &change->facts);
-    if (buf_ok(&json)) { /* half of it would stand in the index from now on */
+    if (buf_ok(&json)) { /* Truncated JSON must never reach the index. */
         index_change_begin(&change->change, change->loop, registry_committed, change);
         change->change.term = term;
         index_change_volume(&change->change, change->name, buf_text(&json));
@@ -80,7 +80,8 @@ static enum status start_change(struct registry *registry, struct registry_chang
     return st;
 }
 
-/* The first that waits; NULL: none, and the next that comes has its turn at once. */
+/* Removes and returns the first waiting change. If there is none, marks the registry as idle and
+ * returns NULL. */
 static struct registry_change *next_change(struct registry *registry)
 {
     (void)pthread_mutex_lock(&registry->lock);
@@ -95,21 +96,22 @@ static struct registry_change *next_change(struct registry *registry)
     return change;
 }
 
-/* Until one is in the index's hands. Those that are refused are told so on their own loops. */
+/* Starts waiting changes until one has been submitted to the index. Each rejected change is
+ * completed on its own event loop. */
 static void run_queue(struct registry *registry)
 {
     struct registry_change *change;
     while ((change = next_change(registry))) {
         enum status st = start_change(registry, change);
         if (!st)
-            return; /* the change may be gone already */
+            return; /* Another thread may have freed the change already. */
         change->st = st;
         change->message = (struct loop_message){.fn = registry_refused, .arg = change};
         loop_post(change->loop, &change->message);
     }
 }
 
-/* Whoever finds the registry at rest takes the turn at once, on this loop. */
+/* If the registry is idle, the change is decided at once, on the calling thread. */
 void registry_submit(struct registry *registry, struct registry_change *change)
 {
     change->registry = registry;
@@ -128,13 +130,13 @@ static void registry_committed(void *arg, enum status st)
 {
     struct registry_change *change = arg;
     struct registry *registry = change->registry;
-    if (!st) /* where memory is short, from the next start on */
+    if (!st) /* If memory runs out here, the change takes effect at the next start. */
         st = volumes_set(registry->volumes, change->name, &change->facts);
     run_queue(registry);
     change->done(change->arg, st);
 }
 
-/* On the loop of the change, as `done` is to be. */
+/* Completes a rejected change on its own event loop. */
 static void registry_refused(void *arg)
 {
     struct registry_change *change = arg;

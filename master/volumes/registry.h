@@ -1,10 +1,11 @@
 /*
- * The registry of volumes: the only way in which what is lasting of a volume changes. One change at
- * a time, in the order in which they were handed in: each is decided upon what the one before has
- * left, made durable in the index, then done to the table. So the last one wins, in both.
+ * The registry is the only way to change the persistent facts about a volume (struct volume_facts).
+ * It applies changes one at a time, in the order of submission. Each is based on the result of the
+ * previous one, is committed to the index, and is then applied to the volume table. The index and
+ * the table therefore agree.
  *
- * What waits here are requests of operators and volumes, which the limit of connections bounds, and
- * at most one identity a volume.
+ * The queue needs no limit of its own. It holds at most one change per volume from the health
+ * checks, and changes requested over HTTP, which the connection limit bounds.
  */
 #ifndef LARDER_MASTER_REGISTRY_H
 #define LARDER_MASTER_REGISTRY_H
@@ -16,23 +17,25 @@
 
 struct registry;
 
-/* NULL: no memory. Both must outlive it. */
+/* Returns NULL if memory runs out. `index` and `volumes` must outlive the registry. */
 struct registry *registry_new(struct index *index, struct volumes *volumes) MUST_CHECK;
-/* Nothing is handed in any more. What still waits is never answered. */
+/* Frees the registry. Changes that are still waiting never complete. */
 void registry_free(struct registry *registry);
 
-/* One change of one volume. The struct is the caller's, begins zeroed, and stays untouched by it
- * until `done` runs. */
+/* A change to one volume. The caller owns the struct and zeroes it before its first use, and must
+ * not touch it between registry_submit() and `done`. */
 struct registry_change {
     char name[VOLUME_NAME_MAX + 1];
-    /* Its turn: makes `facts` (as they are now; `known`: it is in the table) what they shall be;
-     * else why not. It may run on any thread, and must not block. */
+    /* Modifies `facts`, which are the volume's current facts, or returns an error to reject the
+     * change. `known` is true if the volume is in the table. This function may run on any thread,
+     * and must not block. */
     enum status (*decide)(void *arg, bool known, struct volume_facts *facts);
-    /* On `loop`, once: ST_OK: index and table have it; else what decide() or the index said. */
+    /* Called once, on `loop`. ST_OK means that both the index and the table have the change. Any
+     * other status comes from decide(), the index or the table. */
     void (*done)(void *arg, enum status st);
     void *arg;
     struct loop *loop;
-    /* the registry's own: */
+    /* The remaining members are private to the registry. */
     struct registry *registry;
     struct volume_facts facts;
     struct index_change change;
@@ -41,9 +44,10 @@ struct registry_change {
     struct registry_change *next;
 };
 
-/* Never calls `done` before it returns. */
+/* Queues a change. It may be called from any event loop. */
 void registry_submit(struct registry *registry, struct registry_change *change);
-/* Frees what it has allocated; not while it is under way, except when all loops have ended. */
+/* Frees the memory that the change has allocated. The change must not be in progress, unless all
+ * event loops have ended. */
 void registry_change_free(struct registry_change *change);
 
 #endif

@@ -1,3 +1,7 @@
+/*
+ * This file compares the shard list and the other shards' owners on a volume with this master's
+ * shard map. See sharing.h.
+ */
 #include "master/volumes/sharing.h"
 
 #include <stdio.h>
@@ -33,7 +37,8 @@ void sharing_free(struct sharing *sharing)
     *sharing = (struct sharing){.shard = 0};
 }
 
-/* This master may have become a shard since it asked. */
+/* The report may be for the wrong shard, because this master may have become a shard during the
+ * check. */
 bool sharing_applies(const struct master *master, const char *name, struct volume_report *report)
 {
     const struct sharing *found = report->sharing;
@@ -52,17 +57,19 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
     return false;
 }
 
-/* One judgement, while it is made. */
+/* The inputs of one call to sharing_judge(). */
 struct judgment {
     const struct master *master;
     const char *name;
     struct volume_report *report;
     enum ownership root;
     char store[IDENTITY_SIZE + 1];
-    struct owner_list list; /* the volume's; empty where it is another store's */
+    /* The volume's shard list. It is empty if it belongs to another store. */
+    struct owner_list list;
 };
 
-/* Such an index takes all files for its own, so it must know all that any shard has written. */
+/* Judges the volume for an index without shards. Such an index treats all files as its own, so it
+ * must contain every change that any shard has made. */
 static enum ownership judge_without_shards(const struct judgment *judgment, struct buf *new_list)
 {
     struct volume_report *report = judgment->report;
@@ -151,7 +158,8 @@ enum ownership sharing_judge(struct master *master, const char *name, struct vol
     return best;
 }
 
-/* While a shard joins or leaves, the volumes may be a step away from its own map. */
+/* While a shard is joining or leaving, the list on the volumes may be one version away from the
+ * shard's own map. */
 bool sharing_is_gone(struct master *master, const struct volume_report *report)
 {
     struct owner_list list;

@@ -1,6 +1,7 @@
 /*
- * What the other shards on a volume mean for this master (larder-protocol(7), 'Owners with
- * shards'): whether it may claim there at all, and which list the volume is to be told.
+ * This module decides how the other shards that share a volume affect this master
+ * (larder-protocol(7), 'Owners with shards'). It determines whether the master may claim the
+ * volume's disks, and whether the volume needs a new shard list.
  */
 #ifndef LARDER_MASTER_SHARING_H
 #define LARDER_MASTER_SHARING_H
@@ -14,32 +15,35 @@
 
 struct master;
 
-/* What a health check has found of shards. Zeroed is empty. */
+/* The information about shards in a health report. A zeroed struct is empty. */
 struct sharing {
-    unsigned shard;            /* for which the volume has answered; 0: it knows of none */
-    unsigned highest;          /* of those that have an owner there */
-    struct buf list;           /* as the volume has it */
-    bool tell;                 /* it wants to hear the same from this master */
-    struct disk_owner *others; /* for an index without shards: the turns of all shards but 1 */
+    /* The shard that the response is for, or 0 if the volume does not support shards. */
+    unsigned shard;
+    unsigned highest; /* The highest shard that owns one of the disks. */
+    struct buf list;  /* The shard list that the volume has. */
+    bool tell;        /* The volume asks this master to send the list again. */
+    /* The owners for all shards except 1. They are reported only to an index without shards. */
+    struct disk_owner *others;
     size_t other_count;
-    bool failed; /* memory was short: this is not all */
+    bool failed; /* Memory ran out, so the information is incomplete. */
 };
-/* A text that is no owner adds nothing. */
+/* Parses an owner line and adds it to `others`. A NULL or invalid line is ignored. */
 void sharing_add_other(struct sharing *sharing, const char *line, bool heard);
 void sharing_free(struct sharing *sharing);
 
-/* False where the report is of no use to this shard, which only reads there; the report says so
- * then. */
+/* Returns false if the report's ownership information does not apply to this shard. The report is
+ * then changed so that the volume is only read. */
 bool sharing_applies(const struct master *master, const char *name, struct volume_report *report);
 
-/* The best that any disk of the volume can be: OURS, WAIT or OLDER; the report gets the reason.
- * `root`: what its own directory is by its owner alone. Appends to `tell` the list that the volume
- * is to be told, if any. */
+/* Returns the most favorable result that any disk of the volume may get: OWNERSHIP_OURS,
+ * OWNERSHIP_WAIT or OWNERSHIP_OLDER. A reason may be written to the report. `root` is the result of
+ * ownership_judge() for the volume's own directory. If the volume needs a new shard list, it is
+ * appended to `new_list`. */
 enum ownership sharing_judge(struct master *master, const char *name, struct volume_report *report,
                              enum ownership root, struct buf *new_list);
 
-/* Returns true if the volume says that the store no longer has this shard, although the shard's own
- * map has it. */
+/* Returns true if the volume's list says that this shard has left the store, although the shard's
+ * own map still includes it. */
 bool sharing_is_gone(struct master *master, const struct volume_report *report) MUST_CHECK;
 
 #endif

@@ -1,8 +1,10 @@
 /*
- * The number is not noted anywhere: the places of copies tell it (larder-files(5), 'Places'). Each
- * rules out the numbers that would have led elsewhere, and after a few keys one is left. Where none
- * is, the number was changed before; such a store goes on with any. Nobody else uses the table yet,
- * so it is not locked.
+ * This file checks --subvolumes against the index. The number is not stored anywhere, but can be
+ * inferred from the replica locations (larder-files(5), 'Places'). Each location rules out the
+ * numbers that would have put the replica on a different disk, and after a few keys only one is
+ * left. If none is left, the number was changed in the past, and any number is accepted.
+ *
+ * This runs before any other thread uses the volume table, so the table is not locked.
  */
 #include "master/volumes/subvolumes.h"
 
@@ -17,8 +19,8 @@
 #include "master/index/index_cursor.h"
 #include "master/volumes/volumes_state.h"
 
-/* ENOUGH: keys that stand where the given number has them. USUAL: larder's and minikeyvalue's
- * default, the likeliest where few keys leave several. */
+/* The given number is accepted once SAMPLE_KEYS keys agree with it. DEFAULT_SUBVOLUMES is the
+ * default of larder and minikeyvalue, and so the best guess if several numbers remain possible. */
 enum { SAMPLE_KEYS = 256, DEFAULT_SUBVOLUMES = 10 };
 
 struct numbers {
@@ -43,7 +45,8 @@ static enum status rule_out(struct numbers *numbers, const struct volumes *volum
     return st;
 }
 
-/* Records that cannot be understood are others' to complain about. */
+/* Rules out the numbers that conflict with one record. A corrupt record is skipped, because other
+ * code reports it. */
 static enum status check_record(struct numbers *numbers, const struct volumes *volumes,
                                 const struct index_cursor *cursor)
 {

@@ -1,4 +1,6 @@
-/* Whether --subvolumes is still the number that the store was made with. */
+/*
+ * This module checks at startup that --subvolumes is the number with which the store was created.
+ */
 #ifndef LARDER_MASTER_SUBVOLUMES_H
 #define LARDER_MASTER_SUBVOLUMES_H
 
@@ -8,9 +10,9 @@
 struct index;
 struct volumes;
 
-/* ST_BAD_REQUEST, and the log says with which number it was made, where all copies that the index
- * has stand as another number of subvolumes has them. `volumes` are those of the index. Blocks on
- * the disk: for a few hundred keys where the number is right, for all where it is not. */
+/* Returns ST_BAD_REQUEST, and logs the right number, if all replica locations in the index match a
+ * different number than `subvolumes`. `volumes` is the table loaded from the index. This function
+ * blocks: it reads a few hundred keys if the number is right, and all keys if it is wrong. */
 enum status subvolumes_check(struct index *index, struct volumes *volumes,
                              unsigned subvolumes) MUST_CHECK;
 

@@ -1,19 +1,23 @@
 /*
- * A volume that was offline while a newer copy of the index ran cannot tell an older copy from the
- * right one. If the older copy claimed that volume, the right index would be locked out of it. So a
- * master claims nothing until it has a quorum: it has asked every volume once, and more than half
- * of them have responded. The newer copy had a quorum too, and two majorities share a volume.
+ * This file decides whether the index can be trusted, by counting the votes of the volumes.
  *
- * Exactly half is accepted after a short wait, so that a store of two volumes starts when one is
- * dead. Volumes that are lost (--down-after) or removed are not counted, so that any store starts
- * in the end. The quorum is needed only once after each start. A follower in a cluster reaches it
- * only when it has all the changes that the volumes know of, so it need not ask again as the
- * leader.
+ * A volume that was offline while a newer copy of the index was in use cannot distinguish an
+ * outdated copy from the current one. If the outdated copy claimed that volume, the current index
+ * would be locked out of it. So a master claims nothing until it has a quorum: it has checked every
+ * volume once, and more than half of them have responded. The newer copy had a quorum too, and any
+ * two majorities share a volume.
  *
- * An empty index looks the same for a new store as for one whose index was lost. It accepts writes
- * as soon as one volume accepts it, but it cannot say that a key is missing until most have. The
- * first write declares the store to be new, unless a volume proves otherwise later. A master that
- * has no volume at all once running volumes have had time to register is a new, empty store.
+ * Exactly half is accepted after a short wait, so that a store with two volumes can start when one
+ * is dead. Volumes that are lost (--down-after) or removed are not counted, so every store starts
+ * eventually. The quorum is needed only once after each start. A follower in a cluster reaches it
+ * only when it has all the changes that the volumes have recorded, so it needs no new quorum when
+ * it becomes the leader.
+ *
+ * An empty index may belong to a new store, or to a store whose index was lost. It accepts writes
+ * as soon as one volume accepts the index, but it does not report a key as missing until most
+ * volumes have responded. After the first write the store counts as new, unless a volume later
+ * proves otherwise. A master that still has no volumes after REGISTER_MS also counts as a new,
+ * empty store.
  */
 #include "master/volumes/trust.h"
 
@@ -29,30 +33,31 @@
 
 enum {
     TIE_MS = 3000,
-    REGISTER_MS = 1500, /* running volumes register within this time (volume/masters/register.c) */
-    FOUNDING_MS = 10 * 60 * 1000 /* volumes added this soon after an index was made came with it */
+    REGISTER_MS = 1500, /* Running volumes register within this time (volume/masters/register.c). */
+    /* Volumes added this soon after the index was created are its "founders". */
+    FOUNDING_MS = 10 * 60 * 1000
 };
 
 struct trust {
     struct master *master;
-    enum vote *votes; /* by position in the table of volumes */
+    enum vote *votes; /* The votes, indexed by position in the volume table. */
     size_t count;
     uint64_t started_ms;
     bool has_quorum;
-    bool has_keys; /* the index was seen to have a key */
+    bool has_keys; /* The index has been seen to contain a key. */
     char hold[256];
 };
 
 struct vote_count {
-    size_t votes[VOTES]; /* of all volumes of the store */
+    size_t votes[VOTES]; /* The number of volumes with each vote. */
     size_t members;
-    size_t claimed; /* volumes that this index has claimed before */
-    /* Of the volumes that it has never claimed: */
-    size_t joining;  /* were added a moment ago, and are being checked or claimed */
-    size_t silent;   /* have not responded */
-    size_t foreign;  /* belong to another store */
-    size_t founders; /* are foreign, and came with the index */
-    /* Of the volumes that count for the quorum: */
+    size_t claimed; /* The number of volumes that this index has claimed before. */
+    /* These count only volumes that this index has never claimed. */
+    size_t joining;  /* Volumes that were just added, and are being checked or claimed. */
+    size_t silent;   /* Volumes that have not responded. */
+    size_t foreign;  /* Volumes that belong to another store. */
+    size_t founders; /* Founders that belong to another store. */
+    /* These count only volumes that take part in the quorum. */
     size_t voters, unchecked, unjudged, responded;
 };
 
@@ -66,8 +71,9 @@ static bool has_keys(struct trust *trust)
     return index_cursor_end(&cursor) || trust->has_keys;
 }
 
-/* A new store does not wait for volumes that it has never used. A WebDAV server without an identity
- * stays `fresh` for ever, so every volume counts if the index has keys. */
+/* Counts the votes. A new store does not wait for volumes that it has never used. However, a WebDAV
+ * server without an identity stays `fresh` forever, so every volume counts if the index has
+ * keys. */
 static struct vote_count count_votes(struct trust *trust)
 {
     struct volumes *volumes = trust->master->volumes;
@@ -100,14 +106,15 @@ static struct vote_count count_votes(struct trust *trust)
     return counts;
 }
 
-/* The index is about to be marked as outdated (health.c), and must do nothing until then. */
+/* Returns true if health_check.c is about to mark the index as outdated. The index must not be used
+ * until then. */
 static bool is_outdated(const struct master *master, const struct vote_count *counts)
 {
     return counts->votes[VOTE_NEWER_INDEX] && !master->vouched && !index_restored(master->index);
 }
 
-/* A restored index claims nothing before it is repaired, and the repair reads every volume that the
- * operator has not left out. */
+/* Returns true if the votes form a quorum. A restored index needs none: it claims nothing until it
+ * is repaired, and the repair reads every volume that the operator has not excluded. */
 static bool reaches_quorum(const struct trust *trust, const struct vote_count *counts)
 {
     if (index_restored(trust->master->index))
@@ -119,7 +126,8 @@ static bool reaches_quorum(const struct trust *trust, const struct vote_count *c
     return 2 * counts->responded > counts->voters;
 }
 
-/* Any index can claim a blank volume, so that does not outweigh a volume of another store. */
+/* Returns the reason to doubt an empty index, if any. Any index can claim a blank volume, so such a
+ * claim does not outweigh a volume that belongs to another store. */
 static enum index_doubt doubt_empty_index(const struct trust *trust,
                                           const struct vote_count *counts, size_t accepts)
 {
@@ -137,7 +145,8 @@ static enum index_doubt doubt_empty_index(const struct trust *trust,
     return DOUBT_NONE;
 }
 
-/* Reads need not wait for the last volume, or for the end of a tie. */
+/* Returns the doubt that results from a missing quorum. Unlike claims, reads need not wait for the
+ * last volume or for TIE_MS. */
 static enum index_doubt doubt_quorum(const struct trust *trust, const struct vote_count *counts)
 {
     if (is_outdated(trust->master, counts))
@@ -160,7 +169,8 @@ static enum index_doubt find_doubt(struct trust *trust, const struct vote_count 
     size_t accepts = votes[VOTE_ACCEPTS] + votes[VOTE_UNJUDGED] + votes[VOTE_NEWER_INDEX];
     if (votes[VOTE_SHARD_GONE] > accepts)
         return DOUBT_SHARD_GONE;
-    /* A former leader of a cluster finds the volumes taken over too, but its log catches up. */
+    /* A former leader of a cluster also finds that a newer index has written to the volumes, but it
+     * catches up from the log. */
     if (master->vouched && !master->cluster && votes[VOTE_NEWER_INDEX] > votes[VOTE_ACCEPTS] &&
         !index_restored(master->index))
         return DOUBT_SUPERSEDED;
@@ -171,7 +181,7 @@ static enum index_doubt find_doubt(struct trust *trust, const struct vote_count 
         doubt = doubt_quorum(trust, counts);
     if (doubt)
         return doubt;
-    /* One stray volume does not discredit the index of a store that has been running for long. */
+    /* A single volume from another store does not discredit the index of a long-running store. */
     if (unsharded &&
         (counts->founders || (counts->foreign > 1 && 2 * counts->foreign >= counts->members)))
         return DOUBT_MIXED;
@@ -195,7 +205,7 @@ void trust_update(struct trust *trust)
     shards_set_doubt(trust->master->shards, doubt);
 }
 
-/* Without memory the volume counts as not asked until its next check. */
+/* If memory runs out, the volume counts as unchecked until its next check. */
 bool trust_note(struct trust *trust, size_t volume, enum vote vote)
 {
     if (volume >= trust->count) {
@@ -206,8 +216,8 @@ bool trust_note(struct trust *trust, size_t volume, enum vote vote)
         while (trust->count <= volume)
             more[trust->count++] = VOTE_UNASKED;
     }
-    /* A volume of another store remains one while it is offline, and while the master tries to
-     * claim it, which succeeds only if it is empty. */
+    /* A volume of another store keeps that vote while it is offline, and while the master tries to
+     * claim it. The claim succeeds only if the volume is empty. */
     if (trust->votes[volume] == vote || (trust->votes[volume] == VOTE_OTHER_STORE &&
                                          (vote == VOTE_SILENT || vote == VOTE_UNCLAIMED)))
         return false;

@@ -1,7 +1,8 @@
 /*
- * Decides, from what all volumes say, whether this index is the right one for them. Two things
- * follow: whether the master may claim disks, and whether it may say that a key does not exist
- * (enum index_doubt). It runs on the loop of the health checks.
+ * This module decides, from the health checks of all volumes, whether this index is the right one
+ * for them. The decision controls whether the master may claim disks, and whether it may report
+ * that a key does not exist (enum index_doubt). The module runs on the event loop of the health
+ * checks.
  */
 #ifndef LARDER_MASTER_TRUST_H
 #define LARDER_MASTER_TRUST_H
@@ -14,16 +15,16 @@
 struct master;
 struct trust;
 
-/* What the last health check of one volume says about this index. */
+/* A vote is what the last health check of one volume indicates about this index. */
 enum vote {
     VOTE_UNASKED,
-    VOTE_SILENT,      /* it did not respond, or another server did */
-    VOTE_UNJUDGED,    /* it knows of changes that this follower may still get from the log */
-    VOTE_UNCLAIMED,   /* it may still become this store's */
-    VOTE_ACCEPTS,     /* it is this store's, or it keeps no owner */
-    VOTE_NEWER_INDEX, /* a newer copy of this index has written to it */
-    VOTE_OTHER_STORE, /* it holds the objects of another store */
-    VOTE_SHARD_GONE,  /* the store no longer has this shard */
+    VOTE_SILENT,      /* The volume did not respond, or a different server did. */
+    VOTE_UNJUDGED,    /* The volume has changes that this follower may still get from the log. */
+    VOTE_UNCLAIMED,   /* The volume may still be claimed by this store. */
+    VOTE_ACCEPTS,     /* The volume belongs to this store, or does not track owners. */
+    VOTE_NEWER_INDEX, /* A newer copy of this index has written to the volume. */
+    VOTE_OTHER_STORE, /* The volume holds the objects of another store. */
+    VOTE_SHARD_GONE,  /* The volume's list says that this shard has left the store. */
     VOTES
 };
 
@@ -31,14 +32,15 @@ enum vote {
 struct trust *trust_new(struct master *master) MUST_CHECK;
 void trust_free(struct trust *trust);
 
-/* Records the vote of the volume at this position in the table. Returns true if claims were held
- * back until now and no longer are, so that the volumes should be checked again at once. */
+/* Records the vote of the volume at this position in the table. Returns true if this vote completed
+ * the quorum, in which case the volumes should be checked again at once. */
 bool trust_note(struct trust *trust, size_t volume, enum vote vote) MUST_CHECK;
-/* Takes account of the time and of volumes that were added, removed or lost. Call it regularly. */
+/* Reevaluates the votes, to account for elapsed time and for volumes that were added, removed or
+ * lost. Call it regularly. */
 void trust_update(struct trust *trust);
 
-/* Returns NULL if disks may be claimed. Otherwise it returns the reason, for operators; that is ""
- * while the wait is a normal part of the start. */
+/* Returns NULL if disks may be claimed. Otherwise returns the reason, for operators, which is ""
+ * while the wait is a normal part of startup. */
 const char *trust_hold(const struct trust *trust);
 
 #endif

@@ -1,9 +1,11 @@
 /*
- * The volumes of the store, and what is known of their health. Shared by all loops. Volumes are
- * added while the master runs, and never removed from this table, so positions stay valid.
+ * The volume table lists the store's volumes and their health. All event loops share it, and its
+ * functions do their own locking. Entries are added at run time but never deleted, so a volume's
+ * position stays valid. A volume that is removed from the store is only flagged.
  *
- * A volume has a name for ever: the address at which it was added first. Records and placement know
- * it by that name. The address at which it is reached may become another.
+ * A volume's "name" is the address at which it was first added, and never changes. Records and
+ * placement use the name. Its "address" is where it can be reached now. A parameter called `place`
+ * is a replica location: a volume's name, optionally followed by a disk such as "/sv00".
  */
 #ifndef LARDER_MASTER_VOLUMES_H
 #define LARDER_MASTER_VOLUMES_H
@@ -23,176 +25,190 @@ struct volumes;
 struct buf;
 struct sharing;
 
-/* Of a volume, and of each of its subvolumes. */
+/* The state of a volume or of one of its disks, ordered from best to worst. */
 enum volume_state {
-    VOLUME_UNKNOWN, /* not checked yet: used as if it were up */
+    VOLUME_UNKNOWN, /* Not checked yet, and used as if it were up. */
     VOLUME_UP,
-    VOLUME_SLOW,      /* missed its last health check, or is stalled: used as a last resort */
-    VOLUME_DRAINING,  /* serves and deletes; its copies are moved elsewhere */
-    VOLUME_FULL,      /* serves and deletes, takes no new values */
-    VOLUME_READ_ONLY, /* serves, nothing else */
+    VOLUME_SLOW,      /* Missed its last health check, or is stalled. Used as a last resort. */
+    VOLUME_DRAINING,  /* Accepts reads and deletes, while its replicas are moved elsewhere. */
+    VOLUME_FULL,      /* Accepts reads and deletes, but no new objects. */
+    VOLUME_READ_ONLY, /* Accepts only reads. */
     VOLUME_DOWN,
-    VOLUME_FOREIGN /* answers, but is not the volume that it was, or another under a second name */
+    /* Responds, but has the wrong identity or owner, or is another volume under a second name. */
+    VOLUME_FOREIGN
 };
 
 enum volume_kind {
-    VOLUME_PLAIN, /* any WebDAV server, such as minikeyvalue's nginx */
+    VOLUME_PLAIN, /* Any WebDAV server, such as minikeyvalue's nginx. */
     VOLUME_LARDER
 };
 
-/* A place in the order of placement, with the state of its volume and subvolume. */
+/* A replica location in a key's placement order, with the state of its volume and disk. */
 struct ranked {
     char place[VOLUME_NAME_MAX + 16];
     enum volume_state state;
     enum volume_kind kind;
-    bool keeps; /* see volumes_keeps() */
+    bool keeps; /* The result of volumes_keeps(). */
 };
 
-/* See volume/disk/write_stamp.h. All are 0 if the volume reports none. */
+/* A disk's write stamps; see volume/disk/write_stamp.h. All are 0 if the volume reports none. */
 struct disk_stamps {
     uint64_t found, first, last;
 };
 
 struct subvolume_report {
-    char name[16]; /* "sv00", or "" for the volume's own directory */
+    char name[16]; /* A name such as "sv00", or "" for the volume's own directory. */
     enum volume_state state;
     uint64_t free, total, errors;
-    uint64_t quarantined;       /* values that were set aside as damaged */
-    uint64_t stalled_ms;        /* for how long its syncs have not completed; 0 if they do */
-    char id[IDENTITY_SIZE + 1]; /* empty if it has none yet, or its volume does not report it */
+    uint64_t quarantined;       /* The number of objects that were set aside as corrupt. */
+    uint64_t stalled_ms;        /* How long the disk's syncs have been stalled, or 0. */
+    char id[IDENTITY_SIZE + 1]; /* The disk's identity, or "" if none was reported. */
     struct disk_stamps stamps;
-    uint64_t device;    /* the same for disks that share a file system; 0: it does not tell */
-    struct epoch owner; /* of this store, but not of this master's turn; "": none such */
-    bool owner_heard;   /* … within the last second */
-    bool plain_files;   /* its file system keeps no attributes: damage is not noticed there */
-    /* The table's own, as of a volume: a disk can be lost while its volume goes on. */
-    uint64_t down_since_ms; /* of loop_now_ms(); 0 while it is there */
-    bool lost;              /* for longer than --down-after */
+    uint64_t device; /* Equal for disks that share a file system; 0 if not reported. */
+    /* The epoch that owns the disk, if it is another epoch of this store. Otherwise its ID is
+     * "". */
+    struct epoch owner;
+    bool owner_heard; /* `owner` has sent a request within the last second. */
+    /* The file system has no extended attributes, so corruption is not detected. */
+    bool plain_files;
+    /* The table maintains these two members. A disk can be lost while its volume keeps working. */
+    uint64_t down_since_ms; /* When the disk went down (loop_now_ms()), or 0. */
+    bool lost;              /* The disk has been down for longer than --down-after. */
 };
 
-/* Whose a disk is, where the volume tells it. */
+/* The owner of a disk, as reported by its volume. */
 struct disk_owner {
     struct owner owner;
-    bool heard;       /* within the last second */
-    bool other_shard; /* this one has no owner there: it is another's */
+    bool heard;       /* The owner has sent a request within the last second. */
+    bool other_shard; /* `owner` is another shard's, because this shard has none. */
 };
 
 enum { VOLUMES_WHY = 3 * VOLUME_NAME_MAX + 256 };
 
-/* What a health check found. */
+/* The result of a health check. */
 struct volume_report {
-    const char *address; /* that was asked; the caller's */
+    const char *address; /* The address that was checked. The caller owns the string. */
     bool answered;
     enum volume_kind kind;
-    char id[IDENTITY_SIZE + 1];     /* "" where it has none */
-    char name[VOLUME_NAME_MAX + 1]; /* under which it believes to be in the store; "": none */
+    char id[IDENTITY_SIZE + 1];     /* The volume's identity, or "". */
+    char name[VOLUME_NAME_MAX + 1]; /* The name that the volume has stored, or "". */
     uint64_t free, total;
-    uint64_t scrub_values, scrub_bytes;  /* read in this round, or the last */
-    struct subvolume_report *subvolumes; /* the table takes them over */
+    uint64_t scrub_values, scrub_bytes;  /* What the current or last scrub has read. */
+    struct subvolume_report *subvolumes; /* The disks. volumes_checked() takes over this array. */
     size_t subvolume_count;
-    struct disk_owner *owners; /* one a subvolume; the caller's (free()); NULL: it tells none */
-    struct sharing *sharing;   /* the caller's, to be filled; NULL: not wanted */
-    bool takes_batches;        /* see larder-protocol(7), 'Batches' */
-    bool lacks_shards;         /* it is too old for them, or refuses their files */
-    bool unknown_shards;       /* by its word the store has shards, and this index knows of none */
-    /* Of the volume's own directory, and with it of disks that are still to be made: */
-    bool foreign;          /* it is not this store's */
-    bool waits;            /* nor may it be written to yet */
-    unsigned claims;       /* so many of its disks are about to become this store's */
-    bool recent;           /* it is a plain one, and was claimed just now: garbage stays */
-    bool has_secret;       /* it takes only what is signed */
-    char why[VOLUMES_WHY]; /* for people; "": nothing is wrong */
+    /* One owner per disk, or NULL if none are reported. The caller frees it. */
+    struct disk_owner *owners;
+    struct sharing *sharing; /* The caller's struct to fill in, or NULL. */
+    bool takes_batches;      /* See larder-protocol(7), 'Batches'. */
+    bool lacks_shards;       /* The server is too old for shards, or rejects their files. */
+    bool unknown_shards; /* The volume says that the store has shards, but this index has none. */
+    /* The next two members describe the volume's own directory, and so also any disks that are yet
+     * to be created in it. */
+    bool foreign;    /* The directory does not belong to this store and index. */
+    bool waits;      /* The directory must not be written to yet. */
+    unsigned claims; /* The number of disks that are about to be claimed. */
+    bool recent;     /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
+    bool has_secret; /* The volume accepts only signed requests. */
+    char why[VOLUMES_WHY]; /* The problem, for operators, or "". */
 };
 
-/* A volume that has been down for `down_after_ms` counts as lost. */
+/* Creates an empty table, or returns NULL if memory runs out. A volume that has been down for
+ * `down_after_ms` counts as lost. */
 struct volumes *volumes_new(unsigned subvolumes, uint64_t down_after_ms) MUST_CHECK;
 void volumes_free(struct volumes *volumes);
 
-/* --- What is lasting of a volume: what the index keeps of it. --- */
+/* --- Facts: the persistent information that the index stores about a volume --- */
 
 /* The volume's own directory and sv00 to svFF are tracked individually; see disks.h. */
 enum { VOLUME_DISKS = 1 + 0x100 };
 
 struct disk_facts {
-    uint64_t replacements; /* how often a replacement of this disk was committed */
-    uint64_t mark, stamp;  /* what the disk reported when the last one was detected */
-    uint64_t swept_ms;     /* unix time at which the sweep after its last replacement ended */
-    bool unswept;          /* it was replaced, and that sweep has not ended yet */
+    uint64_t replacements; /* The number of committed replacements of this disk. */
+    uint64_t mark, stamp;  /* What the disk reported when its last replacement was detected. */
+    uint64_t swept_ms;     /* The Unix time at which the sweep after its last replacement ended. */
+    bool unswept;          /* The disk was replaced, and the sweep has not ended yet. */
 };
 
 /* The facts that each index keeps for itself. Shards share all the others. */
 struct local_facts {
-    uint64_t replaced_ms; /* the last volume_facts.replaced_ms that was acted on */
+    uint64_t replaced_ms; /* The last volume_facts.replaced_ms that this index acted on. */
     struct disk_facts disks[VOLUME_DISKS];
 };
 
 struct volume_facts {
-    char id[IDENTITY_SIZE + 1];        /* it was seen with; "": none yet */
-    char address[VOLUME_NAME_MAX + 1]; /* where it is reached; "": its name */
-    uint64_t added_ms;                 /* unix time */
+    char id[IDENTITY_SIZE + 1];        /* The volume's identity, or "" if it is not known yet. */
+    char address[VOLUME_NAME_MAX + 1]; /* The current address, or "" if it equals the name. */
+    uint64_t added_ms;                 /* The Unix time at which the volume was added. */
     bool draining, removed;
-    bool fresh; /* never claimed by this store yet */
-    /* For volumes_set(): whatever has answered there so far, the next identity that does is its
-     * own. Without it one that was seen meanwhile stays. */
+    bool fresh; /* This store has never claimed the volume. */
+    /* If set, volumes_set() accepts an empty `id`, and the volume gets the identity of the next
+     * server that responds. Otherwise an empty `id` leaves the table's identity unchanged. */
     bool forgets_id;
-    unsigned turns; /* how often its draining was begun or ended since the start; the table's own */
-    uint64_t replaced_ms;        /* unix time of the last `add-volume --replace`, or 0 */
-    bool given_up[VOLUME_DISKS]; /* by `remove-volume --lost VOLUME/svXX` */
+    /* How often draining has started or stopped since the master started. The table maintains this
+     * count. */
+    unsigned turns;
+    uint64_t replaced_ms;        /* The Unix time of the last `add-volume --replace`, or 0. */
+    bool given_up[VOLUME_DISKS]; /* The disks given up with `remove-volume --lost VOLUME/svXX`. */
     struct local_facts local;
 };
 
-/* Its facts, with an address. False: it is not in the table; the facts are those of a fresh one. */
+/* Copies a volume's facts, in which `address` is never empty. If the volume is not in the table,
+ * returns false and sets `facts` to those of a new volume. */
 bool volumes_facts(struct volumes *volumes, const char *name, struct volume_facts *facts);
-/* From now on these are its facts; makes it where it is not in the table. One that has moved counts
- * as up until it has been asked. ST_NO_MEMORY: nothing has changed. */
+/* Replaces a volume's facts, and adds the volume if it is not in the table. After a change of
+ * address, the volume is treated as up until it has been checked. Returns ST_NO_MEMORY if it could
+ * not be added. */
 enum status volumes_set(struct volumes *volumes, const char *name,
                         const struct volume_facts *facts) MUST_CHECK;
-/* Appends the JSON that the index keeps of a volume (larder-files(5), 'Index'); reads it. What
- * is no such JSON, or has no sound address in it, is read as facts of a fresh one. */
+/* volumes_describe() appends the JSON that the index stores for a volume (larder-files(5),
+ * 'Index'). volumes_read() parses that JSON, and leaves missing or invalid members zeroed. */
 void volumes_describe(struct buf *out, const char *name, const struct volume_facts *facts);
 void volumes_read(struct volume_facts *facts, const char *text);
 /* Like volumes_describe(), but without the local facts. */
 void volumes_describe_shared(struct buf *out, const char *name, const struct volume_facts *facts);
 
-/* The name of the volume that an operator calls so: by name, else by address. False: there is none,
- * or it was removed. */
+/* Finds a volume by its name or, failing that, by its address, and copies its name. Returns false
+ * if there is no such volume or it was removed. */
 bool volumes_find(struct volumes *volumes, const char *text, char name[VOLUME_NAME_MAX + 1]);
-/* The name of the volume that is reached at `address` (where two should be, of the one that is not
- * foreign), or that has the identity `id`. False as above. */
+/* These work like volumes_find(), but search only by address or only by identity. If two volumes
+ * have the same address, one that is not foreign is preferred. */
 bool volumes_at(struct volumes *volumes, const char *address, char name[VOLUME_NAME_MAX + 1]);
 bool volumes_with_id(struct volumes *volumes, const char *id, char name[VOLUME_NAME_MAX + 1]);
 /* Returns true if a volume with this identity was removed from the store. */
 bool volumes_removed_id(struct volumes *volumes, const char *id);
 
-/* Appends a place as it is reached: with its volume's address instead of the name. Unchanged where
- * it is on no volume of the table. */
+/* Appends a replica location with the volume's name replaced by its current address. A location on
+ * an unknown volume is appended unchanged. */
 void volumes_add_address(struct volumes *volumes, const char *place, struct buf *out);
-/* The same for a request that is to reach this very volume, whoever may have come to its address
- * since the last health check: the request should bear `field`, "Larder-Identity: ID", and another
- * volume refuses it then. Returns `field`; NULL, so that it can end a list of fields, where its
- * identity is not known. Both are of one moment. If the volume accepts batches, `*batch_base` is
- * set to the length that `out` has up to the end of the volume's address, otherwise to 0. */
+/*
+ * Like volumes_add_address(), but also writes "Larder-Identity: ID" to `header` and returns it. A
+ * request with that header is rejected by any other volume that has taken over the address. Returns
+ * NULL if the identity is not known. The address and the identity are read atomically.
+ *
+ * If the volume accepts batches, `*batch_base` is set to the length of `out` up to the end of the
+ * volume's address. Otherwise it is set to 0.
+ */
 enum { VOLUMES_HEADER = 64 };
 const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
                           char header[VOLUMES_HEADER], size_t *batch_base);
 
 size_t volumes_count(struct volumes *volumes);
-/* The same without those that were removed. */
+/* Returns the number of volumes that have not been removed. */
 size_t volumes_members(struct volumes *volumes);
-/* Valid as long as the table. */
+/* Returns the name of the volume at position `i`. The string lives as long as the table. */
 const char *volumes_name(struct volumes *volumes, size_t i);
 
-/* All places of a key in the order of placement, without volumes that were removed. The list is the
- * caller's (free()). */
+/* Returns all replica locations for a key in placement order, omitting removed volumes. The caller
+ * frees `*list` with free(). */
 enum status volumes_rank(struct volumes *volumes, const struct key *key, struct ranked **list,
                          size_t *count) MUST_CHECK;
 
-/* The places where the copies of a key should be: the first `most` in that order on volumes that
- * keep copies (volumes_keeps()). The list is the caller's. */
+/* Returns the locations where a key's replicas belong: the first `wanted` in placement order for
+ * which volumes_keeps() is true. The caller frees `*list`. */
 enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count) MUST_CHECK;
 
-/* Of a place as it stands in a record; VOLUME_UNKNOWN for one of no volume in the table. */
+/* Returns the state of a replica location, or VOLUME_UNKNOWN if its volume is not in the table. */
 enum volume_state volumes_state(struct volumes *volumes, const char *place);
 enum volume_kind volumes_kind(struct volumes *volumes, const char *place);
 
@@ -201,101 +217,113 @@ bool volume_writable(enum volume_state state);
 bool volume_erasable(enum volume_state state);
 const char *volume_state_text(enum volume_state state);
 
-/* True where a copy there counts as one: its volume is not lost, drained, removed or foreign. (A
- * volume that is down for a while still counts.) */
+/* Returns true if a replica at this location counts towards --replicas. It does not count if its
+ * volume is lost, draining, removed or foreign, or if its disk is lost or given up. A volume that
+ * is only temporarily down still counts. */
 bool volumes_keeps(struct volumes *volumes, const char *place);
-/* Another number where readers can be sent to other places than before. */
+/* Returns a number that changes whenever the set of locations to which readers can be sent
+ * changes. */
 uint64_t volumes_reach_stamp(struct volumes *volumes);
-/* Returns true if its volume was removed from the store, or its disk was given up. Nothing there is
- * of interest any more. */
+/* Returns true if the location's volume was removed from the store, or its disk was given up. Files
+ * there no longer matter. */
 bool volumes_is_removed(struct volumes *volumes, const char *place);
-/* How many volumes can keep copies at all. */
+/* Returns the number of volumes whose replicas count; see volumes_keeps(). */
 size_t volumes_keeping(struct volumes *volumes);
-/* Rises whenever copies somewhere cease to count: time to look through the index for those keys.
- * Notices also which volumes have become lost. */
+/* Returns a counter that rises whenever some replicas stop counting, which means that the index
+ * must be swept for the affected keys. This call also marks volumes and disks as lost once
+ * --down-after has passed. */
 enum { VOLUMES_FIRST_LOSS_COUNT = 1 };
 uint64_t volumes_loss_count(struct volumes *volumes);
 /* Returns true if a replica cannot be assumed to exist, because its disk was replaced (disks.h).
- * `suspect_ms` is the unix time since which its key has been suspect, or 0 if it is not. */
+ * `suspect_ms` is the Unix time at which its key became suspect, or 0 if the key is not suspect. */
 bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms);
 /* Returns true if a disk was replaced, and the keys on it have not all been flagged yet. */
 bool volumes_await_sweep(struct volumes *volumes);
-/* Reports that a sweep which began in `loss_count` has flagged every key that needed it. */
+/* Reports that a sweep has flagged every key that needed it. `loss_count` is the value of
+ * volumes_loss_count() when the sweep began. */
 void volumes_swept(struct volumes *volumes, uint64_t loss_count);
-/* Returns true if syncs on its disk have not completed for several seconds. */
+/* Returns true if syncs on the location's disk have not completed for several seconds. */
 bool volumes_stalled(struct volumes *volumes, const char *place);
-/* A request found nobody there, or had no answer in time: its volume counts as down until a health
- * check says otherwise. */
+/* Reports that a request to this location could not connect or timed out. The volume counts as down
+ * until a health check succeeds. */
 void volumes_failed(struct volumes *volumes, const char *place);
 
-/* True where two health checks in a row had no answer: what is under way there may be given up. */
+/* Returns true if the volume has missed two health checks in a row. Requests in progress to it may
+ * then be abandoned. */
 bool volumes_lost(struct volumes *volumes, const char *place);
 
-/* True where its volume has been up without a break for a few seconds: uploads that were under way
- * when it went away have ended by now, so what is deleted there stays deleted. */
+/* Returns true if the volume has been up continuously for a few seconds, and is not a WebDAV volume
+ * that was just claimed. Uploads that were in progress when it went down have ended by then, so a
+ * deleted file cannot reappear. */
 bool volumes_settled(struct volumes *volumes, const char *place);
 
-/* True where it was asked since it was added or has moved, is the one that is meant, and no disk of
- * it is still to be claimed. */
+/* Returns true if the volume has been checked since it was added or moved, is not foreign, and has
+ * no disks waiting to be claimed. Also returns true for an unknown name. */
 bool volumes_are_claimed(struct volumes *volumes, const char *name);
 
-/* True where what answers there is not this store's to use, whichever identity it has; `why`: for
- * people, with the next step. */
+/* Returns true if this store must not use the server at the volume's address, regardless of its
+ * identity. `why` is then set to an explanation and advice for the operator. */
 bool volumes_refused(struct volumes *volumes, const char *name, char why[VOLUMES_WHY]);
 
-/* True where a volume was not asked since the start, or has disks that are being claimed: a change
- * may be refused for that reason alone, and should wait for a moment. Not for one that is new to
- * the store while `enough` others take values. */
+/* Returns true if some volume has not been checked since startup, or has disks that are being
+ * claimed. A write could fail for that reason alone, and should wait briefly. A volume that is new
+ * to the store is ignored if `enough` other volumes are writable. */
 bool volumes_settling(struct volumes *volumes, unsigned enough);
 
-/* This master is about to write, as one of several. Nothing may be written to a volume before the
- * next health check has told whose its disks are: a value without a turn, on a disk that nobody has
- * yet, would keep everybody from claiming it. */
+/* Makes all volumes read-only until their next health check has reported the owners. Call this when
+ * the master is about to become the leader. An object written without an epoch to an unowned disk
+ * would prevent every master from claiming that disk. */
 void volumes_will_be_claimed(struct volumes *volumes);
 
-/* A health check of volume i goes out; volumes_checked() ends it. */
+/* Records that a health check of volume `i` has started. volumes_checked() ends it. */
 void volumes_asked(struct volumes *volumes, size_t i);
 
-/* What a reader is told of one copy. */
+/* The status of one replica, as needed to serve a read. */
 struct volume_copy {
-    size_t at, len; /* of its place as it is reached, in the text of volumes_look() */
+    size_t at, len; /* The position of the replica's address in the `text` of volumes_look(). */
     enum volume_state state;
-    bool unswept; /* its disk was replaced or rolled back, and the sweep has not ended (disks.h) */
-    bool hesitates; /* a health check of its volume has waited for an answer longer than they take:
-                       too early to call it slow, but readers are better sent elsewhere, if there is
-                       an elsewhere */
+    bool unswept; /* The disk was replaced or rolled back, and the sweep has not ended (disks.h). */
+    /* The volume's current health check is taking unusually long. The volume does not count as slow
+     * yet, but readers should prefer another replica. */
+    bool hesitates;
 };
 
-/* The copies of a record, as of one moment; nothing is allocated but in `text`, to which the places
- * are appended as they are reached, with commas between them. `copies` has room for `count`. True
- * where the places are those of volumes_wanted() for `most`, in that order. To find that out takes
- * an MD5 a volume, so it is noted in *stamp, which is 0 at first: the next call for the same key,
- * places and `most` needs none as long as the same volumes keep copies. */
+/*
+ * Looks up the `count` replicas of a record atomically, and fills in one element of `replicas` for
+ * each. Appends their current addresses to `text`, separated by commas, and allocates nothing else.
+ *
+ * Returns true if `places` equals the result of volumes_wanted(), in the same order. Finding that
+ * out costs one MD5 per volume, so the result is cached in `*stamp`, which must be 0 at first. A
+ * later call with the same key, `places` and `wanted` uses the cached result as long as the same
+ * volumes keep replicas.
+ */
 bool volumes_look(struct volumes *volumes, const struct key *key, size_t wanted,
                   const char *const *places, size_t count, struct buf *text,
                   struct volume_copy *replicas, uint64_t *stamp);
 
-/* The stamp alone; 0 where there is none to give. */
+/* Returns only the stamp that volumes_look() would compute, or 0 if the result cannot be cached. */
 uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wanted,
                        const char *const *places, size_t count);
 
-/* Takes what a health check of volume i found; nothing where it is reached at another address by
- * now. A second silence in a row makes it down. Returns
- * true where its identity was seen for the first time (to be kept in the index). */
+/* Records the result of a health check of volume `i`, unless the volume's address has changed in
+ * the meantime. The second missed check in a row marks the volume as down. Returns true if the
+ * volume's identity was seen for the first time, and should be saved in the index. */
 bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *report);
 
-/* Calls fn for each disk that another turn of this store has owned last; fn must not block. */
+/* Calls `fn` for each disk whose last owner is another epoch of this store. `fn` must not block. */
 void volumes_each_owner(struct volumes *volumes,
                         void (*fn)(void *arg, const char *volume, const struct epoch *owner,
                                    bool heard),
                         void *arg);
 
-/* True, with its name, where a larder-volume that has answered is too old for shards. */
+/* Returns true, and copies the volume's name, if some volume has reported that it cannot support
+ * shards. */
 bool volumes_lack_shards(struct volumes *volumes, char name[VOLUME_NAME_MAX + 1]);
 
-/* How many could take a new value now; how many were checked at least once. */
+/* Counts the volumes that can accept a new object, those that have been checked and have no claims
+ * pending, and those that have a full disk. */
 void volumes_tally(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full);
-/* Appends the JSON of GET /admin/volumes, and the lines of /admin/metrics. */
+/* These append the JSON for GET /admin/volumes and the lines for /admin/metrics. */
 void volumes_json(struct volumes *volumes, struct buf *out);
 void volumes_metrics(struct volumes *volumes, struct buf *out);
 

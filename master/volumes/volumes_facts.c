@@ -1,11 +1,11 @@
 /*
- * What is lasting of the volumes: names, identities, addresses; its text in the index
- * (larder-files(5), 'Index'). The table's half that is committed; what health checks see is in
+ * This file manages the persistent part of the volume table: names, identities and addresses, and
+ * their JSON form in the index (larder-files(5), 'Index'). The results of health checks are in
  * volumes_table.c.
  *
- * Only the registry calls volumes_set(), and server.c at the start: so facts change one after the
- * other. All others get copies, made under the lock, and may keep them as long as they like; but
- * they may be out of date then.
+ * New changes go through the registry. The startup code and the cluster code call volumes_set()
+ * directly, with facts that the index has already. Other code gets copies of the facts, which it
+ * may keep indefinitely but which may become outdated.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -18,10 +18,10 @@
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
-/* --- as text --- */
+/* --- JSON --- */
 
-/* Names, addresses and identities were checked when they came in, and have nothing to be escaped.
- */
+/* Appends the shared facts, and leaves the JSON object open. Names, addresses and identities were
+ * validated on input, so they need no escaping. */
 static void describe_shared(struct buf *out, const char *name, const struct volume_facts *facts)
 {
     buf_addf(out, "{\"id\":\"%s\",\"added\":%" PRIu64, facts->id, facts->added_ms);
@@ -63,7 +63,7 @@ void volumes_read(struct volume_facts *facts, const char *text)
     json_free(json);
 }
 
-/* --- in the table --- */
+/* --- Reading and changing the facts --- */
 
 bool volumes_facts(struct volumes *volumes, const char *name, struct volume_facts *facts)
 {
@@ -81,11 +81,12 @@ bool volumes_facts(struct volumes *volumes, const char *name, struct volume_fact
     return false;
 }
 
-/* With the lock held for writing. NULL: no memory. */
+/* Adds a volume to the table, or returns NULL if memory runs out. The caller holds the write
+ * lock. */
 static struct volume *add_volume(struct volumes *volumes, const char *name)
 {
     struct volume *volume = calloc(1, sizeof *volume);
-    /* NOLINTNEXTLINE(bugprone-sizeof-expression): a list of pointers it is */
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): this is an array of pointers */
     struct volume **more = realloc(volumes->list, (volumes->count + 1) * sizeof *more);
     if (more)
         volumes->list = more;
@@ -100,9 +101,9 @@ static struct volume *add_volume(struct volumes *volumes, const char *name)
     return volume;
 }
 
-/* With the lock held for writing. Everything that follows from new facts: an address that changed
- * makes the state unknown, draining and removal make copies cease to count (loss_count), and
- * `turns` tells a removal whether its volume was kept in between. */
+/* Replaces a volume's facts and applies the consequences. A new address makes the state unknown.
+ * Draining, removal and replaced disks raise `loss_count`. The count in `drain_changes` lets a
+ * removal detect that the drain was cancelled in the meantime. The caller holds the write lock. */
 static void apply_facts(struct volumes *volumes, struct volume *volume,
                         const struct volume_facts *facts)
 {
@@ -136,9 +137,10 @@ enum status volumes_set(struct volumes *volumes, const char *name, const struct 
     return volume ? ST_OK : ST_NO_MEMORY;
 }
 
-/* --- finding one --- */
+/* --- Finding a volume --- */
 
-/* Takes the name of a volume, if it is one of the store. With the lock held. */
+/* Copies the volume's name. Returns false if `volume` is NULL or was removed. The caller holds the
+ * lock. */
 static bool copy_name(const struct volume *volume, char name[VOLUME_NAME_MAX + 1])
 {
     if (!volume || volume->facts.removed)
@@ -147,7 +149,7 @@ static bool copy_name(const struct volume *volume, char name[VOLUME_NAME_MAX + 1
     return true;
 }
 
-/* With the lock held. */
+/* Returns the volume at this address, or NULL. The caller holds the lock. */
 static const struct volume *by_address(const struct volumes *volumes, const char *address)
 {
     const struct volume *found = NULL;
@@ -157,7 +159,8 @@ static const struct volume *by_address(const struct volumes *volumes, const char
             (!found || found->state == VOLUME_FOREIGN))
             found = volume;
     }
-    /* The exact spelling wins, because an existing store may have both. */
+    /* Equivalent spellings are tried only after the exact one, because an existing store may
+     * contain both. */
     for (size_t i = 0; i < volumes->count && !found; i++)
         if (!volumes->list[i]->facts.removed &&
             address_same(volumes->list[i]->facts.address, address))
@@ -165,7 +168,7 @@ static const struct volume *by_address(const struct volumes *volumes, const char
     return found;
 }
 
-/* A name wins over an address: the address of one volume may be the name of another. */
+/* Names take precedence, because the address of one volume may be the name of another. */
 bool volumes_find(struct volumes *volumes, const char *text, char name[VOLUME_NAME_MAX + 1])
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
@@ -183,7 +186,7 @@ bool volumes_at(struct volumes *volumes, const char *address, char name[VOLUME_N
     return found;
 }
 
-/* A row is searched: there are tens of volumes, and few who ask. */
+/* A linear search is enough, because there are only tens of volumes. */
 const struct volume *volumes_by_id(const struct volumes *volumes, const char *id, bool removed,
                                    const struct volume *except)
 {

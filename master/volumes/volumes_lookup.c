@@ -1,6 +1,7 @@
 /*
- * One look at the table for all copies of a record: the hot path of reads. The lock is shared by
- * all loops, and taking it once for each fact of each copy cost more than the facts did.
+ * This file looks up all replicas of a record while taking the table's lock only once. It is on the
+ * hot path of reads. All event loops share the lock, so taking it for each query would cost more
+ * than the queries themselves.
  */
 #include <assert.h>
 
@@ -9,11 +10,12 @@
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
-/* A health check that is answered takes a millisecond or so. Where an overloaded machine makes all
- * of them take longer, all volumes are alike again, and nothing is lost. */
+/* A health check normally takes about a millisecond, and a volume is lagging if its check has taken
+ * LAG_MS. If the master's machine is so overloaded that all checks take that long, no volume is
+ * preferred, which is harmless. */
 enum {
     LAG_MS = 250,
-    STAMP_VOLUMES_MAX = 62 /* a stamp has 64 bits, one for the answer */
+    STAMP_VOLUMES_MAX = 62 /* A stamp has 64 bits, of which two are not for volumes. */
 };
 
 static bool is_lagging(const struct volume *volume)
@@ -21,7 +23,7 @@ static bool is_lagging(const struct volume *volume)
     return volume->asked_ms && loop_now_ms() - volume->asked_ms >= LAG_MS;
 }
 
-/* With the lock held. */
+/* Fills in `replica`, and appends its address to `text`. The caller holds the lock. */
 static void describe_replica(const struct volumes *volumes, const char *place, struct buf *text,
                              struct volume_copy *replica)
 {
@@ -35,8 +37,9 @@ static void describe_replica(const struct volumes *volumes, const char *place, s
     replica->hesitates = volume && is_lagging(volume);
 }
 
-/* The volumes that keep copies, a bit each by their positions, which never change; above them a bit
- * that is always set, so it is never 0. 0: there are too many for that. With the lock held. */
+/* Returns one bit per volume, in table order, which is set if the volume keeps replicas. A leading
+ * 1 bit makes the result nonzero. Returns 0 if there are too many volumes. The caller holds the
+ * lock. */
 static uint64_t keeping_bits(const struct volumes *volumes)
 {
     uint64_t bits = 1;
@@ -47,7 +50,9 @@ static uint64_t keeping_bits(const struct volumes *volumes)
     return bits;
 }
 
-/* Answers from the stamp, or makes it anew. With the lock held. */
+/* Returns true if `places` are the key's wanted locations. `*stamp` caches the result in its lowest
+ * bit, with keeping_bits() above it, and is recomputed if those bits have changed. The caller holds
+ * the lock. */
 static bool check_stamp(const struct volumes *volumes, const struct key *key, size_t wanted,
                         const char *const *places, size_t count, uint64_t *stamp)
 {

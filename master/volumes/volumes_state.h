@@ -1,5 +1,8 @@
-/* What volumes_table.c (the table), volumes_lookup.c (its copies, for readers), volumes_facts.c
- * (what is lasting of it) and volumes_report.c (its pages) share; nobody else's business. */
+/*
+ * This header defines the internals of the volume table, for the files that implement it or report
+ * on it. Other code uses volumes.h. The caller of every function declared here must hold the
+ * table's lock.
+ */
 #ifndef LARDER_MASTER_VOLUMES_STATE_H
 #define LARDER_MASTER_VOLUMES_STATE_H
 
@@ -8,7 +11,7 @@
 #include "master/volumes/volumes.h"
 
 struct layout_warning {
-    char text[VOLUME_NAME_MAX + 200]; /* empty if there is nothing to warn about */
+    char text[VOLUME_NAME_MAX + 200]; /* The warning, or "" if there is none. */
     const char *advice;
 };
 
@@ -16,79 +19,78 @@ enum { LAYOUT_WARNINGS = 2 };
 
 /* What this master has seen of a disk; see disks.h. */
 struct disk_memory {
-    uint64_t replacements; /* The memory is obsolete once the facts have a different count. */
-    uint64_t mark;         /* identifies the disk */
-    uint64_t stamp;        /* the highest stamp that it has reported */
+    uint64_t replacements; /* The memory is obsolete if this differs from the count in the facts. */
+    uint64_t mark;         /* The value that identifies the disk. */
+    uint64_t stamp;        /* The highest stamp that the disk has reported. */
 };
 
 struct volume {
     char name[VOLUME_NAME_MAX + 1];
     size_t name_len;
-    struct volume_facts facts; /* its address is never "" here */
+    struct volume_facts facts; /* `facts.address` is never "" here. */
     enum volume_state state;
     enum volume_kind kind;
-    bool lost;              /* down for longer than --down-after */
-    uint64_t down_since_ms; /* of loop_now_ms(); 0 while it answers */
-    uint64_t up_since_ms;   /* of loop_now_ms(); 0 while it is not up */
-    uint64_t asked_ms;      /* of loop_now_ms(); when the check went out that runs; 0: none runs */
-    unsigned silences;      /* health checks in a row without an answer */
-    uint64_t errors;        /* failures of requests and checks, since the start */
-    uint64_t free, total;   /* bytes, as it says */
+    bool lost;              /* The volume has been down for longer than --down-after. */
+    uint64_t down_since_ms; /* When the volume went down (loop_now_ms()), or 0. */
+    uint64_t up_since_ms;   /* When the volume came up (loop_now_ms()), or 0 if it is not up. */
+    uint64_t asked_ms;      /* When the check in progress started (loop_now_ms()), or 0. */
+    unsigned silences;      /* The number of consecutive checks without a response. */
+    uint64_t errors;        /* The number of failed requests and checks since startup. */
+    uint64_t free, total;   /* The free and total space in bytes. */
     uint64_t scrub_values, scrub_bytes;
-    bool waits;               /* disks that are still to be made may not be yet */
-    unsigned claims;          /* so many disks are about to become this store's, */
-    bool recent;              /* it was claimed just now, and cannot refuse others: garbage stays */
-    uint64_t claims_since_ms; /* … of loop_now_ms(): no fewer since then */
-    bool refused;             /* it is not this store's, whichever identity it has */
-    char why[VOLUMES_WHY];    /* that something of it may not be used; "": nothing */
+    bool waits;      /* The volume must not be written to yet. */
+    unsigned claims; /* The number of disks that are about to be claimed. */
+    bool recent;     /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
+    uint64_t claims_since_ms; /* When `claims` last changed (loop_now_ms()). */
+    bool refused;             /* This store must not use the server, regardless of its identity. */
+    char why[VOLUMES_WHY];    /* The problem with the volume, for operators, or "". */
     struct subvolume_report *subvolumes;
     size_t subvolume_count;
-    uint64_t marks[VOLUME_DISKS];            /* of its disks, as last reported; see disks.h */
-    struct disk_stamps stamps[VOLUME_DISKS]; /* likewise */
+    uint64_t marks[VOLUME_DISKS];            /* The disks' last reported marks; see disks.h. */
+    struct disk_stamps stamps[VOLUME_DISKS]; /* The disks' last reported stamps. */
     struct disk_memory memory[VOLUME_DISKS];
     struct layout_warning warnings[LAYOUT_WARNINGS];
-    bool lacks_shards; /* as its last report has them */
+    bool lacks_shards; /* The server is too old for shards, or rejects their files. */
     bool takes_batches;
-    bool checked; /* at least once since the start */
+    bool checked; /* The volume has been checked at least once since startup. */
 };
 
 struct volumes {
-    pthread_rwlock_t lock; /* over all below, and all volumes */
-    unsigned subvolumes;   /* --subvolumes */
+    pthread_rwlock_t lock; /* Protects the members below and all volumes. */
+    unsigned subvolumes;   /* The value of --subvolumes. */
     uint64_t down_after_ms;
-    uint64_t loss_count;       /* rises where copies cease to count */
-    uint64_t swept_loss_count; /* see volumes_swept() */
-    struct volume **list;      /* never shorter; a volume stays where it is in memory */
+    uint64_t loss_count;       /* See volumes_loss_count(). */
+    uint64_t swept_loss_count; /* See volumes_swept(). */
+    struct volume **list;      /* The list never shrinks, and a volume never moves in memory. */
     size_t count;
 };
 
-/* NULL: there is none of that name. With the lock held. */
+/* Returns the volume with this name, or NULL. */
 struct volume *volumes_by_name(const struct volumes *volumes, const char *name);
 /* Returns the first volume other than `except` that has this identity and whose `removed` flag is
  * as given, or NULL. */
 const struct volume *volumes_by_id(const struct volumes *volumes, const char *id, bool removed,
                                    const struct volume *except);
-/* The volume that a place is on, and in *rest its subvolume ("" or "svXX"). Of two volumes where
- * one is a path below the other the longer name wins. NULL: none. With the lock held. */
+/* Returns the volume of a replica location, or NULL, and sets `*rest` to the disk's name ("" or
+ * "svXX"). If one volume's name is a path below another's, the longer match wins. */
 struct volume *volumes_by_place(const struct volumes *volumes, const char *place,
                                 const char **rest);
-/* With the lock held for writing; logs where it is another one. */
+/* Sets the volume's state, and logs it if it changed. This requires the write lock. */
 void volumes_set_state(struct volume *volume, enum volume_state state, const char *why);
 
-/* True where it is not known yet whether it takes values: it was not asked since the start, or its
- * disks are being claimed. With the lock held. */
+/* Returns true if it is not known yet whether the volume accepts objects, because it has not been
+ * checked since startup or its disks are being claimed. */
 bool volumes_is_settling(const struct volume *volume);
 
-/* The worse of the volume's state and the subvolume's; NULL: of the volume alone. A subvolume that
- * it does not report does not exist yet: the first PUT makes it, where the volume's own directory
- * is, and so that one's state counts. With the lock held. */
+/* Returns the worse of the volume's state and the disk's. If `subvolume` is NULL, returns the
+ * volume's state. A disk that was not reported does not exist yet. The first PUT creates it in the
+ * volume's own directory, so the state of that directory applies. */
 enum volume_state volumes_state_of(const struct volume *volume, const char *subvolume);
 
-/* Whether copies there count; see volumes_keeps(). `subvolume` NULL: on any of its disks. With the
- * lock held. */
+/* Implements volumes_keeps(). If `subvolume` is NULL, only the volume as a whole is considered. */
 bool volumes_keeps_copies(const struct volume *volume, const char *subvolume);
 
-/* Appends a place as it is reached; `volume` is that of it, or NULL. With the lock held. */
+/* Implements volumes_add_address(). `volume` is the location's volume, or NULL. */
 void volumes_write_address(const struct volume *volume, const char *place, struct buf *out);
 
 #endif

@@ -1,14 +1,13 @@
 /*
- * The volumes and what health checks find of them. One lock for readers and writers, held for a few
- * instructions: every request asks for states and ranks, while checks write a few times a second a
- * volume.
+ * This file implements the volume table and records the results of health checks in it. One
+ * read-write lock protects the table, and is held only briefly. Every request reads the table,
+ * while health checks write to it a few times per second for each volume.
  *
- * States are ordered from good to bad (enum volume_state), so that 'readable' and the like are
- * comparisons, and of two states the worse is the larger. volumes_set_state() is the only one that
- * changes a volume's state, logs it, and keeps the times that follow from it.
+ * States are ordered from best to worst (enum volume_state), so tests such as volume_readable() are
+ * simple comparisons. All state changes go through volumes_set_state(), which logs them and updates
+ * the timestamps.
  *
- * Nothing is ever taken out of the list, and a volume stays where it is in memory: positions and
- * names may be kept without the lock.
+ * Entries are never deleted or moved in memory, so positions and names stay valid without the lock.
  */
 #include "master/volumes/volumes_state.h"
 
@@ -124,13 +123,13 @@ size_t volumes_members(struct volumes *volumes)
 const char *volumes_name(struct volumes *volumes, size_t i)
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    const char *name = volumes->list[i]->name; /* never changes, never goes */
+    const char *name = volumes->list[i]->name; /* A name is never changed or freed. */
     (void)pthread_rwlock_unlock(&volumes->lock);
     return name;
 }
 
-/* Returns the report of a subvolume, or that of the volume's own directory if the subvolume does
- * not exist yet. Returns NULL if there is neither. */
+/* Returns the report of a disk, or that of the volume's own directory if the disk does not exist
+ * yet. Returns NULL if there is neither. */
 static const struct subvolume_report *report_of(const struct volume *volume, const char *subvolume)
 {
     const struct subvolume_report *root = NULL;
@@ -149,7 +148,8 @@ enum volume_state volumes_state_of(const struct volume *volume, const char *subv
     enum volume_state state = volume->facts.removed ? VOLUME_FOREIGN : volume->state;
     if (volume->facts.draining && state < VOLUME_DRAINING)
         state = VOLUME_DRAINING;
-    if (volume->waits && state < VOLUME_READ_ONLY) /* its disks say so each for itself, too */
+    /* This also covers disks that do not exist yet. */
+    if (volume->waits && state < VOLUME_READ_ONLY)
         state = VOLUME_READ_ONLY;
     const struct subvolume_report *disk = subvolume ? report_of(volume, subvolume) : NULL;
     return disk && disk->state > state ? disk->state : state;
@@ -166,9 +166,9 @@ bool volumes_keeps_copies(const struct volume *volume, const char *subvolume)
            volume->state != VOLUME_FOREIGN;
 }
 
-/* --- what is known of a place --- */
+/* --- Queries about a replica location --- */
 
-/* Of one of no volume in the table: nothing speaks against it. */
+/* The status of a replica location. A location on an unknown volume is assumed to be usable. */
 struct place_status {
     enum volume_state state;
     enum volume_kind kind;
@@ -294,7 +294,8 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
     return st;
 }
 
-/* FNV-1a over the volumes, and over the disks that are unavailable or were replaced. */
+/* The stamp is an FNV-1a hash of which volumes and disks are unreadable, and which disks were
+ * replaced. */
 uint64_t volumes_reach_stamp(struct volumes *volumes)
 {
     uint64_t stamp = 14695981039346656037ULL;
@@ -321,8 +322,8 @@ size_t volumes_keeping(struct volumes *volumes)
     return count;
 }
 
-/* True where what has been away since `down_since_ms` (0: it is not) is lost with this look.
- * `disk`: of the volume, "" for all of it. */
+/* Returns true, and counts the loss, if a volume or disk has been down for --down-after.
+ * `down_since_ms` is 0 if it is not down. `disk` is "" for the whole volume. */
 static bool becomes_lost(struct volumes *volumes, const struct volume *volume, const char *disk,
                          uint64_t down_since_ms, uint64_t now)
 {
@@ -414,7 +415,8 @@ bool volumes_lack_shards(struct volumes *volumes, char name[VOLUME_NAME_MAX + 1]
     return found;
 }
 
-/* What cannot be claimed by then, as on a full disk, is nothing to wait for. */
+/* After CLAIMS_MS, requests stop waiting for a claim, which may never succeed, for example on a
+ * full disk. */
 bool volumes_is_settling(const struct volume *volume)
 {
     return !volume->facts.removed &&
@@ -475,8 +477,8 @@ static void check_failed(struct volume *volume, const char *why)
         volumes_set_state(volume, VOLUME_SLOW, "a health check got no response");
 }
 
-/* For how long a disk has been away is known from the reports before. One that is there again is
- * used at once, as a volume is. */
+/* Carries a disk's downtime over from the previous report. A disk that is back is used again at
+ * once. */
 static void carry_down_time(const struct volume *volume, struct subvolume_report *now)
 {
     now->down_since_ms = now->state >= VOLUME_DOWN ? loop_now_ms() : 0;
@@ -534,7 +536,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
                 ? "its directory has a different identity; see 'Replaced' in larder-volume(8)"
                 : "the server at its address is not a larder-volume; see 'Replaced' in "
                   "larder-volume(8)");
-    } else if (report->foreign) { /* it is the one that it was, all the same */
+    } else if (report->foreign) { /* The identity is right, but the volume must not be used. */
         memcpy(facts->id, report->id, sizeof facts->id);
         volumes_set_state(volume, VOLUME_FOREIGN, report->why);
     } else {
