@@ -77,7 +77,7 @@ static enum status complain(struct backup *backup, const char *doing, const char
     return st;
 }
 
-static void count(struct backup *backup, const char *key)
+static void count_key(struct backup *backup, const char *key)
 {
     if (key[0] == '/' && ++backup->keys % 1000 == 0)
         progress_add(backup->progress, 1000);
@@ -158,7 +158,7 @@ static void end(struct backup *backup)
 static enum status count_entry(void *arg, const char *key, size_t key_len UNUSED,
                                const char *value UNUSED, size_t value_len UNUSED)
 {
-    count(arg, key);
+    count_key(arg, key);
     return ST_OK;
 }
 
@@ -361,8 +361,13 @@ static void report_backup(const struct backup *backup)
     buf_free(&text);
 }
 
-static int back_up(struct client *client, const char *file)
+/* Runs `larder backup`. `arg` points to the value of --master. */
+static int back_up(void *arg, char *const *args, int count UNUSED)
 {
+    const char *file = args[0];
+    struct client *client = client_new(*(char **)arg);
+    if (!client)
+        return EXIT_TROUBLE;
     bool is_stdout = strcmp(file, "-") == 0;
     struct backup backup = {.file = is_stdout ? "standard output" : file,
                             .fd = is_stdout ? STDOUT_FILENO : -1};
@@ -391,6 +396,7 @@ static int back_up(struct client *client, const char *file)
     else if (st == ST_NO_MEMORY && !backup.said)
         output_error("%s", status_text(st));
     end(&backup);
+    client_free(client);
     return st ? EXIT_FAILED : EXIT_OK;
 }
 
@@ -408,7 +414,7 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     struct backup *backup = arg;
     if (backup->skip)
         return ST_OK;
-    count(backup, key);
+    count_key(backup, key);
     return checkpoint_load_sink.entry(newindex_load(backup->index), key, key_len, value, value_len);
 }
 
@@ -490,8 +496,7 @@ static enum status load(struct backup *backup)
 static void report_restore(const struct backup *backup, const char *db)
 {
     struct buf text = BUF_INIT;
-    progress_number(&text, backup->keys);
-    buf_adds(&text, " keys, as of ");
+    progress_counts(&text, "# keys, as of ", &backup->keys);
     add_when(&text, backup);
     say("The index in %s has %s.\n", db, buf_text(&text));
     if (backup->shard)
@@ -508,13 +513,24 @@ static void report_restore(const struct backup *backup, const char *db)
     buf_free(&text);
 }
 
-static int restore_all(const char *file, const char *db, unsigned shard)
+struct restore_options {
+    char *db;
+    unsigned shard;
+};
+
+static int restore_all(void *arg, char *const *args, int count UNUSED)
 {
+    const struct restore_options *options = arg;
+    const char *file = args[0], *db = options->db;
+    if (!db) {
+        output_error("restore: --db DIR is missing: where the index is to be");
+        return EXIT_TROUBLE;
+    }
     bool is_stdin = strcmp(file, "-") == 0;
     char *old = NULL;
     struct backup backup = {.file = is_stdin ? "standard input" : file,
                             .fd = is_stdin ? STDIN_FILENO : -1,
-                            .shard = shard};
+                            .shard = options->shard};
     enum status st = begin(&backup, &index_sink, "restoring") ? newindex_restore(&backup.index, db)
                                                               : ST_NO_MEMORY;
     if (!st)
@@ -553,26 +569,16 @@ int backup_run(int argc, char **argv)
         "again, and 'larder verify --repair' brings that and the volumes together.\n"
         "Exit status: 0 the backup is whole, 1 it is not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
-    int rest = 0;
-    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
-    if (parsed == OPTIONS_OK && arguments_fit("larder backup", argc - rest, 1, 1)) {
-        struct client *client = client_new(master);
-        if (client)
-            result = back_up(client, argv[rest]);
-        client_free(client);
-    }
-    options_free(&program);
+    int result = arguments_run(&program, argc, argv, 1, 1, back_up, &master);
     return output_flush() ? result : EXIT_FAILED;
 }
 
 int restore_run(int argc, char **argv)
 {
-    char *db = NULL;
-    unsigned shard = 0;
+    struct restore_options restore = {0};
     const struct option_spec options[] = {
-        {"db", 'd', OPTION_TEXT, &db, 0, 0, NULL, "DIR", "the index directory (required)"},
-        {"shard", 0, OPTION_UNSIGNED, &shard, 1, INT32_MAX, NULL, "NAME",
+        {"db", 'd', OPTION_TEXT, &restore.db, 0, 0, NULL, "DIR", "the index directory (required)"},
+        {"shard", 0, OPTION_UNSIGNED, &restore.shard, 1, INT32_MAX, NULL, "NAME",
          "of a store with shards: whose index"},
     };
     const struct option_program program = {
@@ -587,15 +593,6 @@ int restore_run(int argc, char **argv)
         "index and the volumes together, the master refuses writes and reads of changed objects.\n"
         "Exit status: 0 the index is in place, 1 it is not, 2 wrong usage.",
         options, sizeof options / sizeof options[0]};
-    int rest = 0;
-    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
-    if (parsed == OPTIONS_OK && arguments_fit("larder restore", argc - rest, 1, 1)) {
-        if (db)
-            result = restore_all(argv[rest], db, shard);
-        else
-            output_error("restore: --db DIR is missing: where the index is to be");
-    }
-    options_free(&program);
+    int result = arguments_run(&program, argc, argv, 1, 1, restore_all, &restore);
     return output_flush() ? result : EXIT_FAILED;
 }

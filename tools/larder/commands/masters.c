@@ -15,11 +15,10 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/md5.h"
 #include "common/format/scheme.h"
-#include "tools/larder/api/client.h"
+#include "tools/larder/recovery/response.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -59,16 +58,11 @@ static bool add_member(struct members *members, const char *address)
     return member->client != NULL;
 }
 
-static bool find_members(struct members *members, const char *masters)
+static bool find_members(struct members *members, struct client *client, const char *masters)
 {
-    struct client *client = client_new(masters);
-    enum status st = client ? client_request(client, "GET", "/admin/status") : ST_NO_MEMORY;
-    if (!client || st || client_status(client) != 200) {
-        if (client)
-            client_explain(client, st, "ask for the masters", NULL);
-        client_free(client);
+    enum status st = client_request(client, "GET", "/admin/status");
+    if (response_expect(client, st, 200, "ask for the masters"))
         return false;
-    }
     struct json *json = client_json(client);
     const struct json *cluster = json_member(json, "cluster");
     const struct json *list = json_member(cluster, "members");
@@ -84,7 +78,6 @@ static bool find_members(struct members *members, const char *masters)
     for (const char *const *url = client_masters(client); named && *url && good; url++)
         good = add_member(members, *url + url_scheme_in(*url));
     json_free(json);
-    client_free(client);
     return good && members->count;
 }
 
@@ -94,42 +87,30 @@ static bool find_members(struct members *members, const char *masters)
 static bool read_digest(struct member *member)
 {
     enum status st = client_request(member->client, "GET", "/admin/digest");
-    if (st || client_status(member->client) != 200) {
-        client_explain(member->client, st, "read the digest of a master", NULL);
+    if (response_expect(member->client, st, 200, "read the digest of a master"))
         return false;
-    }
     struct json *json = client_json(member->client);
-    const char *digest = json_text(json_member(json, "digest"));
     member->sequence = (uint64_t)json_int(json_member(json, "sequence"), -1);
     member->keys = (uint64_t)json_int(json_member(json, "keys"), 0);
-    (void)snprintf(member->digest, sizeof member->digest, "%s", digest ? digest : "");
+    (void)snprintf(member->digest, sizeof member->digest, "%s", string_member(json, "digest"));
     json_free(json);
     return member->digest[0] != 0;
-}
-
-/* Only then do digests mean anything beside each other. */
-static bool same_sequence(const struct members *members)
-{
-    for (size_t i = 1; i < members->count; i++)
-        if (members->list[i].sequence != members->list[0].sequence)
-            return false;
-    return true;
 }
 
 /* Until all are at one sequence. Those that are at the highest need not be asked again. */
 static bool read_digests(struct members *members)
 {
-    uint64_t until = loop_now_ms() + PATIENCE_MS;
+    uint64_t until = loop_now_ms() + PATIENCE_MS, highest = 0;
     do {
-        uint64_t highest = 0;
-        for (size_t i = 0; i < members->count; i++)
-            highest = members->list[i].sequence > highest ? members->list[i].sequence : highest;
+        uint64_t lowest = UINT64_MAX;
         for (size_t i = 0; i < members->count; i++) {
             struct member *member = &members->list[i];
             if ((!member->digest[0] || member->sequence < highest) && !read_digest(member))
                 return false;
+            lowest = member->sequence < lowest ? member->sequence : lowest;
+            highest = member->sequence > highest ? member->sequence : highest;
         }
-        if (same_sequence(members))
+        if (lowest == highest)
             return true;
         (void)usleep(PAUSE_US);
     } while (loop_now_ms() < until && !interrupt_seen());
@@ -172,9 +153,8 @@ static void compare_keys(struct members *members, struct member *from, struct me
         buf_free(&path);
         buf_clear(&next);
         struct json *json = st ? NULL : client_json(from->client);
-        const char *more = json_text(json_member(json, "next"));
         const struct json *records = json_member(json, "records");
-        buf_adds(&next, more ? more : "");
+        buf_adds(&next, string_member(json, "next"));
         for (size_t i = 0; i < json_count(records) && members->named < NAMED_MAX; i++)
             compare_record(members, json_item(records, i), from, to);
         json_free(json);
@@ -209,12 +189,13 @@ static int judge(struct members *members)
 
 int masters_compare(const char *masters)
 {
-    struct members *members = calloc(1, sizeof *members);
+    struct members members = {0};
+    struct client *client = client_new(masters);
     int result = EXIT_TROUBLE;
-    if (members && find_members(members, masters) && read_digests(members))
-        result = judge(members);
-    for (size_t i = 0; members && i < members->count; i++)
-        client_free(members->list[i].client);
-    free(members);
+    if (client && find_members(&members, client, masters) && read_digests(&members))
+        result = judge(&members);
+    for (size_t i = 0; i < members.count; i++)
+        client_free(members.list[i].client);
+    client_free(client);
     return output_flush() ? result : EXIT_TROUBLE;
 }

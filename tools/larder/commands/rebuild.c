@@ -58,8 +58,8 @@ struct rebuild {
     /* Of the keys. */
     uint64_t live, unlinked, deleted, few, garbage, damaged, conflicts, fell_back, unsound;
     uint64_t laid_aside;
-    struct buf notes[NOTES_KEPT]; /* about keys that an operator should look at */
-    size_t note_count;            /* NOTES_KEPT at most */
+    struct buf notes;  /* x1 */
+    size_t note_count; /* x2 */
 };
 
 /* The lock on the index first: nothing that is asked of the volumes would be of use without it. An
@@ -190,7 +190,7 @@ static enum status rebuild_scan(struct rebuild *rebuild)
 
 /* --- key by key --- */
 
-static void count(struct rebuild *rebuild, const struct key *key, const struct resolution *of)
+static void count_key(struct rebuild *rebuild, const struct key *key, const struct resolution *of)
 {
     const struct record *record = &of->record;
     rebuild->live += record->state == KEY_LIVE;
@@ -212,22 +212,26 @@ static void count(struct rebuild *rebuild, const struct key *key, const struct r
                             : NULL;
     if (!note || rebuild->note_count == NOTES_KEPT)
         return;
-    struct buf *text = &rebuild->notes[rebuild->note_count++];
-    key_encode(text, key->bytes, key->len);
-    buf_addf(text, ": %s", note);
+    rebuild->note_count++;
+    buf_adds(&rebuild->notes, "  ");
+    key_encode(&rebuild->notes, key->bytes, key->len);
+    buf_addf(&rebuild->notes, ": %s\n", note);
 }
 
 /* Progress is told in portions, as its lock is taken for each. */
-static enum status write_keys(struct rebuild *rebuild, struct resolver *resolver,
-                              struct scan_reader *reader)
+static enum status rebuild_write(struct rebuild *rebuild)
 {
     enum { TELL_EVERY = 256 };
+    const struct resolve_options options = {rebuild->inventory, rebuild->subvolumes,
+                                            rebuild->replicas, 0};
+    struct resolver *resolver = resolver_new(&options);
+    struct scan_reader *reader = scan_reader_new(rebuild->scan);
     const struct shard_map *map = rebuild->topology.map;
     struct progress *progress =
         progress_new("writing the index", "files", rebuild->found.files + 1);
     struct scan_group group = {0};
     size_t files = 0;
-    enum status st = progress ? ST_OK : ST_NO_MEMORY;
+    enum status st = resolver && reader && progress ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = interrupt_seen() ? ST_CLOSED : scan_next(reader, &group))) {
         struct resolution resolution;
         files += group.files.count;
@@ -237,7 +241,7 @@ static enum status write_keys(struct rebuild *rebuild, struct resolver *resolver
         if (!st)
             st = newindex_add(rebuild->index, &group.key, &resolution.record);
         if (!st)
-            count(rebuild, &group.key, &resolution);
+            count_key(rebuild, &group.key, &resolution);
         record_free(&resolution.record);
         if (files >= TELL_EVERY) {
             progress_add(progress, files);
@@ -246,6 +250,8 @@ static enum status write_keys(struct rebuild *rebuild, struct resolver *resolver
     }
     scan_group_free(&group);
     progress_free(progress);
+    scan_reader_free(reader);
+    resolver_free(resolver);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
@@ -271,33 +277,7 @@ static enum status write_volumes(struct rebuild *rebuild)
     return st;
 }
 
-/* One thread and one pass: LevelDB writes keys that come in order fastest, and the volumes are
- * asked nothing more. */
-static enum status rebuild_write(struct rebuild *rebuild)
-{
-    const struct resolve_options options = {.inventory = rebuild->inventory,
-                                            .subvolumes = rebuild->subvolumes,
-                                            .replicas = rebuild->replicas};
-    struct resolver *resolver = resolver_new(&options);
-    struct scan_reader *reader = scan_reader_new(rebuild->scan);
-    enum status st = resolver && reader ? write_keys(rebuild, resolver, reader) : ST_NO_MEMORY;
-    scan_reader_free(reader);
-    resolver_free(resolver);
-    return st;
-}
-
 /* --- for people --- */
-
-/* As URLs, so they can be looked at. */
-static void report_strays(const struct walk_result *found)
-{
-    if (!found->strays)
-        return;
-    say("Files that tell no key; they were left alone%s:\n",
-        found->strays > WALK_STRAYS_KEPT ? " (the first of them)" : "");
-    for (size_t i = 0; i < WALK_STRAYS_KEPT && found->stray[i]; i++)
-        say("  %s\n", found->stray[i]);
-}
 
 /* To standard output, since it is the result; zeros are left out but for the first lines. */
 static void rebuild_report(const struct rebuild *rebuild)
@@ -340,11 +320,14 @@ static void rebuild_report(const struct rebuild *rebuild)
     progress_row(16, "unreadable", rebuild->found.unreadable,
                  "files that their volumes cannot read; their keys are in the index");
     if (rebuild->note_count)
-        say("Keys to look at%s:\n",
-            rebuild->note_count == NOTES_KEPT ? " (the first of them)" : "");
-    for (size_t i = 0; i < rebuild->note_count; i++)
-        say("  %s\n", buf_text(&rebuild->notes[i]));
-    report_strays(&rebuild->found);
+        say("Keys to look at%s:\n%s",
+            rebuild->note_count == NOTES_KEPT ? " (the first of them)" : "",
+            buf_text(&rebuild->notes));
+    if (rebuild->found.strays)
+        say("Files that tell no key; they were left alone%s:\n",
+            rebuild->found.strays > WALK_STRAYS_KEPT ? " (the first of them)" : "");
+    for (size_t i = 0; i < WALK_STRAYS_KEPT && rebuild->found.stray[i]; i++)
+        say("  %s\n", rebuild->found.stray[i]);
     if (inventory_incomplete(rebuild->inventory))
         say("What is on the volumes that were left out is not in the index. Wipe them before they "
             "come back, or rebuild once more with them.\n");
@@ -352,10 +335,30 @@ static void rebuild_report(const struct rebuild *rebuild)
 
 /* --- the command line --- */
 
+/* What the option table cannot say: which of them go together. */
+static bool check_usage(const struct rebuild *rebuild)
+{
+    const char *why = NULL;
+    if (!rebuild->db)
+        why = "--db DIR is missing: where the index is to be";
+    else if (rebuild->shard && !rebuild->join)
+        why = "--shard goes with --join URL, a master of another shard";
+    else if (rebuild->join && rebuild->volumes.count)
+        why = "with --join the store tells its volumes: leave --volumes out";
+    else if (!rebuild->join && !rebuild->volumes.count)
+        why = "--volumes HOST:PORT,... is missing: where the values are";
+    if (why)
+        output_error("rebuild: %s", why);
+    return !why;
+}
+
 /* Every step has said why it failed, but for lack of memory and what cannot happen. From
  * newindex_finish() on nothing is interrupted. What was not finished is removed with its struct. */
-static int rebuild_all(struct rebuild *rebuild)
+static int rebuild_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
+    struct rebuild *rebuild = arg;
+    if (!check_usage(rebuild))
+        return EXIT_TROUBLE;
     interrupt_watch();
     enum status st = rebuild->join ? rebuild_join(rebuild) : rebuild_begin(rebuild);
     if (!st)
@@ -381,29 +384,10 @@ static int rebuild_all(struct rebuild *rebuild)
     scan_discard(rebuild->scan);
     newindex_free(rebuild->index);
     walk_result_free(&rebuild->found);
-    for (size_t i = 0; i < rebuild->note_count; i++)
-        buf_free(&rebuild->notes[i]);
+    inventory_free(rebuild->inventory);
+    buf_free(&rebuild->notes);
     free(rebuild->old);
     return result;
-}
-
-/* What the option table cannot say: which of them go together. */
-static bool check_usage(const struct rebuild *rebuild, int extra)
-{
-    if (!arguments_fit("larder rebuild", extra, 0, 0))
-        return false;
-    const char *why = NULL;
-    if (!rebuild->db)
-        why = "--db DIR is missing: where the index is to be";
-    else if (rebuild->shard && !rebuild->join)
-        why = "--shard goes with --join URL, a master of another shard";
-    else if (rebuild->join && rebuild->volumes.count)
-        why = "with --join the store tells its volumes: leave --volumes out";
-    else if (!rebuild->join && !rebuild->volumes.count)
-        why = "--volumes HOST:PORT,... is missing: where the values are";
-    if (why)
-        output_error("rebuild: %s", why);
-    return !why;
 }
 
 static const char summary[] =
@@ -449,12 +433,5 @@ int rebuild_run(int argc, char **argv)
     const struct option_program program = {"larder rebuild",
                                            "--db DIR --volumes HOST:PORT,... [OPTION]...", summary,
                                            options, sizeof options / sizeof options[0]};
-    int rest = 0;
-    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
-    if (parsed == OPTIONS_OK && check_usage(&rebuild, argc - rest))
-        result = rebuild_all(&rebuild);
-    inventory_free(rebuild.inventory);
-    options_free(&program);
-    return result;
+    return arguments_run(&program, argc, argv, 0, 0, rebuild_all, &rebuild);
 }

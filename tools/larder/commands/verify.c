@@ -15,6 +15,7 @@
  */
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -63,11 +64,15 @@ struct verify {
     struct progress *progress;
     uint64_t keys; /* visible ones in the index; the main thread counts */
 
-    pthread_mutex_t lock; /* over all below */
-    enum status failed;   /* the first failure of a thread */
-    uint64_t suspects, unchecked, repaired;
-    uint64_t reports_accepted, reports_failed;
-    uint64_t problems; /* a key may have several */
+    struct workers *workers;  /* x1 */
+    struct findings findings; /* x2 */
+
+    atomic_int failed; /* x3 */
+    _Atomic uint64_t suspects, unchecked, repaired;
+    _Atomic uint64_t reports_accepted, reports_failed;
+
+    pthread_mutex_t lock; /* x4 */
+    uint64_t problems;    /* a key may have several */
     uint64_t of_problem[PROBLEM_COUNT];
 };
 
@@ -155,13 +160,14 @@ static void finish_text(const struct verify *verify, bool complete)
                     (uint64_t[]){verify->keys, verify->found.files, verify->found.bytes});
     buf_adds(&text, verify->deep ? "every copy was read; " : "");
     if (verify->found.strays)
-        progress_counts(&text, "# files that tell no key; ", &verify->found.strays);
+        progress_counts(&text, "# files that tell no key; ", (uint64_t[]){verify->found.strays});
     if (verify->found.unreadable)
-        progress_counts(&text, "# file~ could not be read; ", &verify->found.unreadable);
+        progress_counts(&text, "# file~ could not be read; ",
+                        (uint64_t[]){verify->found.unreadable});
     if (verify->unchecked)
-        progress_counts(&text, "# keys could not be looked at; ", &verify->unchecked);
+        progress_counts(&text, "# keys could not be looked at; ", (uint64_t[]){verify->unchecked});
     if (verify->repaired)
-        progress_counts(&text, "# keys were repaired; ", &verify->repaired);
+        progress_counts(&text, "# keys were repaired; ", (uint64_t[]){verify->repaired});
     if (verify->problems == 0)
         buf_adds(&text, complete ? "all is well" : "nothing was found so far");
     else
@@ -207,13 +213,11 @@ static void *checker_begin(void *arg)
     const struct examine_options options = {verify->master, verify->inventory, verify->scan,
                                             verify->throttle, verify->deep};
     struct checker *checker = calloc(1, sizeof *checker);
-    if (!checker)
-        return NULL;
-    checker->verify = verify;
-    checker->examiner = examiner_new(&options);
-    if (checker->examiner)
+    if (checker)
+        *checker = (struct checker){.verify = verify, .examiner = examiner_new(&options)};
+    if (checker && checker->examiner)
         return checker;
-    checker_end(checker);
+    free(checker);
     return NULL;
 }
 
@@ -221,24 +225,15 @@ static void *checker_begin(void *arg)
  * before each key, and stop. An interruption is one as well. */
 static enum status failure(struct verify *verify, enum status st)
 {
-    (void)pthread_mutex_lock(&verify->lock);
-    if (!verify->failed)
-        verify->failed = interrupt_seen() ? ST_CLOSED : st;
-    st = verify->failed;
-    (void)pthread_mutex_unlock(&verify->lock);
-    return st;
-}
-
-static void count(struct verify *verify, uint64_t *number, bool more)
-{
-    (void)pthread_mutex_lock(&verify->lock);
-    *number += more;
-    (void)pthread_mutex_unlock(&verify->lock);
+    int none = ST_OK;
+    (void)atomic_compare_exchange_strong(&verify->failed, &none,
+                                         (int)(interrupt_seen() ? ST_CLOSED : st));
+    return (enum status)verify->failed;
 }
 
 static enum status add_suspect(struct verify *verify, const struct key *key)
 {
-    count(verify, &verify->suspects, true);
+    verify->suspects++;
     return scan_add_suspect(verify->scan, key);
 }
 
@@ -251,7 +246,7 @@ static bool look(struct checker *checker, const struct key *key)
         st = examiner_run(checker->examiner, key, &checker->findings);
     if (st == ST_UNAVAILABLE || st == ST_NO_MEMORY)
         (void)failure(verify, st); /* all others would fail the same way */
-    count(verify, &verify->unchecked, st);
+    verify->unchecked += st != ST_OK;
     return !st;
 }
 
@@ -269,14 +264,12 @@ static bool send_findings(struct checker *checker, const struct key *key, bool m
 {
     enum { FAILURES_MAX = 10 };
     struct verify *verify = checker->verify;
-    (void)pthread_mutex_lock(&verify->lock);
     uint64_t failures = verify->reports_failed;
-    (void)pthread_mutex_unlock(&verify->lock);
     bool accepted =
         failures < FAILURES_MAX &&
         examiner_report(checker->examiner, key, &checker->findings, must_arrive && !failures);
-    count(verify, accepted ? &verify->reports_accepted : &verify->reports_failed,
-          accepted || must_arrive);
+    verify->reports_accepted += accepted;
+    verify->reports_failed += !accepted && must_arrive;
     return accepted;
 }
 
@@ -313,7 +306,7 @@ static void check_again(void *state, void *item)
     bool looked = look(checker, item);
     bool wrong = looked && checker->findings.count;
     bool repaired = wrong && verify->repair && repair_key(checker, item);
-    count(verify, &verify->repaired, repaired);
+    verify->repaired += repaired;
     if (wrong && !repaired)
         report_key(verify, item, &checker->findings);
     if (looked)
@@ -326,43 +319,36 @@ static void check_again(void *state, void *item)
 
 /* Holds a page of records and the files of one key, whatever the store's size. `workers` is NULL
  * without --deep. */
-static enum status compare_all(struct verify *verify, struct merge *merge, struct workers *workers)
+static enum status compare_key(void *arg, const struct info *info, struct scan_group *group)
 {
-    struct findings findings = {0};
-    const struct info *info;
-    struct scan_group *group;
-    enum status st = ST_OK;
-    while (!st && !(st = failure(verify, ST_OK)) && !(st = merge_next(merge, &info, &group))) {
-        bool visible = info && info_is_visible(&info->record);
-        st = examine_compare(verify->inventory, info, group, &findings);
-        if (!st && (findings.count || findings.differs_from_record))
-            st = add_suspect(verify, &group->key);
-        else if (!st && workers && visible)
-            st = workers_give_copy(workers, &group->key, sizeof group->key);
-        verify->keys += visible;
-        progress_add(verify->progress, group->files.count);
-    }
-    free(findings.list);
-    return st == ST_NOT_FOUND ? ST_OK : st;
+    struct verify *verify = arg;
+    bool visible = info && info_is_visible(&info->record);
+    enum status st = examine_compare(verify->inventory, info, group, &verify->findings);
+    if (!st && (verify->findings.count || verify->findings.differs_from_record))
+        st = add_suspect(verify, &group->key);
+    else if (!st && verify->deep && visible)
+        st = workers_give_copy(verify->workers, &group->key, sizeof group->key);
+    verify->keys += visible;
+    progress_add(verify->progress, group->files.count);
+    return st ? st : failure(verify, ST_OK);
 }
 
 /* The workers are finished before the suspects are flushed: its threads add to them. */
 static enum status verify_compare(struct verify *verify)
 {
     const struct workers_work work = {checker_begin, check_first, checker_end, verify};
-    struct workers *workers = verify->deep ? workers_new(verify->threads, &work) : NULL;
-    struct merge *merge = merge_new(keylist_new(verify->client, "/", 1), verify->scan);
+    verify->workers = verify->deep ? workers_new(verify->threads, &work) : NULL;
     verify->progress =
         progress_new(verify->deep ? "reading" : "comparing", "files", verify->found.files + 1);
     enum status st = ST_NO_MEMORY;
-    if (merge && verify->progress && (workers || !verify->deep))
-        st = compare_all(verify, merge, workers);
-    workers_finish(workers);
+    if (verify->progress && (verify->workers || !verify->deep))
+        st = merge_run(keylist_new(verify->client, "/", 1), verify->scan, compare_key, verify);
+    workers_finish(verify->workers);
     if (!st)
         st = failure(verify, ST_OK);
     if (!st)
         st = scan_flush(verify->scan);
-    merge_free(merge);
+    free(verify->findings.list);
     progress_free(verify->progress);
     return st;
 }
@@ -438,27 +424,28 @@ static enum status verify_begin(struct verify *verify)
     return st;
 }
 
-static enum status verify_run_all(struct verify *verify, bool *well)
+static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
-    enum status st = verify->throttle ? verify_begin(verify) : ST_NO_MEMORY;
-    if (!st)
-        st = walk_run(verify->inventory, verify->threads, verify->scan, &verify->found);
-    if (st)
-        return st;
-    return verify->reunion ? reconcile_run(verify->reunion, verify->scan, verify->found.files, well)
-                           : verify_keys(verify);
-}
-
-static int verify_all(struct verify *verify)
-{
+    struct verify *verify = arg;
+    if (verify->adopt && !verify->repair) {
+        output_error("verify: --adopt goes with --repair");
+        return EXIT_TROUBLE;
+    }
+    if (verify->masters)
+        return masters_compare(verify->master);
     bool well = true;
     interrupt_watch();
     verify->client = client_new(verify->master);
     if (!verify->client)
         return EXIT_TROUBLE;
-    (void)pthread_mutex_init(&verify->lock, NULL);
     verify->throttle = throttle_new(verify->rate);
-    enum status st = verify_run_all(verify, &well);
+    enum status st = verify->throttle ? verify_begin(verify) : ST_NO_MEMORY;
+    if (!st)
+        st = walk_run(verify->inventory, verify->threads, verify->scan, &verify->found);
+    if (!st && verify->reunion)
+        st = reconcile_run(verify->reunion, verify->scan, verify->found.files, &well);
+    else if (!st)
+        st = verify_keys(verify);
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
     if (interrupt_seen())
@@ -517,7 +504,7 @@ static const char summary[] =
 
 int verify_run(int argc, char **argv)
 {
-    struct verify verify = {.threads = 16, .settle_ms = 2000};
+    struct verify verify = {.threads = 16, .settle_ms = 2000, .lock = PTHREAD_MUTEX_INITIALIZER};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &verify.master, 0, 0, NULL, "URL", "the master"},
         {"deep", 0, OPTION_FLAG, &verify.deep, 0, 0, NULL, NULL,
@@ -541,13 +528,5 @@ int verify_run(int argc, char **argv)
     };
     const struct option_program program = {"larder verify", "[OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
-    int rest = 0;
-    enum options_result parsed = arguments_parse(&program, argc, argv, &rest);
-    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
-    if (parsed == OPTIONS_OK && verify.adopt && !verify.repair)
-        output_error("verify: --adopt goes with --repair");
-    else if (parsed == OPTIONS_OK && arguments_fit("larder verify", argc - rest, 0, 0))
-        result = verify.masters ? masters_compare(verify.master) : verify_all(&verify);
-    options_free(&program);
-    return result;
+    return arguments_run(&program, argc, argv, 0, 0, verify_all, &verify);
 }

@@ -124,11 +124,6 @@ static void check_beside(struct comparison *of, const struct scan_file *file,
               "its MD5 is %s, of the copy on %s it is %s", file->md5, other->place, other->md5);
 }
 
-static bool are_alike(const struct scan_file *a, const struct scan_file *b)
-{
-    return a->size == b->size && strcmp(a->md5, b->md5) == 0;
-}
-
 /* Returns the first of the replicas that agree with the most others. That is no proof that it is
  * intact, but it makes the output name the replica that stands out. */
 static const struct scan_file *most_common(const struct scan_file *const *files, size_t count)
@@ -138,7 +133,7 @@ static const struct scan_file *most_common(const struct scan_file *const *files,
     for (size_t i = 0; i < count; i++) {
         size_t alike = 0;
         for (size_t j = 0; j < count; j++)
-            alike += are_alike(files[i], files[j]);
+            alike += scan_files_match(files[i], files[j]);
         if (alike > most) {
             most = alike;
             best = files[i];
@@ -366,7 +361,7 @@ struct sought {
 static enum status compare_tombstone(void *arg, const struct key *key, uint64_t generation)
 {
     struct sought *sought = arg;
-    if (key->len == sought->key->len && memcmp(key->bytes, sought->key->bytes, key->len) == 0) {
+    if (key_order(key->bytes, key->len, sought->key->bytes, sought->key->len) == 0) {
         sought->found = true;
         sought->tombstone.generation = generation;
     }
@@ -471,8 +466,8 @@ bool examiner_mend(struct examiner *examiner, const struct key *key,
 {
     bool can = false;
     for (size_t i = 0; i < findings->count; i++)
-        can = can || (findings->list[i].problem != PROBLEM_EXTRA &&
-                      findings->list[i].problem != PROBLEM_TOMBSTONE);
+        can |= findings->list[i].problem != PROBLEM_EXTRA &&
+               findings->list[i].problem != PROBLEM_TOMBSTONE;
     return can && !client_key_request(examiner->client, "REBALANCE", key, "") &&
            client_status(examiner->client) == 204;
 }

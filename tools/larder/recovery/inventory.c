@@ -20,15 +20,14 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/base/table.h"
 #include "common/format/address.h"
 #include "common/format/owner.h"
 #include "common/format/scheme.h"
 #include "common/http/http_fetch.h"
-#include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
+#include "tools/larder/recovery/response.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -140,14 +139,12 @@ static enum status take_volume(struct inventory *inventory, const char *text)
 /* Whether there is such a volume is asked later, when an old index was read. */
 static enum status take_left_out(struct inventory *inventory, const char *text)
 {
-    const char *why = address_volume_name(text, strlen(text),
-                                          inventory->left_out[inventory->left_out_count].text);
-    if (!why) {
-        inventory->left_out_count++;
-        return ST_OK;
-    }
-    output_error("--without %s: %s. Use host:port, host:port/path or host:port/svXX", text, why);
-    return ST_BAD_REQUEST;
+    struct name *name = &inventory->left_out[inventory->left_out_count++];
+    const char *why = address_volume_name(text, strlen(text), name->text);
+    if (why)
+        output_error("--without %s: %s. Use host:port, host:port/path or host:port/svXX", text,
+                     why);
+    return why ? ST_BAD_REQUEST : ST_OK;
 }
 
 enum status inventory_new(struct inventory **made, const struct option_list *volumes,
@@ -228,24 +225,18 @@ enum status inventory_moved(struct inventory *inventory, const char *name, const
 
 /* --- the master's list --- */
 
-static const char *text_of(const struct json *volume, const char *name)
-{
-    const char *text = json_text(json_member(volume, name));
-    return text ? text : "";
-}
-
 /* An older master tells names only. */
 static void take_told(struct inventory_volume *volume, const struct json *told)
 {
-    const char *address = text_of(told, "address");
+    const char *address = string_member(told, "address");
     if (*address && strlen(address) <= VOLUME_NAME_MAX) {
         memcpy(volume->address, address, strlen(address) + 1);
         volume->named = true;
     }
-    volume->kind = text_of(told, "kind");
-    volume->state = text_of(told, "state");
-    volume->told_identity = text_of(told, "id");
-    volume->why = text_of(told, "why");
+    volume->kind = string_member(told, "kind");
+    volume->state = string_member(told, "state");
+    volume->told_identity = string_member(told, "id");
+    volume->why = string_member(told, "why");
     volume->added_ms = json_int(json_member(told, "added"), 0);
 }
 
@@ -257,16 +248,15 @@ enum status inventory_fetch(struct inventory **made, struct client *client,
     static const struct option_list nothing;
     *made = NULL;
     enum status st = client_request(client, "GET", "/admin/volumes");
-    if (st || client_status(client) != 200) {
-        client_explain(client, st, "ask for the volumes", NULL);
-        return st ? st : ST_PEER;
-    }
+    st = response_expect(client, st, 200, "ask for the volumes");
+    if (st)
+        return st;
     struct json *told = client_json(client);
     const struct json *list = json_member(told, "volumes");
     struct option_list names = {calloc(json_count(list) + 1, sizeof *names.items), 0};
     bool understood = list && names.items;
     for (; understood && names.count < json_count(list); names.count++) {
-        names.items[names.count] = (char *)text_of(json_item(list, names.count), "name");
+        names.items[names.count] = (char *)string_member(json_item(list, names.count), "name");
         understood = *names.items[names.count];
     }
     if (understood)
@@ -319,47 +309,48 @@ static enum status check_owners(const struct inventory *inventory)
 
 /* --- what a volume says of itself --- */
 
-/* A subvolume whose disk is away looks like an empty one. */
-struct missing_disks {
-    const struct inventory *inventory;
-    const char *volume;
-    bool any;
+/* x1 */
+struct probe {
+    struct inventory *inventory;
+    struct inventory_volume *volume;
+    struct http_fetcher *fetcher;
+    struct owner busy; /* x2 */
+    enum status st;    /* x3 */
 };
 
 /* Called for each disk of a health answer. */
 static void check_disk(void *arg, const char *name, const struct json *disk)
 {
-    struct missing_disks *missing = arg;
+    struct probe *probe = arg;
     char place[INVENTORY_PLACE];
-    (void)snprintf(place, sizeof place, "%s%s%.40s", missing->volume, *name ? "/" : "", name);
-    if (strcmp(text_of(disk, "state"), "missing") != 0 ||
-        inventory_left_out(missing->inventory, place))
+    (void)snprintf(place, sizeof place, "%s%s%.40s", probe->volume->name, *name ? "/" : "", name);
+    if (strcmp(string_member(disk, "state"), "missing") != 0 ||
+        inventory_left_out(probe->inventory, place))
         return;
     output_error(
         "the disk of %s is missing (not mounted?). Mount it and start the volume again, or "
         "leave it out with '--without %s': what is on it is not looked at then",
         place, place);
-    missing->any = true;
+    probe->st = ST_UNAVAILABLE;
 }
 
 /* The volume was told its name by the master, and may have got another address since. */
-static enum status take_health(const struct inventory *inventory, struct inventory_volume *volume,
-                               const struct json *health)
+static enum status take_health(struct probe *probe, const struct json *health)
 {
+    struct inventory_volume *volume = probe->volume;
     char name[VOLUME_NAME_MAX + 1];
-    const char *told = text_of(health, "name");
+    const char *told = string_member(health, "name");
     if (!volume->named && !placement_volume_name(told, strlen(told), name) &&
         strcmp(name, volume->name) != 0) {
         output_error("%s says that the store knows it as %s", volume->address, name);
         memcpy(volume->name, name, sizeof name);
     }
     volume->is_larder = true;
-    const char *id = text_of(health, "id");
+    const char *id = string_member(health, "id");
     if (strlen(id) == IDENTITY_SIZE && strspn(id, "0123456789abcdef") == IDENTITY_SIZE)
         memcpy(volume->identity, id, sizeof volume->identity);
-    struct missing_disks missing = {inventory, volume->name, false};
-    json_each(json_member(health, "subvolumes"), check_disk, &missing);
-    return missing.any ? ST_UNAVAILABLE : ST_OK;
+    json_each(json_member(health, "subvolumes"), check_disk, probe);
+    return probe->st;
 }
 
 /* Places that were left out do not become places at all. */
@@ -388,14 +379,6 @@ enum {
     PLAIN_WAIT_MS = 2500 /* until a master that lives has written there again */
 };
 
-/* What one volume says. */
-struct owned {
-    struct inventory *inventory;
-    const struct inventory_volume *volume;
-    struct owner busy; /* a master that uses it; without a store: none */
-    enum status st;
-};
-
 /* Each disk tells its own number of a turn; the highest holds. */
 static enum status add_turn(struct inventory *inventory, const struct epoch *turn)
 {
@@ -415,35 +398,36 @@ static enum status add_turn(struct inventory *inventory, const struct epoch *tur
 }
 
 /* As the volume has it in a line of text. */
-static void take_owner(struct owned *owned, const char *text, bool heard)
+static void take_owner(struct probe *probe, const char *text, bool heard)
 {
     struct owner owner;
-    char *store = owned->inventory->store;
-    if (owned->st || !owner_parse(&owner, text))
+    char *store = probe->inventory->store;
+    if (probe->st || !owner_parse(&owner, text))
         return;
     if (heard)
-        owned->busy = owner;
+        probe->busy = owner;
     if (!store[0])
         memcpy(store, owner.store, sizeof owner.store);
     if (strcmp(store, owner.store) == 0) {
-        owned->st = add_turn(owned->inventory, &owner.turn);
+        probe->st = add_turn(probe->inventory, &owner.turn);
         return;
     }
     output_error("%s belongs to store %s, others of the list to store %s: name the volumes of one "
                  "store only",
-                 owned->volume->name, owner.store, store);
-    owned->st = ST_CONFLICT;
+                 probe->volume->name, owner.store, store);
+    probe->st = ST_CONFLICT;
 }
 
 static void take_disk(void *arg, const char *name UNUSED, const struct json *disk)
 {
-    take_owner(arg, text_of(disk, "owner"), json_bool(json_member(disk, "heard"), false));
+    take_owner(arg, string_member(disk, "owner"), json_bool(json_member(disk, "heard"), false));
 }
 
 /* Appends a file that a master keeps on a plain server; nothing where there is none. */
-static enum status read_plain(const struct inventory_volume *volume, struct http_fetcher *fetcher,
-                              const char *file, struct buf *text)
+static enum status read_plain(const struct probe *probe, const char *file, struct buf *text)
 {
+    const struct inventory_volume *volume = probe->volume;
+    struct http_fetcher *fetcher = probe->fetcher;
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s%s/.larder/%s", url_scheme(), volume->address, file);
     const struct http_call_spec spec = {
@@ -460,49 +444,48 @@ static enum status read_plain(const struct inventory_volume *volume, struct http
     return st ? st : buf_ok(text) ? ST_OK : ST_NO_MEMORY;
 }
 
-static enum status read_shards(const struct owned *owned, struct http_fetcher *fetcher,
-                               const struct json *health, struct owner_list *list)
+static enum status read_shards(const struct probe *probe, const struct json *health,
+                               struct owner_list *list)
 {
     struct buf text = BUF_INIT;
-    enum status st = health ? ST_OK : read_plain(owned->volume, fetcher, OWNER_LIST_FILE, &text);
-    (void)!owner_parse_list(list, health ? text_of(health, "list") : buf_text(&text));
+    enum status st = health ? ST_OK : read_plain(probe, OWNER_LIST_FILE, &text);
+    (void)!owner_parse_list(list, health ? string_member(health, "list") : buf_text(&text));
     for (size_t i = 0; i < list->count; i++)
         list->shards[i] = (struct owner_shard){.name = list->shards[i].name};
-    if (list->count && list->number >= owned->inventory->shards.number)
-        owned->inventory->shards = *list;
+    if (list->count && list->number >= probe->inventory->shards.number)
+        probe->inventory->shards = *list;
     buf_free(&text);
     return st;
 }
 
 /* Takes the owners that count, and appends their lines. With `before`, those of a while ago, one
  * whose line has changed is heard. True where one has not let go. */
-static bool read_owners(struct owned *owned, struct http_fetcher *fetcher,
-                        const struct owner_list *list, const char *before, struct buf *lines)
+static bool read_owners(struct probe *probe, const struct owner_list *list, const char *before,
+                        struct buf *lines)
 {
-    unsigned only = owned->inventory->shard;
+    unsigned only = probe->inventory->shard;
     bool held = false;
-    for (size_t i = 0; i <= (only ? 0 : list->count) && !owned->st; i++) {
+    for (size_t i = 0; i <= (only ? 0 : list->count) && !probe->st; i++) {
         char file[OWNER_FILE_SIZE];
         struct owner owner;
         size_t start = lines->len;
         owner_file(only ? only : i ? list->shards[i - 1].name : 1, file);
-        owned->st = read_plain(owned->volume, fetcher, file, lines);
+        probe->st = read_plain(probe, file, lines);
         buf_addc(lines, '\n');
         const char *line = buf_text(lines) + start;
         held |= owner_parse(&owner, line) && !owner_has_released(&owner);
-        take_owner(owned, line, before && !strstr(before, line));
+        take_owner(probe, line, before && !strstr(before, line));
     }
     return held;
 }
 
 /* A master writes its line anew every second, each time a little different. */
-static void ask_plain(struct owned *owned, struct http_fetcher *fetcher,
-                      const struct owner_list *list)
+static void ask_plain(struct probe *probe, const struct owner_list *list)
 {
     struct buf lines = BUF_INIT, later = BUF_INIT;
-    if (read_owners(owned, fetcher, list, NULL, &lines)) {
+    if (read_owners(probe, list, NULL, &lines)) {
         interrupt_sleep(PLAIN_WAIT_MS);
-        (void)read_owners(owned, fetcher, list, buf_text(&lines), &later);
+        (void)read_owners(probe, list, buf_text(&lines), &later);
     }
     buf_free(&lines);
     buf_free(&later);
@@ -510,38 +493,39 @@ static void ask_plain(struct owned *owned, struct http_fetcher *fetcher,
 
 /* Asks for the health of the volume, until no master uses it where none may. Without `why` it was
  * said what fails. */
-static enum status ask_health(struct inventory *inventory, const struct inventory_volume *volume,
-                              struct http_fetcher *fetcher, struct json **health, char *why)
+static enum status ask_health(struct probe *probe, struct json **health, char *why)
 {
-    struct owned owned = {.inventory = inventory, .volume = volume};
+    const struct inventory *inventory = probe->inventory;
+    const struct inventory_volume *volume = probe->volume;
     for (int i = 0; i < TRIES && !interrupt_seen(); i++) {
         struct owner_list list;
         if (i)
             interrupt_sleep(WAIT_MS);
         json_free(*health);
-        enum status st = volume_health(fetcher, volume->address, inventory->shard, health, why);
-        if (!st)
-            why[0] = '\0'; /* a WebDAV server's 404 for the health check is not a failure */
-        if (!st)
-            st = read_shards(&owned, fetcher, *health, &list);
+        enum status st =
+            volume_health(probe->fetcher, volume->address, inventory->shard, health, why);
+        if (st)
+            return st;
+        why[0] = '\0'; /* a WebDAV server's 404 for the health check is not a failure */
+        st = read_shards(probe, *health, &list);
         if (st || (inventory->told && !inventory->shard))
             return st;
-        owned.busy.store[0] = 0;
+        probe->busy.store[0] = 0;
         if (*health)
-            json_each(json_member(*health, "subvolumes"), take_disk, &owned);
+            json_each(json_member(*health, "subvolumes"), take_disk, probe);
         else
-            ask_plain(&owned, fetcher, &list);
+            ask_plain(probe, &list);
         const struct json *others = json_member(*health, "others");
         for (size_t j = 0; j < json_count(others); j++)
-            take_disk(&owned, "", json_item(others, j));
-        if (owned.st || !owned.busy.store[0])
-            return owned.st;
+            take_disk(probe, "", json_item(others, j));
+        if (probe->st || !probe->busy.store[0])
+            return probe->st;
         if (!*health)
             break; /* that took long enough */
     }
     if (!interrupt_seen())
         output_error(
-            "%s is in use by the master %s: stop it first%s", volume->name, owned.busy.master,
+            "%s is in use by the master %s: stop it first%s", volume->name, probe->busy.master,
             inventory->shard || inventory->shards.count < 2
                 ? ""
                 : ", and all other shards, to make one index of the whole store. For that of "
@@ -559,7 +543,8 @@ static enum status call(struct inventory *inventory, size_t i, struct http_fetch
     struct json *health = NULL;
     struct listing *root = NULL;
     struct inventory_volume *volume = &inventory->volumes[i];
-    enum status st = ask_health(inventory, volume, fetcher, &health, why);
+    struct probe probe = {.inventory = inventory, .volume = volume, .fetcher = fetcher};
+    enum status st = ask_health(&probe, &health, why);
     if (!st)
         st = volume_list(fetcher, volume->address, "", false, &root, why);
     if (st && (proxy_is_at_fault(why) || failure_is_rejection(why)))
@@ -569,7 +554,7 @@ static enum status call(struct inventory *inventory, size_t i, struct http_fetch
                      "%s': what is on it is not looked at then",
                      volume->name, why, volume->name);
     if (!st && health)
-        st = take_health(inventory, volume, health);
+        st = take_health(&probe, health);
     if (!st)
         st = add_place(inventory, i, "");
     for (size_t j = 0; j < listing_count(root) && !st; j++) {
@@ -590,8 +575,7 @@ static enum status check_doubles(const struct inventory *inventory)
         for (size_t j = 0; j < i; j++) {
             const struct inventory_volume *a = &inventory->volumes[i];
             const struct inventory_volume *b = &inventory->volumes[j];
-            bool same = a->identity[0] && strcmp(a->identity, b->identity) == 0;
-            if (same)
+            if (a->identity[0] && strcmp(a->identity, b->identity) == 0)
                 output_error(
                     "%s and %s are one and the same volume: give it under the name by which "
                     "the master knows it",
@@ -600,8 +584,9 @@ static enum status check_doubles(const struct inventory *inventory)
                 output_error("%s and %s both are the volume %s of the store: one of them is not; "
                              "leave it out of the list",
                              b->address, a->address, a->name);
-            if (same || strcmp(a->name, b->name) == 0)
-                return ST_BAD_REQUEST;
+            else
+                continue;
+            return ST_BAD_REQUEST;
         }
     return ST_OK;
 }

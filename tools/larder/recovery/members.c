@@ -5,13 +5,12 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/json.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
-#include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/response.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
@@ -23,16 +22,11 @@ enum {
 /* The list of each volume of an inventory. */
 struct lists {
     const struct inventory *inventory;
+    struct http_fetcher *fetcher;
     struct json **of; /* NULL for a volume that has none */
     size_t count;
     const struct json *newest; /* NULL if no volume has one */
 };
-
-static const char *text_of(const struct json *object, const char *name)
-{
-    const char *text = json_text(json_member(object, name));
-    return text ? text : "";
-}
 
 /* A volume that does not respond is reported later, by inventory_call(). */
 static struct json *read_list(struct http_fetcher *fetcher, const char *address)
@@ -66,20 +60,19 @@ static enum status lists_read(struct lists *lists, const struct inventory *inven
     size_t count;
     (void)inventory_volumes(inventory, &count);
     *lists = (struct lists){.inventory = inventory,
+                            .fetcher = http_fetcher_new(),
                             .of = (struct json **)calloc(count + 1, sizeof(struct json *))};
-    struct http_fetcher *fetcher = lists->of ? http_fetcher_new() : NULL;
-    if (!fetcher)
+    if (!lists->fetcher || !lists->of)
         return ST_NO_MEMORY;
     for (; lists->count < count; lists->count++) {
         const struct inventory_volume *volume = inventory_volume(inventory, lists->count);
         if (inventory_left_out(inventory, volume->name))
             continue;
-        struct json *list = lists->of[lists->count] = read_list(fetcher, volume->address);
+        struct json *list = lists->of[lists->count] = read_list(lists->fetcher, volume->address);
         if (version_of(list) > version_of(lists->newest) &&
-            (!store || strcmp(text_of(list, "store"), store) == 0))
+            (!store || strcmp(string_member(list, "store"), store) == 0))
             lists->newest = list;
     }
-    http_fetcher_free(fetcher);
     return ST_OK;
 }
 
@@ -88,16 +81,18 @@ static void lists_free(struct lists *lists)
     for (size_t i = 0; i < lists->count; i++)
         json_free(lists->of[i]);
     free((void *)lists->of);
+    http_fetcher_free(lists->fetcher);
 }
 
 /* A volume that has a new address is recognized by the name in its own list. */
 static bool is_present(const struct lists *lists, const struct json *member)
 {
-    const char *name = text_of(member, "name");
+    const char *name = string_member(member, "name");
     for (size_t i = 0; i < lists->count; i++) {
         const struct inventory_volume *volume = inventory_volume(lists->inventory, i);
-        if (strcmp(volume->name, name) == 0 || strcmp(text_of(lists->of[i], "self"), name) == 0 ||
-            strcmp(volume->address, text_of(member, "address")) == 0)
+        if (strcmp(volume->name, name) == 0 ||
+            strcmp(string_member(lists->of[i], "self"), name) == 0 ||
+            strcmp(volume->address, string_member(member, "address")) == 0)
             return true;
     }
     return false;
@@ -130,15 +125,6 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
     return empty;
 }
 
-/* No key is lost if a volume without objects, such as a drained one, is left out. */
-static bool is_empty(const char *address)
-{
-    struct http_fetcher *fetcher = http_fetcher_new();
-    bool empty = fetcher && has_no_files(fetcher, address, "", NULL, 0);
-    http_fetcher_free(fetcher);
-    return empty;
-}
-
 enum status members_require(struct inventory *inventory)
 {
     struct lists lists;
@@ -146,8 +132,9 @@ enum status members_require(struct inventory *inventory)
     const struct json *members = json_member(lists.newest, "volumes");
     for (size_t i = 0; i < json_count(members) && !st; i++) {
         const struct json *member = json_item(members, i);
-        const char *name = text_of(member, "name"), *address = text_of(member, "address");
-        if (!is_present(&lists, member) && !is_empty(address))
+        const char *name = string_member(member, "name"),
+                   *address = string_member(member, "address");
+        if (!is_present(&lists, member) && !has_no_files(lists.fetcher, address, "", NULL, 0))
             st = inventory_moved(inventory, name, address);
     }
     lists_free(&lists);
@@ -159,18 +146,15 @@ static enum status add_volume(struct client *client, const char *address)
     output_error("the store also has the volume %s, which this index does not know; adding it",
                  address);
     enum status st = client_post(client, "/admin/add-volume", address);
-    if (!st && client_status(client) == 200)
-        return ST_OK;
-    client_explain(client, st, "add the volume", NULL);
-    return st ? st : ST_PEER;
+    return response_expect(client, st, 200, "add the volume");
 }
 
 static bool is_listed(const struct json *members, const struct inventory_volume *volume)
 {
     for (size_t i = 0; i < json_count(members); i++) {
         const struct json *member = json_item(members, i);
-        if (strcmp(text_of(member, "name"), volume->name) == 0 ||
-            strcmp(text_of(member, "address"), volume->address) == 0)
+        if (strcmp(string_member(member, "name"), volume->name) == 0 ||
+            strcmp(string_member(member, "address"), volume->address) == 0)
             return true;
     }
     return false;
@@ -184,10 +168,7 @@ static enum status remove_volume(struct client *client, const char *name)
                  "again",
                  name);
     enum status st = client_post(client, "/admin/remove-volume?lost", name);
-    if (!st && client_status(client) == 200)
-        return ST_OK;
-    client_explain(client, st, "remove the volume", NULL);
-    return st ? st : ST_PEER;
+    return response_expect(client, st, 200, "remove the volume");
 }
 
 /* A list says nothing about a volume that joined after it was written. A volume that is named in
@@ -219,15 +200,13 @@ static enum status add_once(struct client *client, const struct option_list *wit
     struct inventory *inventory;
     struct lists lists;
     enum status st = inventory_fetch(&inventory, client, without);
-    if (st) {
-        inventory_free(inventory);
+    if (st)
         return st;
-    }
     st = lists_read(&lists, inventory, store);
     const struct json *members = json_member(lists.newest, "volumes");
     for (size_t i = 0; i < json_count(members) && !st; i++)
         if (!is_present(&lists, json_item(members, i))) {
-            st = add_volume(client, text_of(json_item(members, i), "address"));
+            st = add_volume(client, string_member(json_item(members, i), "address"));
             ++*added;
         }
     if (!st && !*added)
@@ -246,7 +225,7 @@ enum status members_add_missing(struct client *client, const struct option_list 
         return st;
     }
     struct json *report = client_json(client);
-    const char *store = text_of(report, "store");
+    const char *store = string_member(report, "store");
     size_t added = *store != '\0';
     for (int i = 0; i < ROUNDS && added && !st; i++) {
         added = 0;

@@ -1,4 +1,4 @@
-/* The list of keys and a scan, both in the order of keys, side by side. */
+/* Pairs each record of the index with the files that a scan found for the same key. */
 #ifndef LARDER_TOOLS_MERGE_H
 #define LARDER_TOOLS_MERGE_H
 
@@ -7,19 +7,18 @@
 
 struct info;
 struct keylist;
-struct merge;
 struct scan;
 struct scan_group;
 
-/* Takes the list over, which may be NULL; the scan must outlive it. NULL: no memory. */
-struct merge *merge_new(struct keylist *list, const struct scan *scan) MUST_CHECK;
-void merge_free(struct merge *merge);
+/* Processes one key. `info` is NULL if the list does not have the key. If the scan does not have
+ * it, `group` is empty except for the key. Both are valid only during the call, which may reorder
+ * the group's files. */
+typedef enum status merge_visit(void *arg, const struct info *info, struct scan_group *group);
 
-/* The next key that either side has: its record (NULL where the index has none) and what was found
- * of it (an empty group where nothing was; its key is set all the same). Both belong to the merge,
- * until the next call; the files may be put into another order. ST_NOT_FOUND at the end; for all
- * else but ST_OK it has said why. */
-enum status merge_next(struct merge *merge, const struct info **info,
-                       struct scan_group **group) MUST_CHECK;
+/* Calls `visit`, in key order, for every key that is in `list` or in `scan`, and then frees `list`.
+ * Stops at the first error and returns it. If the list or the scan cannot be read, an error has
+ * been printed. Returns ST_NO_MEMORY if `list` is NULL. */
+enum status merge_run(struct keylist *list, const struct scan *scan, merge_visit *visit,
+                      void *arg) MUST_CHECK;
 
 #endif

@@ -13,7 +13,6 @@
  */
 #include "tools/larder/recovery/reconcile.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -65,6 +64,10 @@ struct reunion {
     const struct shard_map *map; /* and its map, or NULL */
     struct resolver *resolver;
     struct progress *progress;
+    struct keylist *work;  /* x1 */
+    struct info next_work; /* x2 */
+    enum status work_st;   /* x3 */
+
     struct buf batch; /* records as JSON, with commas between */
     uint64_t counts[RESOLVE_ENDS];
     uint64_t damaged, conflicts, laid_aside;
@@ -354,44 +357,38 @@ static enum status visit(struct reunion *reunion, const struct record *known,
     return interrupt_seen() && !st ? ST_CLOSED : st;
 }
 
-/* The keys that have work, read alongside the others. */
-struct work {
-    struct keylist *list;
-    struct info next;
-    enum status st; /* of reading that */
-};
-
 /* A key that the list does not show may have a tombstone in the index, or a write under way. */
-static enum status visit_unlisted(struct reunion *reunion, struct work *work,
-                                  struct scan_group *group)
+static enum status visit_merged(void *arg, const struct info *info, struct scan_group *group)
 {
+    struct reunion *reunion = arg;
+    if (info)
+        return visit(reunion, &info->record, group);
+    struct info *next = &reunion->next_work;
     struct record absent;
     int order = 1;
     record_init(&absent);
-    while (!work->st && (order = strcmp(work->next.key.bytes, group->key.bytes)) < 0)
-        work->st = keylist_next(work->list, &work->next);
-    if (work->st && work->st != ST_NOT_FOUND)
-        return work->st;
-    return visit(reunion, order ? &absent : &work->next.record, group);
+    while (!reunion->work_st && (order = strcmp(next->key.bytes, group->key.bytes)) < 0)
+        reunion->work_st = keylist_next(reunion->work, next);
+    if (reunion->work_st && reunion->work_st != ST_NOT_FOUND)
+        return reunion->work_st;
+    return visit(reunion, order ? &absent : &next->record, group);
 }
 
 /* --- all keys --- */
 
-/* Both are sorted by key, so every key of either side is met once, in bounded memory. */
+/* x4 */
 static enum status visit_side_by_side(struct reunion *reunion, const struct scan *scan)
 {
-    struct merge *merge = merge_new(keylist_new_restored(reunion->client, false), scan);
-    struct work work = {.list = keylist_new_restored(reunion->client, true)};
-    const struct info *info;
-    struct scan_group *group;
-    info_init(&work.next);
-    enum status st = merge && work.list ? ST_OK : ST_NO_MEMORY;
-    while (!st && !(st = merge_next(merge, &info, &group)))
-        st = info ? visit(reunion, &info->record, group) : visit_unlisted(reunion, &work, group);
-    info_free(&work.next);
-    keylist_free(work.list);
-    merge_free(merge);
-    return st == ST_NOT_FOUND ? ST_OK : st;
+    reunion->work = keylist_new_restored(reunion->client, true);
+    if (!reunion->work)
+        return ST_NO_MEMORY;
+    reunion->work_st = ST_OK;
+    info_init(&reunion->next_work);
+    enum status st =
+        merge_run(keylist_new_restored(reunion->client, false), scan, visit_merged, reunion);
+    info_free(&reunion->next_work);
+    keylist_free(reunion->work);
+    return st ? st : send(reunion);
 }
 
 /* Keys that are neither in the list nor on a volume: work that has nothing to speak of any more. */
@@ -414,19 +411,7 @@ static enum status visit_work(struct reunion *reunion, const struct scan *scan)
     scan_group_free(&group);
     scan_reader_free(reader);
     keylist_free(list);
-    return st == ST_NOT_FOUND ? ST_OK : st;
-}
-
-/* What the first part found is sent before the second asks the index for its work: keys that were
- * just settled are not in it any more. */
-static enum status visit_all(struct reunion *reunion, const struct scan *scan)
-{
-    enum status st = visit_side_by_side(reunion, scan);
-    if (!st)
-        st = send(reunion);
-    if (!st)
-        st = visit_work(reunion, scan);
-    return st ? st : send(reunion);
+    return st == ST_NOT_FOUND ? send(reunion) : st;
 }
 
 /* --- all of it --- */
@@ -476,9 +461,8 @@ static enum status make_resolver(struct reunion *reunion)
         .replicas = (unsigned)json_int(json_member(status, "replicas"), 0),
         .made_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0)};
     json_free(status);
-    if (!st && !(reunion->resolver = resolver_new(&options)))
-        st = ST_NO_MEMORY;
-    return st;
+    reunion->resolver = st ? NULL : resolver_new(&options);
+    return st || reunion->resolver ? st : ST_NO_MEMORY;
 }
 
 static enum status repair(struct reunion *reunion, const struct target *target,
@@ -487,10 +471,11 @@ static enum status repair(struct reunion *reunion, const struct target *target,
     reunion->client = target->client;
     reunion->map =
         target->shard ? topology_report(reunion->options.topology, target->shard)->map : NULL;
-    reunion->resolver = NULL;
     enum status st = make_resolver(reunion);
     if (!st)
-        st = visit_all(reunion, scan);
+        st = visit_side_by_side(reunion, scan);
+    if (!st)
+        st = visit_work(reunion, scan);
     if (!st)
         st = post(reunion->client, "/admin/reconcile?end", NULL, "have writes taken again");
     if (!st && target->shard)

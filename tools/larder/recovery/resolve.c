@@ -136,7 +136,7 @@ static const struct scan_file *vote(const struct version *version, const char *k
             continue;
         for (size_t j = 0; j < version->count; j++) {
             const struct scan_file *other = &version->files[j];
-            if (!is_sound(other) || other->size != file->size || strcmp(other->md5, file->md5) != 0)
+            if (!is_sound(other) || !scan_files_match(other, file))
                 continue;
             votes.copies++;
             votes.newest = other->created > votes.newest ? other->created : votes.newest;
@@ -315,9 +315,9 @@ static enum status take_tombstones(const struct resolver *resolver, const struct
                                    struct record *record)
 {
     enum status st = ST_OK;
-    record->has_tombstone = list->count || (resolver->known && resolver->known->has_tombstone);
-    if (resolver->known && resolver->known->has_tombstone)
-        record->tombstone = resolver->known->tombstone;
+    bool had_tombstone = resolver->known && resolver->known->has_tombstone;
+    record->has_tombstone = list->count || had_tombstone;
+    record->tombstone = had_tombstone ? resolver->known->tombstone : 0;
     for (size_t i = 0; i < list->count && !st; i++) {
         if (list->items[i].generation > record->tombstone)
             record->tombstone = list->items[i].generation;

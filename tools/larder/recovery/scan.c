@@ -94,9 +94,10 @@ static enum status make(struct scan **made, char *path, const struct place *plac
     const struct ldb_options options = {
         .create = true, .exclusive = true, .buffer_bytes = BUFFER_BYTES};
     char *why = NULL;
-    struct scan *scan = calloc(1, sizeof *scan);
+    struct ldb *db = NULL;
+    struct scan *scan = malloc(sizeof *scan);
     struct ldb_batch *batch = ldb_batch_new();
-    enum status st = scan && batch ? ldb_open(&scan->db, path, &options, &why) : ST_NO_MEMORY;
+    enum status st = scan && batch ? ldb_open(&db, path, &options, &why) : ST_NO_MEMORY;
     if (st) {
         ldb_batch_free(batch);
         free(scan);
@@ -104,10 +105,8 @@ static enum status make(struct scan **made, char *path, const struct place *plac
         free(path);
         return st;
     }
-    scan->path = path;
-    scan->places = places;
-    scan->place_count = count;
-    scan->batch = batch;
+    *scan = (struct scan){
+        .db = db, .path = path, .places = places, .place_count = count, .batch = batch};
     (void)pthread_mutex_init(&scan->lock, NULL);
     *made = scan;
     return ST_OK;

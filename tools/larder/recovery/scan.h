@@ -47,6 +47,12 @@ struct scan_file {
     char md5[MD5_HEX + 1]; /* what its attribute says; "": none */
 };
 
+/* Returns whether two files have the same size and the same recorded MD5. */
+static inline bool scan_files_match(const struct scan_file *a, const struct scan_file *b)
+{
+    return a->size == b->size && strcmp(a->md5, b->md5) == 0;
+}
+
 struct scan_list {
     struct scan_file *items;
     size_t count, room;

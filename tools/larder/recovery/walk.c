@@ -14,7 +14,6 @@
 #include "tools/larder/recovery/walk.h"
 
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -57,8 +56,7 @@ struct walk {
     struct progress *progress;
     struct start *starts; /* the caller's thread adds them, before the others begin */
     size_t start_count, start_room;
-    atomic_int failed;    /* the first failure; ends all threads */
-    pthread_mutex_t lock; /* over the result; no request is made with it held */
+    atomic_int failed; /* the first failure; ends all threads */
     struct walk_result *result;
 };
 
@@ -113,19 +111,15 @@ static char *url_of(const struct walker *walker, const char *directory, const ch
 static void stray(struct walker *walker, const char *directory, const char *name)
 {
     struct walk_result *result = walker->walk->result;
-    (void)pthread_mutex_lock(&walker->walk->lock);
-    if (result->strays < WALK_STRAYS_KEPT)
-        result->stray[result->strays] = url_of(walker, directory, name);
-    result->strays++;
-    (void)pthread_mutex_unlock(&walker->walk->lock);
+    uint64_t index = result->strays++;
+    if (index < WALK_STRAYS_KEPT)
+        result->stray[index] = url_of(walker, directory, name);
 }
 
 /* Told at once, as a stray may be somebody's own file, and this is a value that no reader gets. */
 static void unreadable(struct walker *walker, const char *directory, const char *name)
 {
-    (void)pthread_mutex_lock(&walker->walk->lock);
     uint64_t count = ++walker->walk->result->unreadable;
-    (void)pthread_mutex_unlock(&walker->walk->lock);
     char *url = count <= UNREADABLE_NAMED ? url_of(walker, directory, name) : NULL;
     if (url)
         output_error("%s cannot be read by its volume; see to its owner and mode", url);
@@ -169,9 +163,7 @@ static enum status add_start(struct walk *walk, uint32_t place, const char *name
     if (!starts)
         return ST_NO_MEMORY;
     walk->starts = starts;
-    struct start *start = &starts[walk->start_count++];
-    start->place = place;
-    (void)snprintf(start->directory, sizeof start->directory, "%.2s/", name);
+    starts[walk->start_count++] = (struct start){place, {name[0], name[1], '/'}};
     return ST_OK;
 }
 
@@ -217,10 +209,8 @@ static enum status take_listing(struct walker *walker, const char *directory,
             stray(walker, directory, item.name);
         }
     }
-    (void)pthread_mutex_lock(&walk->lock);
     walk->result->files += files;
     walk->result->bytes += bytes;
-    (void)pthread_mutex_unlock(&walk->lock);
     progress_add(walk->progress, files);
     return st;
 }
@@ -304,13 +294,11 @@ static void walker_end(void *state)
 static void *walker_begin(void *arg)
 {
     struct walker *walker = calloc(1, sizeof *walker);
-    if (!walker)
-        return NULL;
-    walker->walk = arg;
-    walker->fetcher = http_fetcher_new();
-    if (walker->fetcher)
+    if (walker)
+        *walker = (struct walker){.walk = arg, .fetcher = http_fetcher_new()};
+    if (walker && walker->fetcher)
         return walker;
-    walker_end(walker);
+    free(walker);
     return NULL;
 }
 
@@ -326,16 +314,14 @@ static void walker_work(void *state, void *item)
 
 static enum status find_starts(struct walk *walk)
 {
-    struct walker *walker = walker_begin(walk);
-    enum status st = walker ? ST_OK : ST_NO_MEMORY;
-    for (uint32_t i = 0; i < walk->place_count && !st; i++) {
-        walker->place = i;
-        st = walk_marks(walker);
+    struct walker walker = {.walk = walk, .fetcher = http_fetcher_new()};
+    enum status st = walker.fetcher ? ST_OK : ST_NO_MEMORY;
+    for (; walker.place < walk->place_count && !st; walker.place++) {
+        st = walk_marks(&walker);
         if (!st)
-            st = walk_directory(walker, "");
+            st = walk_directory(&walker, "");
     }
-    if (walker)
-        walker_end(walker);
+    http_fetcher_free(walker.fetcher);
     return st;
 }
 
@@ -366,7 +352,6 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, struct
                         .result = result};
     walk.places = inventory_places(inventory, &walk.place_count);
     memset(result, 0, sizeof *result);
-    (void)pthread_mutex_init(&walk.lock, NULL);
     enum status st = walk.progress ? find_starts(&walk) : ST_NO_MEMORY;
     if (!st)
         st = walk_starts(&walk, threads);
@@ -375,7 +360,6 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, struct
     if (!st && result->unreadable > UNREADABLE_NAMED)
         output_error("%" PRIu64 " files in all cannot be read by their volumes",
                      result->unreadable);
-    (void)pthread_mutex_destroy(&walk.lock);
     progress_free(walk.progress);
     free(walk.starts);
     return st;
@@ -385,5 +369,4 @@ void walk_result_free(struct walk_result *result)
 {
     for (size_t i = 0; i < WALK_STRAYS_KEPT; i++)
         free(result->stray[i]);
-    memset(result, 0, sizeof *result);
 }
