@@ -54,7 +54,7 @@ struct backup {
     struct checkpoint_reader *reader;
     struct progress *progress;
     uint64_t keys; /* that clients know */
-    bool said;     /* why it failed */
+    bool reported; /* why it failed */
 
     char *part;     /* FILE.part; NULL: written directly */
     bool replaying; /* what is read is in the file already */
@@ -65,15 +65,15 @@ struct backup {
     uint64_t size;          /* of the file that is restored; 0: not known */
     unsigned shard;         /* that is restored; 0: the backup has none */
     size_t skip;            /* checkpoints that are still before its own */
-    uint64_t taken;         /* bytes, by the reader */
+    uint64_t fed;           /* bytes, by the reader */
 };
 
 /* Always ST_IO or the like, so that a caller can return it; errno is that of the failure. */
-static enum status complain(struct backup *backup, const char *doing, const char *file)
+static enum status fail_io(struct backup *backup, const char *doing, const char *file)
 {
     enum status st = status_of_errno(errno);
     output_error("could not %s %s: %s", doing, file, strerror(errno));
-    backup->said = true;
+    backup->reported = true;
     return st;
 }
 
@@ -83,23 +83,23 @@ static void count_key(struct backup *backup, const char *key)
         progress_add(backup->progress, 1000);
 }
 
-static bool has_shard(const struct backup *backup)
+static bool shard_is_read(const struct backup *backup)
 {
     return backup->shard && checkpoint_reader_whole(backup->reader);
 }
 
 /* What the reader refuses behind the end of one shard's checkpoint is the next one's. */
-static enum status take_piece(struct backup *backup, const char *piece, size_t len)
+static enum status feed_reader(struct backup *backup, const char *chunk, size_t len)
 {
-    enum status st = checkpoint_reader_take(backup->reader, piece, len);
-    backup->taken += len;
-    while (has_shard(backup) && backup->skip) {
+    enum status st = checkpoint_reader_take(backup->reader, chunk, len);
+    backup->fed += len;
+    while (shard_is_read(backup) && backup->skip) {
         backup->skip--;
-        backup->taken -= checkpoint_reader_offset(backup->reader);
+        backup->fed -= checkpoint_reader_offset(backup->reader);
         checkpoint_reader_reset(backup->reader);
-        st = checkpoint_reader_take(backup->reader, piece + len - backup->taken, backup->taken);
+        st = checkpoint_reader_take(backup->reader, chunk + len - backup->fed, backup->fed);
     }
-    return has_shard(backup) ? ST_OK : st;
+    return shard_is_read(backup) ? ST_OK : st;
 }
 
 /* Gives the reader all that is left to be read of the file. The signal is looked for after the
@@ -107,27 +107,27 @@ static enum status take_piece(struct backup *backup, const char *piece, size_t l
  * whole is the reader's to tell. */
 static enum status read_file(struct backup *backup)
 {
-    enum { PIECE = 256 * 1024 };
-    char *piece = malloc(PIECE);
-    enum status st = piece ? ST_OK : ST_NO_MEMORY;
-    while (!st && !has_shard(backup)) {
-        ssize_t n = read(backup->fd, piece, PIECE);
+    enum { CHUNK_BYTES = 256 * 1024 };
+    char *chunk = malloc(CHUNK_BYTES);
+    enum status st = chunk ? ST_OK : ST_NO_MEMORY;
+    while (!st && !shard_is_read(backup)) {
+        ssize_t n = read(backup->fd, chunk, CHUNK_BYTES);
         if (interrupt_seen())
             st = ST_CLOSED;
         else if (n > 0)
-            st = take_piece(backup, piece, (size_t)n);
+            st = feed_reader(backup, chunk, (size_t)n);
         else if (n == 0)
             break;
         else if (errno != EINTR)
-            st = complain(backup, "read", backup->part ? backup->part : backup->file);
+            st = fail_io(backup, "read", backup->part ? backup->part : backup->file);
     }
-    free(piece);
+    free(chunk);
     return st;
 }
 
 /* When the index was as the backup has it; nothing where that is beyond the years that can be
  * written. */
-static void add_when(struct buf *out, const struct backup *backup)
+static void add_time(struct buf *out, const struct backup *backup)
 {
     char when[32];
     time_t seconds = (time_t)(checkpoint_reader_head(backup->reader)->made_ms / 1000);
@@ -136,7 +136,8 @@ static void add_when(struct buf *out, const struct backup *backup)
         buf_adds(out, when);
 }
 
-static bool begin(struct backup *backup, const struct checkpoint_sink *sink, const char *doing)
+static bool backup_init(struct backup *backup, const struct checkpoint_sink *sink,
+                        const char *doing)
 {
     interrupt_watch();
     backup->reader = checkpoint_reader_new(sink, backup);
@@ -144,7 +145,7 @@ static bool begin(struct backup *backup, const struct checkpoint_sink *sink, con
     return backup->reader && backup->progress;
 }
 
-static void end(struct backup *backup)
+static void backup_release(struct backup *backup)
 {
     if (backup->fd > STDERR_FILENO)
         (void)close(backup->fd);
@@ -170,7 +171,7 @@ static enum status write_block(void *arg, const char *bytes, size_t len)
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
-            return complain(backup, "write to", backup->part ? backup->part : backup->file);
+            return fail_io(backup, "write to", backup->part ? backup->part : backup->file);
         bytes += n;
         len -= (size_t)n;
     }
@@ -185,7 +186,7 @@ static const struct checkpoint_sink file_sink = {NULL, count_entry, write_block}
 static enum status truncate_to(struct backup *backup, uint64_t size)
 {
     if (ftruncate(backup->fd, (off_t)size) != 0 || lseek(backup->fd, (off_t)size, SEEK_SET) < 0)
-        return complain(backup, "shorten", backup->part);
+        return fail_io(backup, "shorten", backup->part);
     return ST_OK;
 }
 
@@ -201,7 +202,7 @@ static enum status start_over(void *arg)
     output_error("the master does not hold this checkpoint any more, and what went to %s cannot be "
                  "taken back; begin again",
                  backup->file);
-    backup->said = true;
+    backup->reported = true;
     return ST_GONE;
 }
 
@@ -212,11 +213,11 @@ static enum status resume_part(struct backup *backup)
     backup->replaying = true;
     enum status st = read_file(backup);
     backup->replaying = false;
-    bool damaged = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED;
-    if (damaged)
+    bool corrupt = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED;
+    if (corrupt)
         output_error("%s is left of something else, or damaged (%s); beginning anew", backup->part,
                      checkpoint_reader_fault(backup->reader));
-    if (damaged || (!st && (checkpoint_reader_whole(backup->reader) ||
+    if (corrupt || (!st && (checkpoint_reader_whole(backup->reader) ||
                             !checkpoint_reader_begun(backup->reader))))
         return start_over(backup);
     if (st)
@@ -229,12 +230,12 @@ static enum status resume_part(struct backup *backup)
  * blocks. O_NOFOLLOW: FILE may be in a directory where others can make links. */
 static enum status backup_open(struct backup *backup)
 {
-    struct stat is;
+    struct stat file_stat;
     if (backup->fd >= 0) /* standard output */
         return ST_OK;
-    if (stat(backup->file, &is) == 0 && !S_ISREG(is.st_mode)) {
+    if (stat(backup->file, &file_stat) == 0 && !S_ISREG(file_stat.st_mode)) {
         backup->fd = open(backup->file, O_WRONLY | O_CLOEXEC);
-        return backup->fd < 0 ? complain(backup, "open", backup->file) : ST_OK;
+        return backup->fd < 0 ? fail_io(backup, "open", backup->file) : ST_OK;
     }
     if (asprintf(&backup->part, "%s.part", backup->file) < 0) {
         backup->part = NULL;
@@ -242,13 +243,13 @@ static enum status backup_open(struct backup *backup)
     }
     backup->fd = open(backup->part, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0666);
     if (backup->fd < 0)
-        return complain(backup, "write", backup->part);
+        return fail_io(backup, "write", backup->part);
     if (flock(backup->fd, LOCK_EX | LOCK_NB) == 0)
         return backup->topology.map ? start_over(backup) : resume_part(backup);
     if (errno != EWOULDBLOCK)
-        return complain(backup, "lock", backup->part);
+        return fail_io(backup, "lock", backup->part);
     output_error("%s is in use: another backup is writing it", backup->part);
-    backup->said = true;
+    backup->reported = true;
     return ST_LOCKED;
 }
 
@@ -271,9 +272,9 @@ static enum status backup_fetch(struct backup *backup, const char *const *master
                                            .own = backup->topology.map != NULL,
                                            .arg = backup};
     enum status st = checkpoint_fetch(&fetch, &why);
-    if (st && !backup->said && !interrupt_seen())
+    if (st && !backup->reported && !interrupt_seen())
         output_error("could not back up: %s", why.len ? buf_text(&why) : status_text(st));
-    backup->said = backup->said || st;
+    backup->reported = backup->reported || st;
     buf_free(&why);
     return st;
 }
@@ -286,7 +287,7 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
     backup->keys_before = backup->keys;
     checkpoint_reader_reset(backup->reader);
     enum status st = backup_fetch(backup, (const char *const[]){url, NULL});
-    if (st || (topology_is_whole(report) &&
+    if (st || (topology_is_current(report) &&
                !strcmp(checkpoint_reader_head(backup->reader)->store, report->id)))
         return st;
     output_error("could not back up: the index of shard %u is out of date; run 'larder verify "
@@ -302,7 +303,7 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
     struct buf line = BUF_INIT;
     const struct shard_map *map = backup->topology.map;
     size_t first = map->leaves ? (size_t)(shard_map_find(map, map->leaves) - map->shards) : 0;
-    uint64_t settled = map->number + shard_map_moves(map);
+    uint64_t last_version = map->number + shard_map_moves(map);
     buf_adds(&line, SHARDS_MAGIC);
     for (size_t i = 0; i < map->count; i++)
         buf_addf(&line, " %u", map->shards[(first + i) % map->count].name);
@@ -313,8 +314,8 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
     for (size_t i = 0; i < map->count && !st; i++)
         st = fetch_shard(backup, &backup->topology.reports[(first + i) % map->count]);
     if (!st)
-        st = topology_ask(&backup->topology, client);
-    if (st || backup->topology.map->number <= settled)
+        st = topology_fetch(&backup->topology, client);
+    if (st || backup->topology.map->number <= last_version)
         return st;
     output_error("could not back up: a shard has begun to join or leave meanwhile; run it again");
     return ST_SHARD_UNAVAILABLE;
@@ -334,15 +335,15 @@ static enum status confirm_empty(const struct backup *backup, struct client *cli
 static enum status backup_finish(struct backup *backup)
 {
     if (fsync(backup->fd) != 0 && errno != EINVAL && errno != EROFS && errno != ENOTSUP)
-        return complain(backup, "sync", backup->part ? backup->part : backup->file);
+        return fail_io(backup, "sync", backup->part ? backup->part : backup->file);
     if (!backup->part)
         return ST_OK;
     if (rename(backup->part, backup->file) != 0)
-        return complain(backup, "put in place", backup->file);
+        return fail_io(backup, "put in place", backup->file);
     enum status st = swap_sync_parent(backup->file);
     if (st)
         output_error("could not sync the directory of %s: %s", backup->file, status_text(st));
-    backup->said = true;
+    backup->reported = true;
     return st;
 }
 
@@ -354,7 +355,7 @@ static void report_backup(const struct backup *backup)
         &text, map ? "# keys, # bytes, # shards as of " : "# keys, # bytes, the index of ",
         (uint64_t[]){backup->keys, backup->bytes_before + checkpoint_reader_offset(backup->reader),
                      map ? map->count : 0});
-    add_when(&text, backup);
+    add_time(&text, backup);
     if (!map)
         buf_addf(&text, " at sequence %" PRIu64, checkpoint_reader_head(backup->reader)->sequence);
     say("%s: %s\n", backup->file, buf_text(&text));
@@ -371,8 +372,8 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
     bool is_stdout = strcmp(file, "-") == 0;
     struct backup backup = {.file = is_stdout ? "standard output" : file,
                             .fd = is_stdout ? STDOUT_FILENO : -1};
-    enum status st = begin(&backup, &file_sink, "backing up")
-                         ? topology_ask_all(&backup.topology, client, "back up")
+    enum status st = backup_init(&backup, &file_sink, "backing up")
+                         ? topology_require_all(&backup.topology, client, "back up")
                          : ST_NO_MEMORY;
     if (!st)
         st = backup_open(&backup);
@@ -393,9 +394,9 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
     else if (st && interrupt_seen())
         output_error("interrupted; what went to %s is no backup",
                      backup.part ? backup.part : backup.file);
-    else if (st == ST_NO_MEMORY && !backup.said)
+    else if (st == ST_NO_MEMORY && !backup.reported)
         output_error("%s", status_text(st));
-    end(&backup);
+    backup_release(&backup);
     client_free(client);
     return st ? EXIT_FAILED : EXIT_OK;
 }
@@ -429,7 +430,7 @@ static enum status measure_block(void *arg, const char *bytes UNUSED, size_t len
 static const struct checkpoint_sink index_sink = {load_head, load_entry, measure_block};
 
 /* Once for each failure: what reading says by itself is not said again here, nor is a signal. */
-static void explain(const struct backup *backup, enum status st)
+static void explain_restore_error(const struct backup *backup, enum status st)
 {
     struct buf why = BUF_INIT;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
@@ -440,7 +441,7 @@ static void explain(const struct backup *backup, enum status st)
                      " keys: the backup broke off, or was cut. "
                      "Nothing was restored",
                      backup->file, backup->keys);
-    else if (st != ST_CLOSED && !backup->said &&
+    else if (st != ST_CLOSED && !backup->reported &&
              checkpoint_load_explain(newindex_load(backup->index), st, &why))
         output_error("%s", buf_text(&why));
     buf_free(&why);
@@ -450,19 +451,20 @@ static enum status choose_shard(struct backup *backup, const char *names)
 {
     if (!backup->shard && strrchr(names, ' ') == names)
         backup->shard = (unsigned)strtoul(names, NULL, 10);
-    for (const char *at = names; at && backup->shard; at = strchr(at + 1, ' '), backup->skip++)
-        if (strtoul(at, NULL, 10) == backup->shard)
+    for (const char *name = names; name && backup->shard;
+         name = strchr(name + 1, ' '), backup->skip++)
+        if (strtoul(name, NULL, 10) == backup->shard)
             return ST_OK;
     output_error("%s has the shards%.*s: say with --shard which of them is to be restored. 'larder "
                  "rebuild --join URL' makes the index of any other",
                  backup->file, (int)strspn(names, " 0123456789"), names);
-    backup->said = true;
+    backup->reported = true;
     return ST_BAD_REQUEST;
 }
 
 /* Reads the line of shards, a byte at a time; what turns out to be none is the reader's. A store
  * without shards is shard 1. */
-static enum status read_names(struct backup *backup)
+static enum status read_shard_names(struct backup *backup)
 {
     char line[16 * SHARDS_MAX] = "";
     size_t len = 0, magic = strlen(SHARDS_MAGIC);
@@ -472,24 +474,24 @@ static enum status read_names(struct backup *backup)
             return choose_shard(backup, line + magic);
     enum status st = interrupt_seen() ? ST_CLOSED : choose_shard(backup, " 1");
     backup->shard = 0;
-    return st ? st : take_piece(backup, line, len);
+    return st ? st : feed_reader(backup, line, len);
 }
 
 static enum status load(struct backup *backup)
 {
-    struct stat is;
+    struct stat file_stat;
     if (backup->fd < 0)
         backup->fd = open(backup->file, O_RDONLY | O_CLOEXEC);
     if (backup->fd < 0)
-        return complain(backup, "open", backup->file);
-    if (fstat(backup->fd, &is) == 0 && S_ISREG(is.st_mode))
-        backup->size = (uint64_t)is.st_size;
-    enum status st = read_names(backup);
+        return fail_io(backup, "open", backup->file);
+    if (fstat(backup->fd, &file_stat) == 0 && S_ISREG(file_stat.st_mode))
+        backup->size = (uint64_t)file_stat.st_size;
+    enum status st = read_shard_names(backup);
     if (!st)
         st = read_file(backup);
     if (!st && checkpoint_reader_whole(backup->reader))
         return ST_OK;
-    explain(backup, st);
+    explain_restore_error(backup, st);
     return st ? st : ST_CORRUPT;
 }
 
@@ -497,7 +499,7 @@ static void report_restore(const struct backup *backup, const char *db)
 {
     struct buf text = BUF_INIT;
     progress_counts(&text, "# keys, as of ", &backup->keys);
-    add_when(&text, backup);
+    add_time(&text, backup);
     say("The index in %s has %s.\n", db, buf_text(&text));
     if (backup->shard)
         say("Start the master of shard %u on it, with --join URL if other shards have new "
@@ -531,8 +533,9 @@ static int restore_all(void *arg, char *const *args, int count UNUSED)
     struct backup backup = {.file = is_stdin ? "standard input" : file,
                             .fd = is_stdin ? STDIN_FILENO : -1,
                             .shard = options->shard};
-    enum status st = begin(&backup, &index_sink, "restoring") ? newindex_restore(&backup.index, db)
-                                                              : ST_NO_MEMORY;
+    enum status st = backup_init(&backup, &index_sink, "restoring")
+                         ? newindex_restore(&backup.index, db)
+                         : ST_NO_MEMORY;
     if (!st)
         st = load(&backup);
     progress_free(backup.progress);
@@ -545,7 +548,7 @@ static int restore_all(void *arg, char *const *args, int count UNUSED)
     else if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
     newindex_free(backup.index);
-    end(&backup);
+    backup_release(&backup);
     return st ? EXIT_FAILED : EXIT_OK;
 }
 

@@ -23,7 +23,7 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { MEMBERS_MAX = 16, PATIENCE_MS = 60000, PAUSE_US = 100000, NAMED_MAX = 20, PAGE = 1000 };
+enum { MEMBERS_MAX = 16, TIMEOUT_MS = 60000, PAUSE_US = 100000, SHOWN_MAX = 20, PAGE_KEYS = 1000 };
 
 struct member {
     char address[300];
@@ -36,7 +36,7 @@ struct member {
 struct members {
     struct member list[MEMBERS_MAX];
     size_t count;
-    unsigned named; /* keys that differ */
+    unsigned shown; /* keys that differ */
 };
 
 /* --- who they are --- */
@@ -66,19 +66,19 @@ static bool find_members(struct members *members, struct client *client, const c
     struct json *json = client_json(client);
     const struct json *cluster = json_member(json, "cluster");
     const struct json *list = json_member(cluster, "members");
-    bool good = cluster != NULL;
-    if (!good)
+    bool ok = cluster != NULL;
+    if (!ok)
         output_error("this master is the only one: there is nothing to compare it with");
-    for (size_t i = 0; i < json_count(list) && good; i++) {
+    for (size_t i = 0; i < json_count(list) && ok; i++) {
         const char *address = json_text(json_member(json_item(list, i), "address"));
-        good = address && add_member(members, address);
+        ok = address && add_member(members, address);
     }
     /* Those that were named, too: one that has just begun may not be known to the others yet. */
-    bool named = masters || getenv("LARDER_MASTER");
-    for (const char *const *url = client_masters(client); named && *url && good; url++)
-        good = add_member(members, *url + url_scheme_in(*url));
+    bool explicit_list = masters || getenv("LARDER_MASTER");
+    for (const char *const *url = client_masters(client); explicit_list && *url && ok; url++)
+        ok = add_member(members, *url + url_scheme_in(*url));
     json_free(json);
-    return good && members->count;
+    return ok && members->count;
 }
 
 /* --- digests --- */
@@ -100,7 +100,7 @@ static bool read_digest(struct member *member)
 /* Until all are at one sequence. Those that are at the highest need not be asked again. */
 static bool read_digests(struct members *members)
 {
-    uint64_t until = loop_now_ms() + PATIENCE_MS, highest = 0;
+    uint64_t until = loop_now_ms() + TIMEOUT_MS, highest = 0;
     do {
         uint64_t lowest = UINT64_MAX;
         for (size_t i = 0; i < members->count; i++) {
@@ -126,19 +126,19 @@ static void compare_record(struct members *members, const struct json *record,
                            const struct member *from, struct member *to)
 {
     const char *key = json_text(json_member(record, "key"));
-    char *mine = NULL;
+    char *body = NULL;
     size_t len;
     struct buf path = BUF_INIT;
     buf_addf(&path, "%s?record&stale", key ? key : "");
     if (key && buf_ok(&path) && !client_request(from->client, "GET", buf_text(&path)))
-        mine = strdup(client_body(from->client, &len));
-    int status = mine ? client_status(from->client) : 0;
-    if (mine && !client_request(to->client, "GET", buf_text(&path)) &&
-        (client_status(to->client) != status || strcmp(client_body(to->client, &len), mine) != 0)) {
+        body = strdup(client_body(from->client, &len));
+    int status = body ? client_status(from->client) : 0;
+    if (body && !client_request(to->client, "GET", buf_text(&path)) &&
+        (client_status(to->client) != status || strcmp(client_body(to->client, &len), body) != 0)) {
         say("differs %s %s %s\n", key, from->address, to->address);
-        members->named++;
+        members->shown++;
     }
-    free(mine);
+    free(body);
     buf_free(&path);
 }
 
@@ -148,17 +148,17 @@ static void compare_keys(struct members *members, struct member *from, struct me
     struct buf next = BUF_INIT;
     do {
         struct buf path = BUF_INIT;
-        buf_addf(&path, "/admin/keys?stale&limit=%d&start=%s", PAGE, buf_text(&next));
+        buf_addf(&path, "/admin/keys?stale&limit=%d&start=%s", PAGE_KEYS, buf_text(&next));
         enum status st = client_request(from->client, "GET", buf_text(&path));
         buf_free(&path);
         buf_clear(&next);
         struct json *json = st ? NULL : client_json(from->client);
         const struct json *records = json_member(json, "records");
         buf_adds(&next, string_member(json, "next"));
-        for (size_t i = 0; i < json_count(records) && members->named < NAMED_MAX; i++)
+        for (size_t i = 0; i < json_count(records) && members->shown < SHOWN_MAX; i++)
             compare_record(members, json_item(records, i), from, to);
         json_free(json);
-    } while (next.len && members->named < NAMED_MAX && !interrupt_seen());
+    } while (next.len && members->shown < SHOWN_MAX && !interrupt_seen());
     buf_free(&next);
 }
 
@@ -166,7 +166,7 @@ static void compare_keys(struct members *members, struct member *from, struct me
 
 /* The first is what the others are compared with; which of two that differ is right nobody can
  * tell here. */
-static int judge(struct members *members)
+static int print_comparison(struct members *members)
 {
     struct member *first = &members->list[0];
     int result = EXIT_OK;
@@ -193,7 +193,7 @@ int masters_compare(const char *masters)
     struct client *client = client_new(masters);
     int result = EXIT_TROUBLE;
     if (client && find_members(&members, client, masters) && read_digests(&members))
-        result = judge(&members);
+        result = print_comparison(&members);
     for (size_t i = 0; i < members.count; i++)
         client_free(members.list[i].client);
     client_free(client);

@@ -37,7 +37,7 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { NOTES_KEPT = 20 }; /* keys named in the report; all are counted */
+enum { NOTES_SHOWN = 20 }; /* keys named in the report; all are counted */
 
 struct rebuild {
     char *db;                   /* the options, as given */
@@ -56,8 +56,9 @@ struct rebuild {
     char *old; /* where the old index went; NULL: there was none */
 
     /* Of the keys. */
-    uint64_t live, unlinked, deleted, few, garbage, damaged, conflicts, fell_back, unsound;
-    uint64_t laid_aside;
+    uint64_t live, unlinked, deleted, under_replicated, garbage, corrupt, conflicts, fell_back,
+        lost;
+    uint64_t quarantined;
     struct buf notes;  /* x1 */
     size_t note_count; /* x2 */
 };
@@ -80,7 +81,7 @@ static enum status rebuild_begin(struct rebuild *rebuild)
             "volumes, those too that were added later. Going on",
             status_text(st));
     st = members_require(rebuild->inventory);
-    return st ? st : inventory_call(rebuild->inventory);
+    return st ? st : inventory_probe(rebuild->inventory);
 }
 
 /* --- one shard --- */
@@ -89,7 +90,7 @@ static enum status rebuild_begin(struct rebuild *rebuild)
 static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
 {
     const struct topology *topology = &rebuild->topology;
-    const char *said = rebuild->shard;
+    const char *requested = rebuild->shard;
     char address[VOLUME_NAME_MAX + 1];
     struct buf all = BUF_INIT;
     size_t found = 0;
@@ -100,37 +101,37 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
             rebuild->join);
         return ST_SHARD_UNAVAILABLE;
     }
-    bool is_address = said && !placement_volume_name(said, strlen(said), address);
+    bool is_address = requested && !placement_volume_name(requested, strlen(requested), address);
     for (size_t i = 0; i < topology->map->count; i++) {
-        const struct shard *at = &topology->map->shards[i];
+        const struct shard *shard = &topology->map->shards[i];
         bool down = !topology->reports[i].map;
-        buf_addf(&all, "%s %u (%s) is %s", i ? "," : "", at->name, at->masters,
+        buf_addf(&all, "%s %u (%s) is %s", i ? "," : "", shard->name, shard->masters,
                  down ? "down" : "up");
-        if (said ? owner_parse_shard(said) == at->name ||
-                       (is_address && shard_has_master(at, address))
-                 : down) {
-            *chosen = at->name;
+        if (requested ? owner_parse_shard(requested) == shard->name ||
+                            (is_address && shard_has_master(shard, address))
+                      : down) {
+            *chosen = shard->name;
             found++;
         }
     }
-    const struct shard_report *alive = found == 1 ? topology_report(topology, *chosen) : NULL;
+    const struct shard_report *running = found == 1 ? topology_report(topology, *chosen) : NULL;
     if (found != 1)
         output_error("say with --shard which of these is to be rebuilt:%s", buf_text(&all));
-    else if (alive)
-        output_error("the master of shard %u runs at %s: stop it first", *chosen, alive->address);
+    else if (running)
+        output_error("the master of shard %u runs at %s: stop it first", *chosen, running->address);
     buf_free(&all);
-    return found != 1 ? ST_BAD_REQUEST : alive ? ST_BUSY : ST_OK;
+    return found != 1 ? ST_BAD_REQUEST : running ? ST_BUSY : ST_OK;
 }
 
-static enum status learn_store(struct rebuild *rebuild)
+static enum status fetch_settings(struct rebuild *rebuild)
 {
-    const struct shard_report *keeper = topology_keeper(&rebuild->topology);
+    const struct shard_report *source = topology_best_source(&rebuild->topology);
     if (sscanf(rebuild->topology.map->settings, "--replicas=%9u --subvolumes=%9u",
                &rebuild->replicas, &rebuild->subvolumes) != 2) {
         output_error("the store's settings are not understood: is the tool as new as the masters?");
         return ST_PEER;
     }
-    struct client *client = client_new(keeper ? keeper->address : rebuild->join);
+    struct client *client = client_new(source ? source->address : rebuild->join);
     enum status st =
         client ? inventory_fetch(&rebuild->inventory, client, &rebuild->without) : ST_PEER;
     client_free(client);
@@ -144,22 +145,22 @@ static enum status rebuild_join(struct rebuild *rebuild)
     struct topology *topology = &rebuild->topology;
     unsigned shard = 0;
     struct client *client = client_new(rebuild->join);
-    enum status st = client ? topology_ask(topology, client) : ST_BAD_REQUEST;
+    enum status st = client ? topology_fetch(topology, client) : ST_BAD_REQUEST;
     client_free(client);
     if (st || (st = choose_shard(rebuild, &shard)) ||
-        (st = newindex_begin(&rebuild->index, rebuild->db)) || (st = learn_store(rebuild)))
+        (st = newindex_begin(&rebuild->index, rebuild->db)) || (st = fetch_settings(rebuild)))
         return st;
     inventory_for_shard(rebuild->inventory, shard);
-    st = inventory_call(rebuild->inventory);
+    st = inventory_probe(rebuild->inventory);
     if (st || (st = topology_check(topology, inventory_shards(rebuild->inventory))))
         return st;
-    topology_become(topology, shard, newindex_id(rebuild->index));
+    topology_act_as(topology, shard, newindex_id(rebuild->index));
     for (size_t i = 0; i < topology->map->count; i++)
-        if (topology->map->shards[i].name != shard && !topology_is_whole(&topology->reports[i])) {
+        if (topology->map->shards[i].name != shard && !topology_is_current(&topology->reports[i])) {
             output_error("shard %u is down or out of date, too", topology->map->shards[i].name);
             return ST_OK;
         }
-    return topology_place(topology);
+    return topology_announce(topology);
 }
 
 static bool gets_keys(const struct rebuild *rebuild)
@@ -190,27 +191,30 @@ static enum status rebuild_scan(struct rebuild *rebuild)
 
 /* --- key by key --- */
 
-static void count_key(struct rebuild *rebuild, const struct key *key, const struct resolution *of)
+static void count_key(struct rebuild *rebuild, const struct key *key,
+                      const struct resolution *resolution)
 {
-    const struct record *record = &of->record;
+    const struct record *record = &resolution->record;
     rebuild->live += record->state == KEY_LIVE;
     rebuild->unlinked += record->state == KEY_UNLINKED;
     rebuild->deleted += record->state == KEY_DELETED;
-    rebuild->few += record->few_copies;
+    rebuild->under_replicated += record->few_copies;
     rebuild->garbage += record->garbage.count;
-    rebuild->damaged += of->damaged;
-    rebuild->conflicts += of->conflict;
-    rebuild->fell_back += of->fell_back;
-    rebuild->unsound += of->none_is_sound;
-    rebuild->laid_aside += of->laid_aside;
+    rebuild->corrupt += resolution->damaged;
+    rebuild->conflicts += resolution->conflict;
+    rebuild->fell_back += resolution->fell_back;
+    rebuild->lost += resolution->none_is_sound;
+    rebuild->quarantined += resolution->laid_aside;
     const char *note =
-        of->laid_aside      ? "its newest version, or all of it, is damaged, and in quarantine; or "
-                              "it was deleted"
-        : of->none_is_sound ? "every copy is damaged; they are left as they are"
-        : of->fell_back     ? "every copy of the newest version is damaged; an older one was taken"
-        : of->conflict      ? "its copies differ; what most of them have was taken"
-                            : NULL;
-    if (!note || rebuild->note_count == NOTES_KEPT)
+        resolution->laid_aside
+            ? "its newest version, or all of it, is damaged, and in quarantine; or "
+              "it was deleted"
+        : resolution->none_is_sound ? "every copy is damaged; they are left as they are"
+        : resolution->fell_back
+            ? "every copy of the newest version is damaged; an older one was taken"
+        : resolution->conflict ? "its copies differ; what most of them have was taken"
+                               : NULL;
+    if (!note || rebuild->note_count == NOTES_SHOWN)
         return;
     rebuild->note_count++;
     buf_adds(&rebuild->notes, "  ");
@@ -221,7 +225,7 @@ static void count_key(struct rebuild *rebuild, const struct key *key, const stru
 /* Progress is told in portions, as its lock is taken for each. */
 static enum status rebuild_write(struct rebuild *rebuild)
 {
-    enum { TELL_EVERY = 256 };
+    enum { PROGRESS_FILES = 256 };
     const struct resolve_options options = {rebuild->inventory, rebuild->subvolumes,
                                             rebuild->replicas, 0};
     struct resolver *resolver = resolver_new(&options);
@@ -243,7 +247,7 @@ static enum status rebuild_write(struct rebuild *rebuild)
         if (!st)
             count_key(rebuild, &group.key, &resolution);
         record_free(&resolution.record);
-        if (files >= TELL_EVERY) {
+        if (files >= PROGRESS_FILES) {
             progress_add(progress, files);
             files = 0;
         }
@@ -260,15 +264,16 @@ static enum status rebuild_write(struct rebuild *rebuild)
 static enum status write_volumes(struct rebuild *rebuild)
 {
     size_t volumes, epoch_count;
-    const struct epoch *turns;
-    const char *store = inventory_store(rebuild->inventory, &turns, &epoch_count);
+    const struct epoch *epochs;
+    const char *store = inventory_store(rebuild->inventory, &epochs, &epoch_count);
     const struct topology *topology = &rebuild->topology;
     enum status st = newindex_add_owners(rebuild->index, topology->map ? topology->store : store,
-                                         turns, epoch_count);
+                                         epochs, epoch_count);
     if (!st && topology->map)
         st = newindex_add_map(rebuild->index, topology->map);
-    if (!st && topology->roll)
-        return newindex_add_volume_list(rebuild->index, json_member(topology->roll, "volumes"));
+    if (!st && topology->volume_list)
+        return newindex_add_volume_list(rebuild->index,
+                                        json_member(topology->volume_list, "volumes"));
     (void)inventory_volumes(rebuild->inventory, &volumes);
     for (size_t i = 0; i < volumes && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(rebuild->inventory, i);
@@ -306,29 +311,30 @@ static void rebuild_report(const struct rebuild *rebuild)
     progress_row(16, "deleted keys", rebuild->deleted,
                  "tombstones whose copies may not all be gone");
     progress_row(16, "files", rebuild->found.files, "");
-    progress_row(16, "quarantined", rebuild->laid_aside,
+    progress_row(16, "quarantined", rebuild->quarantined,
                  "keys whose last copies are damaged, and in quarantine: not as they were");
-    progress_row(16, "few copies", rebuild->few, "keys that the master will copy again");
+    progress_row(16, "few copies", rebuild->under_replicated,
+                 "keys that the master will copy again");
     progress_row(16, "garbage", rebuild->garbage,
                  "files that the master will remove: old, deleted or damaged");
-    progress_row(16, "damaged", rebuild->damaged,
+    progress_row(16, "damaged", rebuild->corrupt,
                  "of these, copies that are not what they should be");
     progress_row(16, "conflicts", rebuild->conflicts, "keys whose copies differ; see below");
     progress_row(16, "fallen back", rebuild->fell_back, "keys of which an older version was taken");
-    progress_row(16, "lost", rebuild->unsound, "keys without one sound copy");
+    progress_row(16, "lost", rebuild->lost, "keys without one sound copy");
     progress_row(16, "strays", rebuild->found.strays, "files that tell no key");
     progress_row(16, "unreadable", rebuild->found.unreadable,
                  "files that their volumes cannot read; their keys are in the index");
     if (rebuild->note_count)
         say("Keys to look at%s:\n%s",
-            rebuild->note_count == NOTES_KEPT ? " (the first of them)" : "",
+            rebuild->note_count == NOTES_SHOWN ? " (the first of them)" : "",
             buf_text(&rebuild->notes));
     if (rebuild->found.strays)
         say("Files that tell no key; they were left alone%s:\n",
-            rebuild->found.strays > WALK_STRAYS_KEPT ? " (the first of them)" : "");
-    for (size_t i = 0; i < WALK_STRAYS_KEPT && rebuild->found.stray[i]; i++)
+            rebuild->found.strays > WALK_STRAYS_SHOWN ? " (the first of them)" : "");
+    for (size_t i = 0; i < WALK_STRAYS_SHOWN && rebuild->found.stray[i]; i++)
         say("  %s\n", rebuild->found.stray[i]);
-    if (inventory_incomplete(rebuild->inventory))
+    if (inventory_has_exclusions(rebuild->inventory))
         say("What is on the volumes that were left out is not in the index. Wipe them before they "
             "come back, or rebuild once more with them.\n");
 }

@@ -51,15 +51,15 @@ struct verify {
     bool deep, masters;
     bool json;
     bool repair;
-    bool adopt;   /* repair an index as if it had been restored */
-    bool reports; /* the second look has begun: what was said must be ended */
+    bool adopt;       /* repair an index as if it had been restored */
+    bool has_results; /* the second look has begun: what was said must be ended */
 
     struct client *client;    /* the main thread's; each checker has its own */
     struct topology topology; /* with --repair */
     struct inventory *inventory;
     struct scan *scan;
     struct walk_result found;
-    struct reunion *reunion; /* NULL: no index is to be brought together with volumes */
+    struct reconciler *reconciler; /* NULL: no index is to be brought together with volumes */
     struct throttle *throttle;
     struct progress *progress;
     uint64_t keys; /* visible ones in the index; the main thread counts */
@@ -73,7 +73,7 @@ struct verify {
 
     pthread_mutex_t lock; /* x4 */
     uint64_t problems;    /* a key may have several */
-    uint64_t of_problem[PROBLEM_COUNT];
+    uint64_t by_problem[PROBLEM_COUNT];
 };
 
 /* What a worker's thread has. */
@@ -127,7 +127,7 @@ static void report_key(struct verify *verify, const struct key *key,
             add_line(&text, key, finding);
         }
         verify->problems++;
-        verify->of_problem[finding->problem]++;
+        verify->by_problem[finding->problem]++;
     }
     output_bytes(buf_text(&text), text.len);
     if (!buf_ok(&text))
@@ -143,7 +143,7 @@ static void finish_json(const struct verify *verify, bool complete)
     say("],\n\"problems\":{");
     for (int i = 0; i < PROBLEM_COUNT; i++)
         say("%s\"%s\":%" PRIu64, i ? "," : "", problem_word((enum problem)i),
-            verify->of_problem[i]);
+            verify->by_problem[i]);
     say("},\n\"keys\":%" PRIu64 ",\"files\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"strays\":%" PRIu64
         ",\"unchecked\":%" PRIu64 ",\"repaired\":%" PRIu64
         ",\"deep\":%s,\"complete\":%s,\"ok\":%s}\n",
@@ -173,8 +173,8 @@ static void finish_text(const struct verify *verify, bool complete)
     else
         progress_counts(&text, "# problems:", &verify->problems);
     for (int i = 0, shown = 0; i < PROBLEM_COUNT; i++)
-        if (verify->of_problem[i]) {
-            progress_counts(&text, shown++ ? ", # " : " # ", &verify->of_problem[i]);
+        if (verify->by_problem[i]) {
+            progress_counts(&text, shown++ ? ", # " : " # ", &verify->by_problem[i]);
             buf_adds(&text, problem_word((enum problem)i));
         }
     say("%s%s\n", buf_text(&text), complete ? "" : " (the check is not complete)");
@@ -223,7 +223,7 @@ static void *checker_begin(void *arg)
 
 /* Notes a failure, of which the first is kept, and says whether there is one: all threads ask
  * before each key, and stop. An interruption is one as well. */
-static enum status failure(struct verify *verify, enum status st)
+static enum status record_failure(struct verify *verify, enum status st)
 {
     int none = ST_OK;
     (void)atomic_compare_exchange_strong(&verify->failed, &none,
@@ -238,14 +238,14 @@ static enum status add_suspect(struct verify *verify, const struct key *key)
 }
 
 /* True where there was a look, and `findings` says what it found. */
-static bool look(struct checker *checker, const struct key *key)
+static bool check_key(struct checker *checker, const struct key *key)
 {
     struct verify *verify = checker->verify;
-    enum status st = failure(verify, ST_OK);
+    enum status st = record_failure(verify, ST_OK);
     if (!st)
         st = examiner_run(checker->examiner, key, &checker->findings);
     if (st == ST_UNAVAILABLE || st == ST_NO_MEMORY)
-        (void)failure(verify, st); /* all others would fail the same way */
+        (void)record_failure(verify, st); /* all others would fail the same way */
     verify->unchecked += st != ST_OK;
     return !st;
 }
@@ -254,22 +254,23 @@ static bool look(struct checker *checker, const struct key *key)
 static void check_first(void *state, void *item)
 {
     struct checker *checker = state;
-    if (look(checker, item) && (checker->findings.count || checker->findings.differs_from_record))
-        (void)failure(checker->verify, add_suspect(checker->verify, item));
+    if (check_key(checker, item) &&
+        (checker->findings.count || checker->findings.differs_from_record))
+        (void)record_failure(checker->verify, add_suspect(checker->verify, item));
     free(item);
 }
 
 /* Sends the last findings to the master. After a few failures, it does not try any more. */
-static bool send_findings(struct checker *checker, const struct key *key, bool must_arrive)
+static bool send_findings(struct checker *checker, const struct key *key, bool required)
 {
     enum { FAILURES_MAX = 10 };
     struct verify *verify = checker->verify;
     uint64_t failures = verify->reports_failed;
     bool accepted =
         failures < FAILURES_MAX &&
-        examiner_report(checker->examiner, key, &checker->findings, must_arrive && !failures);
+        examiner_report(checker->examiner, key, &checker->findings, required && !failures);
     verify->reports_accepted += accepted;
-    verify->reports_failed += !accepted && must_arrive;
+    verify->reports_failed += !accepted && required;
     return accepted;
 }
 
@@ -290,8 +291,8 @@ static bool repair_key(struct checker *checker, const struct key *key)
 {
     if (checker->findings.bad.corrupt)
         (void)send_findings(checker, key, false);
-    bool repaired = examiner_mend(checker->examiner, key, &checker->findings) &&
-                    look(checker, key) && !checker->findings.count;
+    bool repaired = examiner_repair(checker->examiner, key, &checker->findings) &&
+                    check_key(checker, key) && !checker->findings.count;
     if (repaired)
         (void)send_findings(checker, key, false);
     return repaired;
@@ -303,13 +304,13 @@ static void check_again(void *state, void *item)
 {
     struct checker *checker = state;
     struct verify *verify = checker->verify;
-    bool looked = look(checker, item);
-    bool wrong = looked && checker->findings.count;
+    bool checked = check_key(checker, item);
+    bool wrong = checked && checker->findings.count;
     bool repaired = wrong && verify->repair && repair_key(checker, item);
     verify->repaired += repaired;
     if (wrong && !repaired)
         report_key(verify, item, &checker->findings);
-    if (looked)
+    if (checked)
         update_record(checker, item);
     progress_add(verify->progress, 1);
     free(item);
@@ -330,7 +331,7 @@ static enum status compare_key(void *arg, const struct info *info, struct scan_g
         st = workers_give_copy(verify->workers, &group->key, sizeof group->key);
     verify->keys += visible;
     progress_add(verify->progress, group->files.count);
-    return st ? st : failure(verify, ST_OK);
+    return st ? st : record_failure(verify, ST_OK);
 }
 
 /* The workers are finished before the suspects are flushed: its threads add to them. */
@@ -345,7 +346,7 @@ static enum status verify_compare(struct verify *verify)
         st = merge_run(keylist_new(verify->client, "/", 1), verify->scan, compare_key, verify);
     workers_finish(verify->workers);
     if (!st)
-        st = failure(verify, ST_OK);
+        st = record_failure(verify, ST_OK);
     if (!st)
         st = scan_flush(verify->scan);
     free(verify->findings.list);
@@ -366,15 +367,15 @@ static enum status verify_suspects(struct verify *verify)
         verify->progress = progress_new("looking again", "keys", verify->suspects);
         interrupt_sleep(verify->settle_ms);
         struct workers *workers = verify->progress ? workers_new(verify->threads, &work) : NULL;
-        st = workers ? failure(verify, ST_OK) : ST_NO_MEMORY;
+        st = workers ? record_failure(verify, ST_OK) : ST_NO_MEMORY;
         while (!st && !(st = workers_give_copy(workers, &key, sizeof key)) &&
-               !(st = failure(verify, ST_OK)))
+               !(st = record_failure(verify, ST_OK)))
             st = scan_next_suspect(reader, &key);
         workers_finish(workers);
         progress_free(verify->progress);
     }
     scan_reader_free(reader);
-    return st == ST_NOT_FOUND ? failure(verify, ST_OK) : st;
+    return st == ST_NOT_FOUND ? record_failure(verify, ST_OK) : st;
 }
 
 /* Without a second look nothing is reported: what the first one saw may be in motion. */
@@ -383,7 +384,7 @@ static enum status verify_keys(struct verify *verify)
     enum status st = verify_compare(verify);
     if (st)
         return st;
-    verify->reports = true;
+    verify->has_results = true;
     if (verify->json)
         say("{\"findings\":[");
     return verify_suspects(verify);
@@ -402,25 +403,25 @@ static enum status verify_begin(struct verify *verify)
     restored = restored || verify->adopt;
     if (!st && restored && verify->topology.map) {
         client_free(verify->client);
-        verify->client = client_new(topology_keeper(&verify->topology)->address);
+        verify->client = client_new(topology_best_source(&verify->topology)->address);
         st = verify->client ? ST_OK : ST_PEER;
     }
     if (!st && restored)
-        st = members_add_missing(verify->client, &verify->without);
+        st = members_update(verify->client, &verify->without);
     if (!st)
         st = inventory_fetch(&verify->inventory, verify->client, &verify->without);
     if (!st)
-        st = inventory_call(verify->inventory);
+        st = inventory_probe(verify->inventory);
     if (!st && restored)
         st = inventory_confirm(verify->inventory, verify->client);
     if (st)
         return st;
     const struct place *places = inventory_places(verify->inventory, &count);
-    st = scan_open_below(&verify->scan, verify->scratch, places, count);
+    st = scan_open_temporary(&verify->scan, verify->scratch, places, count);
     const struct reconcile_options options = {verify->client, verify->master, &verify->topology,
                                               verify->inventory, verify->adopt};
     if (!st && restored)
-        st = reconcile_begin(&verify->reunion, &options);
+        st = reconcile_begin(&verify->reconciler, &options);
     return st;
 }
 
@@ -433,7 +434,7 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
     }
     if (verify->masters)
         return masters_compare(verify->master);
-    bool well = true;
+    bool healthy = true;
     interrupt_watch();
     verify->client = client_new(verify->master);
     if (!verify->client)
@@ -442,32 +443,32 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
     enum status st = verify->throttle ? verify_begin(verify) : ST_NO_MEMORY;
     if (!st)
         st = walk_run(verify->inventory, verify->threads, verify->scan, &verify->found);
-    if (!st && verify->reunion)
-        st = reconcile_run(verify->reunion, verify->scan, verify->found.files, &well);
+    if (!st && verify->reconciler)
+        st = reconcile_run(verify->reconciler, verify->scan, verify->found.files, &healthy);
     else if (!st)
         st = verify_keys(verify);
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
     if (interrupt_seen())
         output_error("interrupted; the check is not complete");
-    if (st && verify->reunion)
+    if (st && verify->reconciler)
         output_error(
             "writes stay refused until 'larder verify --repair' has come to its end; run it "
             "again");
     bool complete = !st && !verify->unchecked;
-    bool readable = verify->reunion || !verify->found.unreadable;
-    if (verify->reports)
+    bool readable = verify->reconciler || !verify->found.unreadable;
+    if (verify->has_results)
         (verify->json ? finish_json : finish_text)(verify, complete && readable);
     finish_reports(verify);
-    well = well && !verify->problems && readable;
+    healthy = healthy && !verify->problems && readable;
     scan_discard(verify->scan);
     walk_result_free(&verify->found);
     inventory_free(verify->inventory);
     throttle_free(verify->throttle);
-    reconcile_end(verify->reunion);
+    reconcile_end(verify->reconciler);
     topology_free(&verify->topology);
     client_free(verify->client);
-    return !output_flush() || !complete ? EXIT_TROUBLE : well ? EXIT_OK : EXIT_FAILED;
+    return !output_flush() || !complete ? EXIT_TROUBLE : healthy ? EXIT_OK : EXIT_FAILED;
 }
 
 static const char summary[] =

@@ -49,8 +49,8 @@ static bool is_version(const struct key *key, const struct scan_file *file, uint
 }
 
 /* The copy that the record means at a place; NULL: it is not there. */
-static struct scan_file *find_copy(const struct scan_group *group, const struct record *record,
-                                   const char *place)
+static struct scan_file *find_replica(const struct scan_group *group, const struct record *record,
+                                      const char *place)
 {
     for (size_t i = 0; i < group->files.count; i++) {
         struct scan_file *file = &group->files.items[i];
@@ -73,14 +73,14 @@ struct comparison {
 };
 
 PRINTF_LIKE(5, 6)
-static void found(struct comparison *of, enum problem problem, const char *place,
-                  uint64_t generation, const char *format, ...)
+static void add_finding(struct comparison *comparison, enum problem problem, const char *place,
+                        uint64_t generation, const char *format, ...)
 {
-    struct findings *findings = of->findings;
+    struct findings *findings = comparison->findings;
     struct finding *list =
-        grow_list(findings->list, findings->count, &findings->room, sizeof *list);
+        grow_list(findings->list, findings->count, &findings->capacity, sizeof *list);
     if (!list) {
-        of->st = ST_NO_MEMORY;
+        comparison->st = ST_NO_MEMORY;
         return;
     }
     findings->list = list;
@@ -95,33 +95,35 @@ static void found(struct comparison *of, enum problem problem, const char *place
 }
 
 /* By itself: its size against its attribute, its MD5 against the index. True where it is sound. */
-static bool check_alone(struct comparison *of, const struct scan_file *file)
+static bool check_replica(struct comparison *comparison, const struct scan_file *file)
 {
-    const char *md5 = of->record->md5;
+    const char *md5 = comparison->record->md5;
     if (file->has_expected && file->expected != file->size)
-        found(of, PROBLEM_SIZE, file->place, file->generation,
-              "%" PRIu64 " bytes, and should have %" PRIu64, file->size, file->expected);
+        add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
+                    "%" PRIu64 " bytes, and should have %" PRIu64, file->size, file->expected);
     else if (file->size == 0 && !file->has_expected && strcmp(md5, MD5_OF_NOTHING) != 0)
-        found(of, PROBLEM_SIZE, file->place, file->generation, "empty, and the value is not");
+        add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
+                    "empty, and the value is not");
     else if (md5[0] && file->md5[0] && strcmp(md5, file->md5) != 0)
-        found(of, PROBLEM_MD5, file->place, file->generation, "its MD5 is %s, the index has %s",
-              file->md5, md5);
+        add_finding(comparison, PROBLEM_MD5, file->place, file->generation,
+                    "its MD5 is %s, the index has %s", file->md5, md5);
     else
         return true;
     return false;
 }
 
 /* Against another sound copy: all copies of a version are the same. */
-static void check_beside(struct comparison *of, const struct scan_file *file,
-                         const struct scan_file *other)
+static void check_against(struct comparison *comparison, const struct scan_file *file,
+                          const struct scan_file *other)
 {
     if (file->size != other->size)
-        found(of, PROBLEM_SIZE, file->place, file->generation,
-              "%" PRIu64 " bytes, and the copy on %s has %" PRIu64, file->size, other->place,
-              other->size);
+        add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
+                    "%" PRIu64 " bytes, and the copy on %s has %" PRIu64, file->size, other->place,
+                    other->size);
     else if (file->md5[0] && other->md5[0] && strcmp(file->md5, other->md5) != 0)
-        found(of, PROBLEM_MD5, file->place, file->generation,
-              "its MD5 is %s, of the copy on %s it is %s", file->md5, other->place, other->md5);
+        add_finding(comparison, PROBLEM_MD5, file->place, file->generation,
+                    "its MD5 is %s, of the copy on %s it is %s", file->md5, other->place,
+                    other->md5);
 }
 
 /* Returns the first of the replicas that agree with the most others. That is no proof that it is
@@ -142,65 +144,68 @@ static const struct scan_file *most_common(const struct scan_file *const *files,
     return best;
 }
 
-static void check_copies(struct comparison *of)
+static void check_replicas(struct comparison *comparison)
 {
-    const struct record *record = of->record;
-    const struct scan_file **sound = calloc(record->place_count + 1, sizeof(struct scan_file *));
-    size_t sound_count = 0;
-    if (!sound) {
-        of->st = ST_NO_MEMORY;
+    const struct record *record = comparison->record;
+    const struct scan_file **intact = calloc(record->place_count + 1, sizeof(struct scan_file *));
+    size_t intact_count = 0;
+    if (!intact) {
+        comparison->st = ST_NO_MEMORY;
         return;
     }
     for (size_t i = 0; i < record->place_count; i++) {
         const char *place = record->places[i];
         uint64_t bit = record_place_bit(record, place);
-        struct bad_replicas *bad = &of->findings->bad;
-        if (inventory_left_out(of->inventory, place)) {
+        struct bad_replicas *bad = &comparison->findings->bad;
+        if (inventory_excludes(comparison->inventory, place)) {
             bad->missing |= record->bad.missing & bit;
             bad->corrupt |= record->bad.corrupt & bit;
             continue;
         }
-        const struct scan_file *file = find_copy(of->group, record, place);
+        const struct scan_file *file = find_replica(comparison->group, record, place);
         if (!file) {
-            found(of, PROBLEM_MISSING, place, record->generation, "the copy is not there");
+            add_finding(comparison, PROBLEM_MISSING, place, record->generation,
+                        "the copy is not there");
             bad->missing |= bit;
-        } else if (!check_alone(of, file)) {
+        } else if (!check_replica(comparison, file)) {
             bad->corrupt |= bit;
         } else {
-            sound[sound_count++] = file;
+            intact[intact_count++] = file;
         }
     }
     /* A difference does not show which one is corrupt, so none is marked. */
-    const struct scan_file *reference = most_common(sound, sound_count);
-    for (size_t i = 0; i < sound_count; i++)
-        check_beside(of, sound[i], reference);
-    free(sound);
-    of->findings->generation = record->generation;
-    if (record_fingerprint(record, of->findings->fingerprint))
-        of->findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
-    of->findings->differs_from_record = !bad_replicas_equal(of->findings->bad, record->bad);
+    const struct scan_file *reference = most_common(intact, intact_count);
+    for (size_t i = 0; i < intact_count; i++)
+        check_against(comparison, intact[i], reference);
+    free(intact);
+    comparison->findings->generation = record->generation;
+    if (record_fingerprint(record, comparison->findings->fingerprint))
+        comparison->findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
+    comparison->findings->differs_from_record =
+        !bad_replicas_equal(comparison->findings->bad, record->bad);
     if (record->few_copies)
-        found(of, PROBLEM_FEW, "", record->generation, "%zu copies, fewer than wanted",
-              record->place_count);
+        add_finding(comparison, PROBLEM_FEW, "", record->generation,
+                    "%zu copies, fewer than wanted", record->place_count);
 }
 
 /* New versions have higher generations than any tombstone, so one that reaches the live version
  * is left over from a lost index. */
-static void check_tombstones(struct comparison *of)
+static void check_tombstones(struct comparison *comparison)
 {
-    const struct scan_list *list = &of->group->tombstones;
+    const struct scan_list *list = &comparison->group->tombstones;
     for (size_t i = 0; i < list->count; i++)
-        if (list->items[i].generation >= of->record->generation)
-            found(of, PROBLEM_TOMBSTONE, list->items[i].place, of->record->generation,
-                  "its tombstone covers generation %" PRIu64 ": a rebuild would lose the value",
-                  list->items[i].generation);
+        if (list->items[i].generation >= comparison->record->generation)
+            add_finding(
+                comparison, PROBLEM_TOMBSTONE, list->items[i].place, comparison->record->generation,
+                "its tombstone covers generation %" PRIu64 ": a rebuild would lose the value",
+                list->items[i].generation);
 }
 
 /* Without a record nothing is: not even garbage, which is a part of it. */
-static bool is_accounted_for(const struct comparison *of, const struct scan_file *file)
+static bool is_accounted_for(const struct comparison *comparison, const struct scan_file *file)
 {
-    const struct record *record = of->record;
-    const struct key *key = &of->group->key;
+    const struct record *record = comparison->record;
+    const struct key *key = &comparison->group->key;
     if (info_is_visible(record) && is_version(key, file, record->generation, record->naming) &&
         record_has_place(record, file->place))
         return true;
@@ -217,19 +222,19 @@ static bool is_accounted_for(const struct comparison *of, const struct scan_file
 enum status examine_compare(const struct inventory *inventory, const struct info *info,
                             const struct scan_group *group, struct findings *findings)
 {
-    struct comparison of = {inventory, info ? &info->record : NULL, group, findings, ST_OK};
-    *findings = (struct findings){.list = findings->list, .room = findings->room};
-    if (info_is_visible(of.record)) {
-        check_copies(&of);
-        check_tombstones(&of);
+    struct comparison comparison = {inventory, info ? &info->record : NULL, group, findings, ST_OK};
+    *findings = (struct findings){.list = findings->list, .capacity = findings->capacity};
+    if (info_is_visible(comparison.record)) {
+        check_replicas(&comparison);
+        check_tombstones(&comparison);
     }
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *file = &group->files.items[i];
-        if (!is_accounted_for(&of, file))
-            found(&of, PROBLEM_EXTRA, file->place, file->generation,
-                  "%" PRIu64 " bytes that the index does not know of", file->size);
+        if (!is_accounted_for(&comparison, file))
+            add_finding(&comparison, PROBLEM_EXTRA, file->place, file->generation,
+                        "%" PRIu64 " bytes that the index does not know of", file->size);
     }
-    return of.st;
+    return comparison.st;
 }
 
 /* --- a fresh look --- */
@@ -274,7 +279,7 @@ void examiner_free(struct examiner *examiner)
 }
 
 /* A reader that must keep a rate sleeps here; the volume waits meanwhile. */
-static void took(void *arg, size_t bytes)
+static void throttle_read(void *arg, size_t bytes)
 {
     throttle_moved(arg, bytes);
 }
@@ -282,22 +287,24 @@ static void took(void *arg, size_t bytes)
 /* Asks for the file, or reads it, and corrects what is known of it; *there is false where it is
  * gone. A volume does not serve a file of the wrong size; then what the walk saw tells more than
  * that it is missing. */
-static enum status look(struct examiner *examiner, struct scan_file *file, bool deep, bool *there)
+static enum status refresh_file(struct examiner *examiner, struct scan_file *file, bool deep,
+                                bool *exists)
 {
     struct volume_copy copy;
     char why[VOLUME_WHY];
-    char reached[INVENTORY_PLACE];
+    char address[INVENTORY_PLACE];
     const struct key *key = &examiner->fresh.key;
-    inventory_reach(examiner->options.inventory, file->place, reached);
-    enum status st = deep ? volume_read(examiner->fetcher, reached, key, file->generation,
-                                        file->naming, &copy, took, examiner->options.throttle, why)
-                          : volume_head(examiner->fetcher, reached, key, file->generation,
-                                        file->naming, &copy, why);
+    inventory_reach(examiner->options.inventory, file->place, address);
+    enum status st =
+        deep ? volume_read(examiner->fetcher, address, key, file->generation, file->naming, &copy,
+                           throttle_read, examiner->options.throttle, why)
+             : volume_head(examiner->fetcher, address, key, file->generation, file->naming, &copy,
+                           why);
     if (st && !interrupt_seen())
         output_error("could not look at a copy: %s", why);
     if (st)
         return st;
-    *there = copy.there || (file->has_expected && file->expected != file->size);
+    *exists = copy.there || (file->has_expected && file->expected != file->size);
     if (copy.there) {
         file->size = copy.size;
         file->has_expected = false;
@@ -309,10 +316,10 @@ static enum status look(struct examiner *examiner, struct scan_file *file, bool 
 /* Candidates are the files that the walk found, and the copies that readers are sent to. With
  * --deep these are read, and so is a copy that is known to be corrupt. What is no copy is only
  * asked for. */
-static enum status look_at_copies(struct examiner *examiner, const struct record *record, bool deep)
+static enum status refresh_files(struct examiner *examiner, const struct record *record, bool deep)
 {
     struct scan_group *fresh = &examiner->fresh;
-    size_t there_count = 0;
+    size_t kept = 0;
     enum status st = ST_OK;
     fresh->files.count = 0;
     for (size_t i = 0; i < examiner->scanned.files.count && !st; i++)
@@ -320,21 +327,21 @@ static enum status look_at_copies(struct examiner *examiner, const struct record
     for (size_t i = 0; i < record->place_count && !st; i++) {
         const struct scan_file copy = {
             .place = record->places[i], .generation = record->generation, .naming = record->naming};
-        if (!inventory_left_out(examiner->options.inventory, copy.place) &&
-            !find_copy(fresh, record, copy.place))
+        if (!inventory_excludes(examiner->options.inventory, copy.place) &&
+            !find_replica(fresh, record, copy.place))
             st = scan_list_add(&fresh->files, &copy);
     }
     for (size_t i = 0; i < fresh->files.count && !st; i++) {
         struct scan_file file = fresh->files.items[i];
-        bool is_copy = is_version(&fresh->key, &file, record->generation, record->naming) &&
-                       record_has_place(record, file.place);
-        bool there = false;
+        bool is_replica = is_version(&fresh->key, &file, record->generation, record->naming) &&
+                          record_has_place(record, file.place);
+        bool exists = false;
         bool reads = deep || (record->bad.corrupt & record_place_bit(record, file.place));
-        st = look(examiner, &file, is_copy && reads, &there);
-        if (there)
-            fresh->files.items[there_count++] = file;
+        st = refresh_file(examiner, &file, is_replica && reads, &exists);
+        if (exists)
+            fresh->files.items[kept++] = file;
     }
-    fresh->files.count = there_count;
+    fresh->files.count = kept;
     return st;
 }
 
@@ -343,7 +350,7 @@ static bool needs_reading(const struct scan_group *group, const struct record *r
 {
     const struct scan_file *previous = NULL;
     for (size_t i = 0; i < record->place_count && record->md5[0]; i++) {
-        const struct scan_file *file = find_copy(group, record, record->places[i]);
+        const struct scan_file *file = find_replica(group, record, record->places[i]);
         if (file && previous && file->size != previous->size)
             return true;
         previous = file ? file : previous;
@@ -352,7 +359,7 @@ static bool needs_reading(const struct scan_group *group, const struct record *r
 }
 
 /* The tombstone that is looked for. */
-struct sought {
+struct tombstone_search {
     const struct key *key;
     struct scan_file tombstone;
     bool found;
@@ -360,40 +367,40 @@ struct sought {
 
 static enum status compare_tombstone(void *arg, const struct key *key, uint64_t generation)
 {
-    struct sought *sought = arg;
-    if (key_order(key->bytes, key->len, sought->key->bytes, sought->key->len) == 0) {
-        sought->found = true;
-        sought->tombstone.generation = generation;
+    struct tombstone_search *search = arg;
+    if (key_order(key->bytes, key->len, search->key->bytes, search->key->len) == 0) {
+        search->found = true;
+        search->tombstone.generation = generation;
     }
     return ST_OK;
 }
 
 /* Those that the walk found are asked for again where they would be a finding. The whole list has
  * to be read for it, but a tombstone over a live value is a rare thing. */
-static enum status look_at_tombstones(struct examiner *examiner, const struct record *record)
+static enum status refresh_tombstones(struct examiner *examiner, const struct record *record)
 {
     const struct inventory *inventory = examiner->options.inventory;
     const struct scan_list *list = &examiner->scanned.tombstones;
     enum status st = ST_OK;
     for (size_t i = 0; i < list->count && info_is_visible(record) && !st; i++) {
-        struct sought sought = {&examiner->fresh.key, list->items[i], false};
-        size_t volume = sought.tombstone.volume;
+        struct tombstone_search search = {&examiner->fresh.key, list->items[i], false};
+        size_t volume = search.tombstone.volume;
         char why[VOLUME_WHY];
-        if (sought.tombstone.generation < record->generation)
+        if (search.tombstone.generation < record->generation)
             continue;
         st = tombstones_read(examiner->fetcher, inventory_volume(inventory, volume),
-                             inventory_disk(inventory, volume, sought.tombstone.place),
-                             compare_tombstone, &sought, why);
+                             inventory_disk(inventory, volume, search.tombstone.place),
+                             compare_tombstone, &search, why);
         if (st)
             output_error("could not look at the tombstones: %s", why);
-        else if (sought.found)
-            st = scan_list_add(&examiner->fresh.tombstones, &sought.tombstone);
+        else if (search.found)
+            st = scan_list_add(&examiner->fresh.tombstones, &search.tombstone);
     }
     return st;
 }
 
 /* A key that the master does not have is one whose record is absent. */
-static enum status fetch(struct examiner *examiner, const struct key *key, struct info *info)
+static enum status fetch_record(struct examiner *examiner, const struct key *key, struct info *info)
 {
     info_init(info);
     enum status st = info_fetch(examiner->client, key, info);
@@ -408,15 +415,15 @@ static enum status examine_once(struct examiner *examiner, const struct key *key
     info_init(&after);
     scan_group_clear(&examiner->fresh);
     examiner->fresh.key = *key;
-    enum status st = fetch(examiner, key, &before);
+    enum status st = fetch_record(examiner, key, &before);
     if (!st)
-        st = look_at_copies(examiner, &before.record, examiner->options.deep);
+        st = refresh_files(examiner, &before.record, examiner->options.deep);
     if (!st && !examiner->options.deep && needs_reading(&examiner->fresh, &before.record))
-        st = look_at_copies(examiner, &before.record, true);
+        st = refresh_files(examiner, &before.record, true);
     if (!st)
-        st = look_at_tombstones(examiner, &before.record);
+        st = refresh_tombstones(examiner, &before.record);
     if (!st)
-        st = fetch(examiner, key, &after);
+        st = fetch_record(examiner, key, &after);
     if (!st && !info_same(&before, &after))
         st = ST_BUSY;
     if (!st)
@@ -442,7 +449,7 @@ enum status examiner_run(struct examiner *examiner, const struct key *key,
 }
 
 bool examiner_report(struct examiner *examiner, const struct key *key,
-                     const struct findings *findings, bool explains)
+                     const struct findings *findings, bool print_error)
 {
     struct buf path = BUF_INIT;
     buf_addf(&path,
@@ -455,19 +462,19 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
         buf_ok(&path) ? client_post(examiner->client, buf_text(&path), NULL) : ST_NO_MEMORY;
     buf_free(&path);
     bool accepted = !st && client_status(examiner->client) == 204;
-    if (!accepted && explains)
+    if (!accepted && print_error)
         client_explain(examiner->client, st, "report to the master what was found for", key);
     return accepted;
 }
 
 /* A REBALANCE mends whatever is wrong with copies. */
-bool examiner_mend(struct examiner *examiner, const struct key *key,
-                   const struct findings *findings)
+bool examiner_repair(struct examiner *examiner, const struct key *key,
+                     const struct findings *findings)
 {
-    bool can = false;
+    bool repairable = false;
     for (size_t i = 0; i < findings->count; i++)
-        can |= findings->list[i].problem != PROBLEM_EXTRA &&
-               findings->list[i].problem != PROBLEM_TOMBSTONE;
-    return can && !client_key_request(examiner->client, "REBALANCE", key, "") &&
+        repairable |= findings->list[i].problem != PROBLEM_EXTRA &&
+                      findings->list[i].problem != PROBLEM_TOMBSTONE;
+    return repairable && !client_key_request(examiner->client, "REBALANCE", key, "") &&
            client_status(examiner->client) == 204;
 }

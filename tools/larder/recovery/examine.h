@@ -47,7 +47,7 @@ struct finding {
 /* Zero it to make an empty one; free() the list at the end. */
 struct findings {
     struct finding *list;
-    size_t count, room;
+    size_t count, capacity;
     /* What the record of this generation should say about its replicas: */
     uint64_t generation;
     char fingerprint[MD5_HEX + 1]; /* see record_fingerprint() */
@@ -82,11 +82,11 @@ enum status examiner_run(struct examiner *examiner, const struct key *key,
 /* Tells the master which replicas are bad, according to `findings`. Returns false if the master did
  * not accept that; the reason is then printed if `explains` is set. */
 bool examiner_report(struct examiner *examiner, const struct key *key,
-                     const struct findings *findings, bool explains) MUST_CHECK;
+                     const struct findings *findings, bool print_error) MUST_CHECK;
 
 /* Has the master look at the copies of the key, and make those that are missing or damaged. False
  * where it did not, or nothing of `findings` can be mended so. */
-bool examiner_mend(struct examiner *examiner, const struct key *key,
-                   const struct findings *findings) MUST_CHECK;
+bool examiner_repair(struct examiner *examiner, const struct key *key,
+                     const struct findings *findings) MUST_CHECK;
 
 #endif

@@ -42,18 +42,18 @@ struct inventory {
     struct inventory_volume *volumes;
     const char **names; /* of the volumes (their own memory); what placement wants */
     size_t count;
-    struct name *left_out; /* names or addresses of volumes and places */
-    size_t left_out_count;
-    struct name *others; /* volumes that an old index has, and the list does not */
-    size_t other_count, other_room;
+    struct name *excluded; /* names or addresses of volumes and places */
+    size_t excluded_count;
+    struct name *unlisted; /* volumes that an old index has, and the list does not */
+    size_t unlisted_count, unlisted_capacity;
     struct place *places;
-    size_t place_count, place_room;
+    size_t place_count, place_capacity;
     char store[IDENTITY_SIZE + 1]; /* "": no volume has told one */
-    struct epoch *turns;           /* of its index */
-    size_t epoch_count, turn_room;
+    struct epoch *epochs;          /* of its index */
+    size_t epoch_count, epoch_capacity;
     unsigned shard; /* whose owners count; 0: those of all */
     struct owner_list shards;
-    struct json *told; /* by the master; owns what volumes have of it. NULL: it was not asked */
+    struct json *reported; /* by the master; owns what volumes have of it. NULL: it was not asked */
 };
 
 /* --- names --- */
@@ -64,7 +64,7 @@ static bool is_on(const char *place, const char *volume)
     size_t len = strlen(volume);
     if (strncmp(place, volume, len) != 0)
         return false;
-    return place[len] == 0 || (place[len] == '/' && inventory_is_subvolume(place + len + 1));
+    return place[len] == 0 || (place[len] == '/' && inventory_is_disk_name(place + len + 1));
 }
 
 /* By either, the name or the address: one does not know which an operator has written. */
@@ -84,19 +84,19 @@ static bool is_among(const struct name *list, size_t count, const char *place)
     return false;
 }
 
-bool inventory_left_out(const struct inventory *inventory, const char *place)
+bool inventory_excludes(const struct inventory *inventory, const char *place)
 {
-    char reached[INVENTORY_PLACE];
-    if (!inventory->left_out_count)
+    char resolved[INVENTORY_PLACE];
+    if (!inventory->excluded_count)
         return false;
-    inventory_reach(inventory, place, reached);
-    return is_among(inventory->left_out, inventory->left_out_count, place) ||
-           is_among(inventory->left_out, inventory->left_out_count, reached);
+    inventory_reach(inventory, place, resolved);
+    return is_among(inventory->excluded, inventory->excluded_count, place) ||
+           is_among(inventory->excluded, inventory->excluded_count, resolved);
 }
 
 /* Of two volumes where one is a path below the other the longer name is meant. */
 void inventory_reach(const struct inventory *inventory, const char *place,
-                     char reached[INVENTORY_PLACE])
+                     char resolved[INVENTORY_PLACE])
 {
     const char *address = "";
     size_t best = 0;
@@ -108,10 +108,10 @@ void inventory_reach(const struct inventory *inventory, const char *place,
             best = len;
         }
     }
-    (void)snprintf(reached, INVENTORY_PLACE, "%s%s", address, place + best);
+    (void)snprintf(resolved, INVENTORY_PLACE, "%s%s", address, place + best);
 }
 
-bool inventory_is_subvolume(const char *name)
+bool inventory_is_disk_name(const char *name)
 {
     return strncmp(name, "sv", 2) == 0 && strlen(name) >= 4 && strlen(name) <= 10 &&
            strspn(name + 2, "0123456789ABCDEF") == strlen(name + 2);
@@ -120,7 +120,7 @@ bool inventory_is_subvolume(const char *name)
 /* --- the lists --- */
 
 /* A name twice would be two copies on one volume, so it is refused. */
-static enum status take_volume(struct inventory *inventory, const char *text)
+static enum status add_volume(struct inventory *inventory, const char *text)
 {
     struct inventory_volume *volume = &inventory->volumes[inventory->count];
     if (!arguments_volume(text, volume->name))
@@ -130,16 +130,16 @@ static enum status take_volume(struct inventory *inventory, const char *text)
             output_error("the volume %s is given twice", volume->name);
             return ST_BAD_REQUEST;
         }
-    volume->kind = volume->state = volume->told_identity = volume->why = "";
+    volume->kind = volume->state = volume->expected_identity = volume->why = "";
     memcpy(volume->address, volume->name, sizeof volume->address);
     inventory->names[inventory->count++] = volume->name;
     return ST_OK;
 }
 
 /* Whether there is such a volume is asked later, when an old index was read. */
-static enum status take_left_out(struct inventory *inventory, const char *text)
+static enum status add_exclusion(struct inventory *inventory, const char *text)
 {
-    struct name *name = &inventory->left_out[inventory->left_out_count++];
+    struct name *name = &inventory->excluded[inventory->excluded_count++];
     const char *why = address_volume_name(text, strlen(text), name->text);
     if (why)
         output_error("--without %s: %s. Use host:port, host:port/path or host:port/svXX", text,
@@ -147,24 +147,24 @@ static enum status take_left_out(struct inventory *inventory, const char *text)
     return why ? ST_BAD_REQUEST : ST_OK;
 }
 
-enum status inventory_new(struct inventory **made, const struct option_list *volumes,
+enum status inventory_new(struct inventory **created, const struct option_list *volumes,
                           const struct option_list *without)
 {
-    struct inventory *inventory = *made = calloc(1, sizeof *inventory);
+    struct inventory *inventory = *created = calloc(1, sizeof *inventory);
     if (!inventory)
         return ST_NO_MEMORY;
     inventory->volumes = calloc(volumes->count + 1, sizeof *inventory->volumes);
     inventory->names = calloc(volumes->count + 1, sizeof *inventory->names);
-    inventory->left_out = calloc(without->count + 1, sizeof *inventory->left_out);
-    bool whole = inventory->volumes && inventory->names && inventory->left_out;
-    enum status st = whole ? ST_OK : ST_NO_MEMORY;
+    inventory->excluded = calloc(without->count + 1, sizeof *inventory->excluded);
+    bool allocated = inventory->volumes && inventory->names && inventory->excluded;
+    enum status st = allocated ? ST_OK : ST_NO_MEMORY;
     for (size_t i = 0; i < volumes->count && !st; i++)
-        st = take_volume(inventory, volumes->items[i]);
+        st = add_volume(inventory, volumes->items[i]);
     for (size_t i = 0; i < without->count && !st; i++)
-        st = take_left_out(inventory, without->items[i]);
+        st = add_exclusion(inventory, without->items[i]);
     if (st) {
         inventory_free(inventory);
-        *made = NULL;
+        *created = NULL;
     }
     return st;
 }
@@ -173,13 +173,13 @@ void inventory_free(struct inventory *inventory)
 {
     if (!inventory)
         return;
-    free(inventory->others);
-    free(inventory->left_out);
+    free(inventory->unlisted);
+    free(inventory->excluded);
     free(inventory->volumes);
     free((void *)inventory->names);
     free(inventory->places);
-    free(inventory->turns);
-    json_free(inventory->told);
+    free(inventory->epochs);
+    json_free(inventory->reported);
     free(inventory);
 }
 
@@ -189,101 +189,102 @@ void inventory_for_shard(struct inventory *inventory, unsigned shard)
 }
 
 /* By its name first: the address of one may have been the name of another. */
-static struct inventory_volume *find(const struct inventory *inventory, const char *name,
-                                     const char *address)
+static struct inventory_volume *find_volume(const struct inventory *inventory, const char *name,
+                                            const char *address)
 {
     for (size_t i = 0; i < inventory->count; i++)
         if (strcmp(inventory->names[i], name) == 0)
             return &inventory->volumes[i];
     for (size_t i = 0; i < inventory->count; i++)
-        if (!inventory->volumes[i].named && strcmp(inventory->volumes[i].address, address) == 0)
+        if (!inventory->volumes[i].name_confirmed &&
+            strcmp(inventory->volumes[i].address, address) == 0)
             return &inventory->volumes[i];
     return NULL;
 }
 
 enum status inventory_moved(struct inventory *inventory, const char *name, const char *address)
 {
-    struct inventory_volume *volume = find(inventory, name, address);
+    struct inventory_volume *volume = find_volume(inventory, name, address);
     if (strlen(name) > VOLUME_NAME_MAX || strlen(address) > VOLUME_NAME_MAX)
         return ST_OK;
     if (volume) {
         memcpy(volume->name, name, strlen(name) + 1);
         memcpy(volume->address, address, strlen(address) + 1);
-        volume->named = true;
+        volume->name_confirmed = true;
         return ST_OK;
     }
-    if (is_among(inventory->others, inventory->other_count, name))
+    if (is_among(inventory->unlisted, inventory->unlisted_count, name))
         return ST_OK;
-    struct name *others = grow_list(inventory->others, inventory->other_count,
-                                    &inventory->other_room, sizeof *others);
-    if (!others)
+    struct name *unlisted = grow_list(inventory->unlisted, inventory->unlisted_count,
+                                      &inventory->unlisted_capacity, sizeof *unlisted);
+    if (!unlisted)
         return ST_NO_MEMORY;
-    inventory->others = others;
-    memcpy(others[inventory->other_count++].text, name, strlen(name) + 1);
+    inventory->unlisted = unlisted;
+    memcpy(unlisted[inventory->unlisted_count++].text, name, strlen(name) + 1);
     return ST_OK;
 }
 
 /* --- the master's list --- */
 
 /* An older master tells names only. */
-static void take_told(struct inventory_volume *volume, const struct json *told)
+static void copy_master_entry(struct inventory_volume *volume, const struct json *reported)
 {
-    const char *address = string_member(told, "address");
+    const char *address = string_member(reported, "address");
     if (*address && strlen(address) <= VOLUME_NAME_MAX) {
         memcpy(volume->address, address, strlen(address) + 1);
-        volume->named = true;
+        volume->name_confirmed = true;
     }
-    volume->kind = string_member(told, "kind");
-    volume->state = string_member(told, "state");
-    volume->told_identity = string_member(told, "id");
-    volume->why = string_member(told, "why");
-    volume->added_ms = json_int(json_member(told, "added"), 0);
+    volume->kind = string_member(reported, "kind");
+    volume->state = string_member(reported, "state");
+    volume->expected_identity = string_member(reported, "id");
+    volume->why = string_member(reported, "why");
+    volume->added_ms = json_int(json_member(reported, "added"), 0);
 }
 
 /* A volume without a name is something that we do not know: to go on without it would be to
  * overlook a volume. */
-enum status inventory_fetch(struct inventory **made, struct client *client,
+enum status inventory_fetch(struct inventory **created, struct client *client,
                             const struct option_list *without)
 {
-    static const struct option_list nothing;
-    *made = NULL;
+    static const struct option_list none;
+    *created = NULL;
     enum status st = client_request(client, "GET", "/admin/volumes");
     st = response_expect(client, st, 200, "ask for the volumes");
     if (st)
         return st;
-    struct json *told = client_json(client);
-    const struct json *list = json_member(told, "volumes");
+    struct json *reported = client_json(client);
+    const struct json *list = json_member(reported, "volumes");
     struct option_list names = {calloc(json_count(list) + 1, sizeof *names.items), 0};
-    bool understood = list && names.items;
-    for (; understood && names.count < json_count(list); names.count++) {
+    bool valid = list && names.items;
+    for (; valid && names.count < json_count(list); names.count++) {
         names.items[names.count] = (char *)string_member(json_item(list, names.count), "name");
-        understood = *names.items[names.count];
+        valid = *names.items[names.count];
     }
-    if (understood)
-        st = inventory_new(made, &names, without ? without : &nothing);
+    if (valid)
+        st = inventory_new(created, &names, without ? without : &none);
     else
         output_error("the master's list of volumes is not understood");
-    for (size_t i = 0; *made && i < names.count; i++)
-        take_told(&(*made)->volumes[i], json_item(list, i));
-    if (*made)
-        (*made)->told = told;
+    for (size_t i = 0; *created && i < names.count; i++)
+        copy_master_entry(&(*created)->volumes[i], json_item(list, i));
+    if (*created)
+        (*created)->reported = reported;
     else
-        json_free(told);
+        json_free(reported);
     free((void *)names.items);
-    return understood ? st : ST_PEER;
+    return valid ? st : ST_PEER;
 }
 
 /* --- what is to be right before any volume is asked --- */
 
 /* A name that is misspelt would else only be told after a volume that is down. */
-static enum status check_left_out(const struct inventory *inventory)
+static enum status check_exclusions(const struct inventory *inventory)
 {
     enum status st = ST_OK;
-    for (size_t i = 0; i < inventory->left_out_count; i++) {
-        const char *name = inventory->left_out[i].text;
+    for (size_t i = 0; i < inventory->excluded_count; i++) {
+        const char *name = inventory->excluded[i].text;
         bool known = is_listed(inventory, name);
-        for (size_t j = 0; j < inventory->other_count && !known; j++)
-            known = is_on(name, inventory->others[j].text);
+        for (size_t j = 0; j < inventory->unlisted_count && !known; j++)
+            known = is_on(name, inventory->unlisted[j].text);
         if (known)
             continue;
         output_error("--without %s: there is no such volume, nor disk of one", name);
@@ -298,7 +299,7 @@ static enum status check_owners(const struct inventory *inventory)
     for (size_t i = 0; i < inventory->count; i++) {
         const struct inventory_volume *volume = &inventory->volumes[i];
         if (strcmp(volume->state, "foreign") != 0 || !*volume->why ||
-            inventory_left_out(inventory, volume->name))
+            inventory_excludes(inventory, volume->name))
             continue;
         output_error("%s cannot be compared with this index: %s. '--without %s' leaves it out",
                      volume->name, volume->why, volume->name);
@@ -325,7 +326,7 @@ static void check_disk(void *arg, const char *name, const struct json *disk)
     char place[INVENTORY_PLACE];
     (void)snprintf(place, sizeof place, "%s%s%.40s", probe->volume->name, *name ? "/" : "", name);
     if (strcmp(string_member(disk, "state"), "missing") != 0 ||
-        inventory_left_out(probe->inventory, place))
+        inventory_excludes(probe->inventory, place))
         return;
     output_error(
         "the disk of %s is missing (not mounted?). Mount it and start the volume again, or "
@@ -335,12 +336,12 @@ static void check_disk(void *arg, const char *name, const struct json *disk)
 }
 
 /* The volume was told its name by the master, and may have got another address since. */
-static enum status take_health(struct probe *probe, const struct json *health)
+static enum status apply_health(struct probe *probe, const struct json *health)
 {
     struct inventory_volume *volume = probe->volume;
     char name[VOLUME_NAME_MAX + 1];
-    const char *told = string_member(health, "name");
-    if (!volume->named && !placement_volume_name(told, strlen(told), name) &&
+    const char *reported = string_member(health, "name");
+    if (!volume->name_confirmed && !placement_volume_name(reported, strlen(reported), name) &&
         strcmp(name, volume->name) != 0) {
         output_error("%s says that the store knows it as %s", volume->address, name);
         memcpy(volume->name, name, sizeof name);
@@ -359,10 +360,10 @@ static enum status add_place(struct inventory *inventory, size_t volume, const c
     struct place place = {.volume = volume};
     (void)snprintf(place.name, sizeof place.name, "%s%s%s", inventory->names[volume],
                    *subvolume ? "/" : "", subvolume);
-    if (inventory_left_out(inventory, place.name))
+    if (inventory_excludes(inventory, place.name))
         return ST_OK;
     struct place *places = grow_list(inventory->places, inventory->place_count,
-                                     &inventory->place_room, sizeof *places);
+                                     &inventory->place_capacity, sizeof *places);
     if (!places)
         return ST_NO_MEMORY;
     inventory->places = places;
@@ -375,41 +376,41 @@ static enum status add_place(struct inventory *inventory, size_t volume, const c
 enum {
     TRIES = 10, /* a master that was killed counts as heard for a second */
     WAIT_MS = 300,
-    PLAIN_MS = 10000,    /* for an answer of a plain server */
-    PLAIN_WAIT_MS = 2500 /* until a master that lives has written there again */
+    WEBDAV_TIMEOUT_MS = 10000, /* for an answer of a plain server */
+    WEBDAV_WAIT_MS = 2500      /* until a master that lives has written there again */
 };
 
 /* Each disk tells its own number of a turn; the highest holds. */
-static enum status add_turn(struct inventory *inventory, const struct epoch *turn)
+static enum status add_epoch(struct inventory *inventory, const struct epoch *epoch)
 {
     for (size_t i = 0; i < inventory->epoch_count; i++)
-        if (strcmp(inventory->turns[i].id, turn->id) == 0) {
-            if (turn->number > inventory->turns[i].number)
-                inventory->turns[i].number = turn->number;
+        if (strcmp(inventory->epochs[i].id, epoch->id) == 0) {
+            if (epoch->number > inventory->epochs[i].number)
+                inventory->epochs[i].number = epoch->number;
             return ST_OK;
         }
-    struct epoch *turns =
-        grow_list(inventory->turns, inventory->epoch_count, &inventory->turn_room, sizeof *turns);
-    if (!turns)
+    struct epoch *epochs = grow_list(inventory->epochs, inventory->epoch_count,
+                                     &inventory->epoch_capacity, sizeof *epochs);
+    if (!epochs)
         return ST_NO_MEMORY;
-    inventory->turns = turns;
-    turns[inventory->epoch_count++] = *turn;
+    inventory->epochs = epochs;
+    epochs[inventory->epoch_count++] = *epoch;
     return ST_OK;
 }
 
 /* As the volume has it in a line of text. */
-static void take_owner(struct probe *probe, const char *text, bool heard)
+static void add_owner(struct probe *probe, const char *text, bool active)
 {
     struct owner owner;
     char *store = probe->inventory->store;
     if (probe->st || !owner_parse(&owner, text))
         return;
-    if (heard)
+    if (active)
         probe->busy = owner;
     if (!store[0])
         memcpy(store, owner.store, sizeof owner.store);
     if (strcmp(store, owner.store) == 0) {
-        probe->st = add_turn(probe->inventory, &owner.turn);
+        probe->st = add_epoch(probe->inventory, &owner.turn);
         return;
     }
     output_error("%s belongs to store %s, others of the list to store %s: name the volumes of one "
@@ -418,20 +419,20 @@ static void take_owner(struct probe *probe, const char *text, bool heard)
     probe->st = ST_CONFLICT;
 }
 
-static void take_disk(void *arg, const char *name UNUSED, const struct json *disk)
+static void add_disk_owner(void *arg, const char *name UNUSED, const struct json *disk)
 {
-    take_owner(arg, string_member(disk, "owner"), json_bool(json_member(disk, "heard"), false));
+    add_owner(arg, string_member(disk, "owner"), json_bool(json_member(disk, "heard"), false));
 }
 
 /* Appends a file that a master keeps on a plain server; nothing where there is none. */
-static enum status read_plain(const struct probe *probe, const char *file, struct buf *text)
+static enum status read_webdav_file(const struct probe *probe, const char *file, struct buf *text)
 {
     const struct inventory_volume *volume = probe->volume;
     struct http_fetcher *fetcher = probe->fetcher;
     struct buf url = BUF_INIT;
     buf_addf(&url, "%s%s/.larder/%s", url_scheme(), volume->address, file);
     const struct http_call_spec spec = {
-        .method = "GET", .url = buf_text(&url), .timeout_ms = PLAIN_MS};
+        .method = "GET", .url = buf_text(&url), .timeout_ms = WEBDAV_TIMEOUT_MS};
     enum status st = buf_ok(&url) ? http_fetch(fetcher, &spec) : ST_NO_MEMORY;
     if (st) {
         output_error("%s: read /.larder/%s: %s", volume->name, file, http_fetch_why(fetcher));
@@ -448,7 +449,7 @@ static enum status read_shards(const struct probe *probe, const struct json *hea
                                struct owner_list *list)
 {
     struct buf text = BUF_INIT;
-    enum status st = health ? ST_OK : read_plain(probe, OWNER_LIST_FILE, &text);
+    enum status st = health ? ST_OK : read_webdav_file(probe, OWNER_LIST_FILE, &text);
     (void)!owner_parse_list(list, health ? string_member(health, "list") : buf_text(&text));
     for (size_t i = 0; i < list->count; i++)
         list->shards[i] = (struct owner_shard){.name = list->shards[i].name};
@@ -470,21 +471,21 @@ static bool read_owners(struct probe *probe, const struct owner_list *list, cons
         struct owner owner;
         size_t start = lines->len;
         owner_file(only ? only : i ? list->shards[i - 1].name : 1, file);
-        probe->st = read_plain(probe, file, lines);
+        probe->st = read_webdav_file(probe, file, lines);
         buf_addc(lines, '\n');
         const char *line = buf_text(lines) + start;
         held |= owner_parse(&owner, line) && !owner_has_released(&owner);
-        take_owner(probe, line, before && !strstr(before, line));
+        add_owner(probe, line, before && !strstr(before, line));
     }
     return held;
 }
 
 /* A master writes its line anew every second, each time a little different. */
-static void ask_plain(struct probe *probe, const struct owner_list *list)
+static void check_webdav_owners(struct probe *probe, const struct owner_list *list)
 {
     struct buf lines = BUF_INIT, later = BUF_INIT;
     if (read_owners(probe, list, NULL, &lines)) {
-        interrupt_sleep(PLAIN_WAIT_MS);
+        interrupt_sleep(WEBDAV_WAIT_MS);
         (void)read_owners(probe, list, buf_text(&lines), &later);
     }
     buf_free(&lines);
@@ -493,7 +494,7 @@ static void ask_plain(struct probe *probe, const struct owner_list *list)
 
 /* Asks for the health of the volume, until no master uses it where none may. Without `why` it was
  * said what fails. */
-static enum status ask_health(struct probe *probe, struct json **health, char *why)
+static enum status fetch_health(struct probe *probe, struct json **health, char *why)
 {
     const struct inventory *inventory = probe->inventory;
     const struct inventory_volume *volume = probe->volume;
@@ -508,16 +509,16 @@ static enum status ask_health(struct probe *probe, struct json **health, char *w
             return st;
         why[0] = '\0'; /* a WebDAV server's 404 for the health check is not a failure */
         st = read_shards(probe, *health, &list);
-        if (st || (inventory->told && !inventory->shard))
+        if (st || (inventory->reported && !inventory->shard))
             return st;
         probe->busy.store[0] = 0;
         if (*health)
-            json_each(json_member(*health, "subvolumes"), take_disk, probe);
+            json_each(json_member(*health, "subvolumes"), add_disk_owner, probe);
         else
-            ask_plain(probe, &list);
+            check_webdav_owners(probe, &list);
         const struct json *others = json_member(*health, "others");
         for (size_t j = 0; j < json_count(others); j++)
-            take_disk(probe, "", json_item(others, j));
+            add_disk_owner(probe, "", json_item(others, j));
         if (probe->st || !probe->busy.store[0])
             return probe->st;
         if (!*health)
@@ -537,14 +538,14 @@ static enum status ask_health(struct probe *probe, struct json **health, char *w
 
 /* Health before the listing, so that a missing disk is told as such and not as an empty one. The
  * volume's own directory is a place as well: with one subvolume all values are there. */
-static enum status call(struct inventory *inventory, size_t i, struct http_fetcher *fetcher)
+static enum status probe_volume(struct inventory *inventory, size_t i, struct http_fetcher *fetcher)
 {
     char why[VOLUME_WHY] = "";
     struct json *health = NULL;
     struct listing *root = NULL;
     struct inventory_volume *volume = &inventory->volumes[i];
     struct probe probe = {.inventory = inventory, .volume = volume, .fetcher = fetcher};
-    enum status st = ask_health(&probe, &health, why);
+    enum status st = fetch_health(&probe, &health, why);
     if (!st)
         st = volume_list(fetcher, volume->address, "", false, &root, why);
     if (st && (proxy_is_at_fault(why) || failure_is_rejection(why)))
@@ -554,12 +555,12 @@ static enum status call(struct inventory *inventory, size_t i, struct http_fetch
                      "%s': what is on it is not looked at then",
                      volume->name, why, volume->name);
     if (!st && health)
-        st = take_health(&probe, health);
+        st = apply_health(&probe, health);
     if (!st)
         st = add_place(inventory, i, "");
     for (size_t j = 0; j < listing_count(root) && !st; j++) {
         struct listing_item item;
-        if (listing_item(root, j, &item) && item.directory && inventory_is_subvolume(item.name))
+        if (listing_item(root, j, &item) && item.directory && inventory_is_disk_name(item.name))
             st = add_place(inventory, i, item.name);
     }
     listing_free(root);
@@ -569,7 +570,7 @@ static enum status call(struct inventory *inventory, size_t i, struct http_fetch
 
 /* One volume under two names would count as two copies. Two under one name: one is at the old
  * address of the other, which has moved. */
-static enum status check_doubles(const struct inventory *inventory)
+static enum status check_duplicates(const struct inventory *inventory)
 {
     for (size_t i = 0; i < inventory->count; i++)
         for (size_t j = 0; j < i; j++) {
@@ -593,12 +594,12 @@ static enum status check_doubles(const struct inventory *inventory)
 
 /* Volumes that were added while the master ran are easily forgotten on the command line, and with
  * them all that stands on them alone. Asked last, when all have told their names. */
-static enum status check_others(const struct inventory *inventory)
+static enum status check_unlisted(const struct inventory *inventory)
 {
     enum status st = ST_OK;
-    for (size_t i = 0; i < inventory->other_count; i++) {
-        const char *name = inventory->others[i].text;
-        if (is_listed(inventory, name) || inventory_left_out(inventory, name))
+    for (size_t i = 0; i < inventory->unlisted_count; i++) {
+        const char *name = inventory->unlisted[i].text;
+        if (is_listed(inventory, name) || inventory_excludes(inventory, name))
             continue;
         output_error("the store has the volume %s too, which --volumes does not name. Name it, "
                      "or, where it is gone for good, say '--without %s'",
@@ -610,9 +611,9 @@ static enum status check_others(const struct inventory *inventory)
 
 /* Blocks for two requests a volume, one volume after the other. All of them are asked, so that all
  * that are down are said at once; but one that is in use, or another store's, is enough. */
-enum status inventory_call(struct inventory *inventory)
+enum status inventory_probe(struct inventory *inventory)
 {
-    enum status first = check_left_out(inventory);
+    enum status first = check_exclusions(inventory);
     if (!first)
         first = check_owners(inventory);
     if (first)
@@ -621,16 +622,16 @@ enum status inventory_call(struct inventory *inventory)
     if (!fetcher)
         return ST_NO_MEMORY;
     for (size_t i = 0; i < inventory->count && first != ST_BUSY && first != ST_CONFLICT; i++) {
-        if (inventory_left_out(inventory, inventory->names[i]))
+        if (inventory_excludes(inventory, inventory->names[i]))
             continue;
-        enum status st = call(inventory, i, fetcher);
+        enum status st = probe_volume(inventory, i, fetcher);
         if (!first)
             first = st;
     }
     http_fetcher_free(fetcher);
     if (!first)
-        first = check_doubles(inventory);
-    return first ? first : check_others(inventory);
+        first = check_duplicates(inventory);
+    return first ? first : check_unlisted(inventory);
 }
 
 /* Two volumes may have changed places, or one been made anew: then what is there tells nothing of
@@ -641,23 +642,23 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
     struct inventory *now;
     enum status st = inventory_fetch(&now, client, NULL);
     for (size_t i = 0; now && i < now->count; i++) {
-        const struct inventory_volume *told = &now->volumes[i];
-        const struct inventory_volume *called = find(inventory, told->name, "");
-        bool same = strcmp(told->state, "foreign") != 0 &&
-                    (!called || !*told->told_identity ||
-                     strcmp(called->identity, told->told_identity) == 0);
-        if (!called) {
+        const struct inventory_volume *reported = &now->volumes[i];
+        const struct inventory_volume *probed = find_volume(inventory, reported->name, "");
+        bool same = strcmp(reported->state, "foreign") != 0 &&
+                    (!probed || !*reported->expected_identity ||
+                     strcmp(probed->identity, reported->expected_identity) == 0);
+        if (!probed) {
             output_error("%s knows the volume %s, which was not in the store's list: 'larder "
                          "add-volume' it, and begin again",
-                         client_masters(client)[0], told->name);
+                         client_masters(client)[0], reported->name);
             st = ST_CONFLICT;
         }
-        if (same || inventory_left_out(inventory, told->name))
+        if (same || inventory_excludes(inventory, reported->name))
             continue;
         output_error(
             "who answers for %s is not the volume that the master knows by that name; see to "
             "its address (larder add-volume), or leave it out with --without %s",
-            told->name, told->name);
+            reported->name, reported->name);
         st = ST_CONFLICT;
     }
     inventory_free(now);
@@ -690,10 +691,10 @@ const char *inventory_disk(const struct inventory *inventory, size_t volume, con
     return *rest ? rest + 1 : "";
 }
 
-const char *inventory_store(const struct inventory *inventory, const struct epoch **turns,
+const char *inventory_store(const struct inventory *inventory, const struct epoch **epochs,
                             size_t *count)
 {
-    *turns = inventory->turns;
+    *epochs = inventory->epochs;
     *count = inventory->epoch_count;
     return inventory->store;
 }
@@ -703,7 +704,7 @@ const struct owner_list *inventory_shards(const struct inventory *inventory)
     return &inventory->shards;
 }
 
-bool inventory_incomplete(const struct inventory *inventory)
+bool inventory_has_exclusions(const struct inventory *inventory)
 {
-    return inventory->left_out_count > 0;
+    return inventory->excluded_count > 0;
 }

@@ -30,12 +30,12 @@ enum { INVENTORY_PLACE = VOLUME_NAME_MAX + 64 };
 struct inventory_volume {
     char name[VOLUME_NAME_MAX + 1];    /* in the store: what records say */
     char address[VOLUME_NAME_MAX + 1]; /* where it is reached */
-    bool named;                        /* whoever knows the name has said it */
+    bool name_confirmed;               /* whoever knows the name has said it */
     char identity[IDENTITY_SIZE + 1]; /* what it says itself, after inventory_call(); "": nothing */
     bool is_larder;                   /* the same; else a plain WebDAV server */
     const char *kind;                 /* as the master says: "larder", … */
     const char *state;                /* "up", … */
-    const char *told_identity;
+    const char *expected_identity;
     int64_t added_ms; /* when it joined the store; 0 if the master does not say */
     const char *why;  /* it may not be used; for people */
 };
@@ -43,12 +43,12 @@ struct inventory_volume {
 /* Takes the volumes as the operator wrote them (names, which are addresses as long as nothing else
  * is known), and those to leave out: volumes of the list, places of theirs, or volumes that are not
  * in it any more. ST_BAD_REQUEST (said) for a bad or doubled name. */
-enum status inventory_new(struct inventory **made, const struct option_list *volumes,
+enum status inventory_new(struct inventory **created, const struct option_list *volumes,
                           const struct option_list *without) MUST_CHECK;
 /* The same of the volumes that a running master has (GET /admin/volumes); `without` may be NULL.
  * Blocks; says why where it fails: as client_request(), or ST_PEER for an answer that is no list.
  */
-enum status inventory_fetch(struct inventory **made, struct client *client,
+enum status inventory_fetch(struct inventory **created, struct client *client,
                             const struct option_list *without) MUST_CHECK;
 void inventory_free(struct inventory *inventory);
 
@@ -66,7 +66,7 @@ void inventory_for_shard(struct inventory *inventory, unsigned shard);
  * files. Says why where it fails, of every volume that is down: ST_BAD_REQUEST where the lists are
  * not right, ST_CONFLICT where a volume belongs to another store, ST_BUSY where a master uses it.
  */
-enum status inventory_call(struct inventory *inventory) MUST_CHECK;
+enum status inventory_probe(struct inventory *inventory) MUST_CHECK;
 /* Whether those that were called are the ones that the master means by their names. Says so of each
  * that is not: ST_CONFLICT. */
 enum status inventory_confirm(const struct inventory *inventory, struct client *client) MUST_CHECK;
@@ -84,7 +84,7 @@ const char *inventory_disk(const struct inventory *inventory, size_t volume, con
 /* The store whose volumes they are ("": none tells one), and the turns in which its index wrote to
  * them (larder-protocol(7), 'Owners'): one that is made of their files takes its place, so it must
  * know them. After inventory_call(), where no master told of the volumes. */
-const char *inventory_store(const struct inventory *inventory, const struct epoch **turns,
+const char *inventory_store(const struct inventory *inventory, const struct epoch **epochs,
                             size_t *count);
 
 /* The latest list of shards that a volume has, without addresses; empty where none has one. */
@@ -93,14 +93,14 @@ const struct owner_list *inventory_shards(const struct inventory *inventory);
 /* A place (or volume) as it is reached (cut off where it is longer than any place); the same where
  * nothing else is known. Any thread, after inventory_call(). */
 void inventory_reach(const struct inventory *inventory, const char *place,
-                     char reached[INVENTORY_PLACE]);
+                     char resolved[INVENTORY_PLACE]);
 
 /* True where a place (or the volume that it is on) was left out, so nobody knows what it has. */
-bool inventory_left_out(const struct inventory *inventory, const char *place);
+bool inventory_excludes(const struct inventory *inventory, const char *place);
 /* True where anything was. */
-bool inventory_incomplete(const struct inventory *inventory);
+bool inventory_has_exclusions(const struct inventory *inventory);
 
 /* True for "svXX": at least two upper-case hex digits. */
-bool inventory_is_subvolume(const char *name);
+bool inventory_is_disk_name(const char *name);
 
 #endif

@@ -14,7 +14,7 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    ANSWER_MS = 5000,
+    TIMEOUT_MS = 5000,
     DEPTH_MAX = 16, /* of directories on a volume */
     ROUNDS = 8      /* a volume that was just added may have a newer list */
 };
@@ -23,7 +23,7 @@ enum {
 struct lists {
     const struct inventory *inventory;
     struct http_fetcher *fetcher;
-    struct json **of; /* NULL for a volume that has none */
+    struct json **by_volume; /* NULL for a volume that has none */
     size_t count;
     const struct json *newest; /* NULL if no volume has one */
 };
@@ -32,13 +32,13 @@ struct lists {
 static struct json *read_list(struct http_fetcher *fetcher, const char *address)
 {
     static const char *const paths[] = {"admin/members", ".larder/members"};
-    static const char *const fields[] = {"Larder-Internal: 1", NULL};
+    static const char *const headers[] = {"Larder-Internal: 1", NULL};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         char url[VOLUME_NAME_MAX + 32];
         size_t len;
         (void)snprintf(url, sizeof url, "%s%s/%s", url_scheme(), address, paths[i]);
         const struct http_call_spec spec = {
-            .method = "GET", .url = url, .fields = fields, .timeout_ms = ANSWER_MS};
+            .method = "GET", .url = url, .fields = headers, .timeout_ms = TIMEOUT_MS};
         if (http_fetch(fetcher, &spec))
             return NULL;
         const char *body = http_fetch_body(fetcher, &len);
@@ -61,14 +61,15 @@ static enum status lists_read(struct lists *lists, const struct inventory *inven
     (void)inventory_volumes(inventory, &count);
     *lists = (struct lists){.inventory = inventory,
                             .fetcher = http_fetcher_new(),
-                            .of = (struct json **)calloc(count + 1, sizeof(struct json *))};
-    if (!lists->fetcher || !lists->of)
+                            .by_volume = (struct json **)calloc(count + 1, sizeof(struct json *))};
+    if (!lists->fetcher || !lists->by_volume)
         return ST_NO_MEMORY;
     for (; lists->count < count; lists->count++) {
         const struct inventory_volume *volume = inventory_volume(inventory, lists->count);
-        if (inventory_left_out(inventory, volume->name))
+        if (inventory_excludes(inventory, volume->name))
             continue;
-        struct json *list = lists->of[lists->count] = read_list(lists->fetcher, volume->address);
+        struct json *list = lists->by_volume[lists->count] =
+            read_list(lists->fetcher, volume->address);
         if (version_of(list) > version_of(lists->newest) &&
             (!store || strcmp(string_member(list, "store"), store) == 0))
             lists->newest = list;
@@ -79,8 +80,8 @@ static enum status lists_read(struct lists *lists, const struct inventory *inven
 static void lists_free(struct lists *lists)
 {
     for (size_t i = 0; i < lists->count; i++)
-        json_free(lists->of[i]);
-    free((void *)lists->of);
+        json_free(lists->by_volume[i]);
+    free((void *)lists->by_volume);
     http_fetcher_free(lists->fetcher);
 }
 
@@ -91,7 +92,7 @@ static bool is_present(const struct lists *lists, const struct json *member)
     for (size_t i = 0; i < lists->count; i++) {
         const struct inventory_volume *volume = inventory_volume(lists->inventory, i);
         if (strcmp(volume->name, name) == 0 ||
-            strcmp(string_member(lists->of[i], "self"), name) == 0 ||
+            strcmp(string_member(lists->by_volume[i], "self"), name) == 0 ||
             strcmp(volume->address, string_member(member, "address")) == 0)
             return true;
     }
@@ -182,7 +183,7 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
         if (is_listed(members, volume))
             continue;
         if (volume->added_ms && volume->added_ms < version_of(lists->newest) &&
-            !inventory_left_out(lists->inventory, volume->name))
+            !inventory_excludes(lists->inventory, volume->name))
             st = remove_volume(client, volume->name);
         else
             output_error(
@@ -194,8 +195,8 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
     return st;
 }
 
-static enum status add_once(struct client *client, const struct option_list *without,
-                            const char *store, size_t *added)
+static enum status update_once(struct client *client, const struct option_list *without,
+                               const char *store, size_t *added)
 {
     struct inventory *inventory;
     struct lists lists;
@@ -217,7 +218,7 @@ static enum status add_once(struct client *client, const struct option_list *wit
 }
 
 /* A master that is too old to name its store has not written any list. */
-enum status members_add_missing(struct client *client, const struct option_list *without)
+enum status members_update(struct client *client, const struct option_list *without)
 {
     enum status st = client_request(client, "GET", "/admin/shards");
     if (st) {
@@ -229,7 +230,7 @@ enum status members_add_missing(struct client *client, const struct option_list 
     size_t added = *store != '\0';
     for (int i = 0; i < ROUNDS && added && !st; i++) {
         added = 0;
-        st = add_once(client, without, store, &added);
+        st = update_once(client, without, store, &added);
     }
     json_free(report);
     if (st || !added)

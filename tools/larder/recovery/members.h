@@ -14,8 +14,7 @@ struct option_list;
 
 /* Adds the volumes of the store that the client's master lacks to that master. It also removes
  * those that have left the store since that index was saved. It prints the cause of a failure. */
-enum status members_add_missing(struct client *client,
-                                const struct option_list *without) MUST_CHECK;
+enum status members_update(struct client *client, const struct option_list *without) MUST_CHECK;
 
 /* Makes inventory_call() fail if a volume of the store is neither in the inventory nor left out,
  * unless it responds and holds no object. */

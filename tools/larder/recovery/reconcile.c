@@ -37,27 +37,27 @@
 
 enum {
     RENEW_MS = 15000, /* the master forgets the name after a minute */
-    ANSWER_MS = 10000,
+    TIMEOUT_MS = 10000,
     BATCH_BYTES = 128 * 1024, /* of records in one request, each of which is one commit */
-    REST_MS = 100,
-    REST_TRIES = 600, /* for writes that are under way */
-    READY_MS = 5000,  /* for the master to claim its disks */
-    PLACE_MS = 30000, /* for shards to hear of each other */
-    NAMED = 20        /* keys of which the last copies are in quarantine */
+    POLL_MS = 100,
+    IDLE_TRIES = 600,      /* for writes that are under way */
+    READY_MS = 5000,       /* for the master to claim its disks */
+    POSITIONS_MS = 30000,  /* for shards to hear of each other */
+    QUARANTINED_SHOWN = 20 /* keys of which the last copies are in quarantine */
 };
 
 /* An index that is repaired. */
 struct target {
     unsigned shard; /* 0: the store has none */
     struct client *client;
-    struct client *own; /* the thread's, and after its end reconcile_end()'s */
+    struct client *lease_client; /* the thread's, and after its end reconcile_end()'s */
 };
 
-struct reunion {
+struct reconciler {
     struct reconcile_options options;
     struct target targets[SHARDS_MAX];
     size_t count;
-    char name[64]; /* as a header */
+    char header[64]; /* as a header */
     struct thread thread;
     /* While it runs: */
     struct client *client;       /* of the target at hand, */
@@ -70,7 +70,7 @@ struct reunion {
 
     struct buf batch; /* records as JSON, with commas between */
     uint64_t counts[RESOLVE_ENDS];
-    uint64_t damaged, conflicts, laid_aside;
+    uint64_t corrupt, conflicts, quarantined;
 };
 
 /* --- what is said to the master, and by it --- */
@@ -88,10 +88,10 @@ static enum status fetch_status(struct client *client, struct json **status)
 enum status reconcile_is_needed(struct client *client, struct topology *topology, bool *needed)
 {
     struct json *status;
-    enum status st = topology_ask_all(topology, client, "repair the store");
+    enum status st = topology_require_all(topology, client, "repair the store");
     *needed = false;
     for (size_t i = 0; !st && topology->map && i < topology->map->count; i++)
-        *needed |= !topology_is_whole(&topology->reports[i]);
+        *needed |= !topology_is_current(&topology->reports[i]);
     if (st || topology->map)
         return st;
     st = fetch_status(client, &status);
@@ -116,79 +116,79 @@ static enum status post(struct client *client, const char *path, const char *tex
 
 /* What fails is not said: where the name was forgotten and another has begun, the next that is sent
  * is refused, and that is said. */
-static void tell(const struct reunion *reunion, const char *path)
+static void post_lease(const struct reconciler *reconciler, const char *path)
 {
-    const char *const fields[] = {reunion->name, NULL};
+    const char *const headers[] = {reconciler->header, NULL};
     const struct http_call_spec spec = {
-        .method = "POST", .fields = fields, .timeout_ms = ANSWER_MS};
-    for (size_t i = 0; i < reunion->count; i++)
-        (void)!client_send(reunion->targets[i].own, &spec, path);
+        .method = "POST", .fields = headers, .timeout_ms = TIMEOUT_MS};
+    for (size_t i = 0; i < reconciler->count; i++)
+        (void)!client_send(reconciler->targets[i].lease_client, &spec, path);
 }
 
 static void *renew(void *arg)
 {
-    struct reunion *reunion = arg;
-    while (!thread_pause(&reunion->thread, RENEW_MS))
-        tell(reunion, "/admin/reconcile?renew");
+    struct reconciler *reconciler = arg;
+    while (!thread_pause(&reconciler->thread, RENEW_MS))
+        post_lease(reconciler, "/admin/reconcile?renew");
     return NULL;
 }
 
 /* Of several masters only the one that writes knows of writes that are under way. Once no lock is
  * held nothing writes any more: no new ones are given. */
-static enum status wait_for_rest(struct client *client)
+static enum status wait_until_idle(struct client *client)
 {
-    for (int i = 0; i < REST_TRIES && !interrupt_seen(); i++) {
+    for (int i = 0; i < IDLE_TRIES && !interrupt_seen(); i++) {
         struct json *status;
         client_find_leader(client);
         enum status st = fetch_status(client, &status);
         const struct json *queues = json_member(status, "queues");
-        bool rests = client_is_leader(status) &&
-                     json_int(json_member(queues, "locked_keys"), 0) == 0 &&
-                     json_int(json_member(queues, "commits"), 0) == 0;
+        bool idle = client_is_leader(status) &&
+                    json_int(json_member(queues, "locked_keys"), 0) == 0 &&
+                    json_int(json_member(queues, "commits"), 0) == 0;
         json_free(status);
-        if (st || rests)
+        if (st || idle)
             return st;
-        interrupt_sleep(REST_MS);
+        interrupt_sleep(POLL_MS);
     }
     if (!interrupt_seen())
         output_error("writes that were under way have not ended within a minute; try again");
     return ST_BUSY;
 }
 
-static enum status add_target(struct reunion *reunion, unsigned shard, const char *masters)
+static enum status add_target(struct reconciler *reconciler, unsigned shard, const char *masters)
 {
-    struct target *target = &reunion->targets[reunion->count++];
+    struct target *target = &reconciler->targets[reconciler->count++];
     *target = (struct target){shard, client_new(masters), client_new(masters)};
-    if (!target->client || !target->own)
+    if (!target->client || !target->lease_client)
         return ST_NO_MEMORY;
-    client_post_with(target->client, reunion->name);
+    client_post_with(target->client, reconciler->header);
     return ST_OK;
 }
 
-static void reunion_free(struct reunion *reunion)
+static void reconciler_free(struct reconciler *reconciler)
 {
-    for (size_t i = 0; i < reunion->count; i++) {
-        client_free(reunion->targets[i].client);
-        client_free(reunion->targets[i].own);
+    for (size_t i = 0; i < reconciler->count; i++) {
+        client_free(reconciler->targets[i].client);
+        client_free(reconciler->targets[i].lease_client);
     }
-    free(reunion);
+    free(reconciler);
 }
 
-static enum status prepare(struct reunion *reunion)
+static enum status prepare(struct reconciler *reconciler)
 {
     char id[IDENTITY_SIZE + 1];
-    const struct topology *topology = reunion->options.topology;
+    const struct topology *topology = reconciler->options.topology;
     enum status st = durable_new_identity(id);
     if (st)
         return st;
-    (void)snprintf(reunion->name, sizeof reunion->name, "Larder-Repair: %s", id);
+    (void)snprintf(reconciler->header, sizeof reconciler->header, "Larder-Repair: %s", id);
     if (!topology->map)
-        st = add_target(reunion, 0, reunion->options.masters);
+        st = add_target(reconciler, 0, reconciler->options.masters);
     for (size_t i = 0; topology->map && i < topology->map->count && !st; i++)
-        if (reunion->options.all || !topology_is_whole(&topology->reports[i]))
-            st = add_target(reunion, topology->map->shards[i].name,
+        if (reconciler->options.all || !topology_is_current(&topology->reports[i]))
+            st = add_target(reconciler, topology->map->shards[i].name,
                             topology->map->shards[i].masters);
-    return st || thread_begin(&reunion->thread, renew, reunion) ? st : ST_NO_MEMORY;
+    return st || thread_begin(&reconciler->thread, renew, reconciler) ? st : ST_NO_MEMORY;
 }
 
 static enum status stop_writes(struct client *client)
@@ -197,105 +197,105 @@ static enum status stop_writes(struct client *client)
 }
 
 /* A target that does not know its keys yet, or the first shard's volumes; 0: none. */
-static unsigned find_unplaced(const struct reunion *reunion)
+static unsigned find_unready(const struct reconciler *reconciler)
 {
-    const struct topology *topology = reunion->options.topology;
+    const struct topology *topology = reconciler->options.topology;
     const struct shard_report *first = topology_report(topology, shard_map_first(topology->map));
-    for (size_t i = 0; i < reunion->count; i++) {
-        const struct shard_report *report = topology_report(topology, reunion->targets[i].shard);
+    for (size_t i = 0; i < reconciler->count; i++) {
+        const struct shard_report *report = topology_report(topology, reconciler->targets[i].shard);
         if (!first || !report || report->astray || report->map->standing != SHARD_PLACED ||
             report->roll != first->roll)
-            return reunion->targets[i].shard;
+            return reconciler->targets[i].shard;
     }
     return 0;
 }
 
 /* The second ?begin notes the owners of volumes that a shard has learnt meanwhile. */
-static enum status wait_for_places(struct reunion *reunion)
+static enum status wait_for_positions(struct reconciler *reconciler)
 {
-    const struct reconcile_options *options = &reunion->options;
-    uint64_t until_ms = loop_now_ms() + PLACE_MS;
-    unsigned unplaced;
+    const struct reconcile_options *options = &reconciler->options;
+    uint64_t until_ms = loop_now_ms() + POSITIONS_MS;
+    unsigned unready;
     enum status st;
-    while (!(st = topology_ask_all(options->topology, options->client, "repair the store")) &&
-           (unplaced = find_unplaced(reunion))) {
+    while (!(st = topology_require_all(options->topology, options->client, "repair the store")) &&
+           (unready = find_unready(reconciler))) {
         if (loop_now_ms() > until_ms) {
             output_error(
                 "shard %u does not learn which keys it has: it must reach all other shards; "
                 "see its log",
-                unplaced);
+                unready);
             return ST_SHARD_UNAVAILABLE;
         }
-        interrupt_sleep(REST_MS);
+        interrupt_sleep(POLL_MS);
     }
-    for (size_t i = 0; i < reunion->count && !st; i++)
-        if (!(st = stop_writes(reunion->targets[i].client)))
-            st = inventory_confirm(options->inventory, reunion->targets[i].client);
+    for (size_t i = 0; i < reconciler->count && !st; i++)
+        if (!(st = stop_writes(reconciler->targets[i].client)))
+            st = inventory_confirm(options->inventory, reconciler->targets[i].client);
     return st;
 }
 
 /* All shards seek before any is waited for: a taker's place follows from its givers'. */
-enum status reconcile_begin(struct reunion **begun, const struct reconcile_options *options)
+enum status reconcile_begin(struct reconciler **created, const struct reconcile_options *options)
 {
-    *begun = NULL;
+    *created = NULL;
     enum status st = topology_check(options->topology, inventory_shards(options->inventory));
-    struct reunion *reunion = st ? NULL : calloc(1, sizeof *reunion);
-    if (!reunion)
+    struct reconciler *reconciler = st ? NULL : calloc(1, sizeof *reconciler);
+    if (!reconciler)
         return st ? st : ST_NO_MEMORY;
-    reunion->options = *options;
-    st = prepare(reunion);
+    reconciler->options = *options;
+    st = prepare(reconciler);
     if (st) {
         output_error("could not begin the repair: %s", status_text(st));
-        reunion_free(reunion);
+        reconciler_free(reconciler);
         return st;
     }
     size_t asked = 0;
-    while (asked < reunion->count && !st)
-        st = stop_writes(reunion->targets[asked++].client);
+    while (asked < reconciler->count && !st)
+        st = stop_writes(reconciler->targets[asked++].client);
     if (st == ST_CONFLICT && asked == 1) {
-        reconcile_end(reunion);
+        reconcile_end(reconciler);
         return st;
     }
-    *begun = reunion;
-    for (size_t i = 0; i < reunion->count && !st; i++)
-        st = wait_for_rest(reunion->targets[i].client);
-    return st || !options->topology->map ? st : wait_for_places(reunion);
+    *created = reconciler;
+    for (size_t i = 0; i < reconciler->count && !st; i++)
+        st = wait_until_idle(reconciler->targets[i].client);
+    return st || !options->topology->map ? st : wait_for_positions(reconciler);
 }
 
 /* Where the master is away by now it forgets the name by itself. */
-void reconcile_end(struct reunion *reunion)
+void reconcile_end(struct reconciler *reconciler)
 {
-    if (!reunion)
+    if (!reconciler)
         return;
-    thread_end(&reunion->thread);
-    tell(reunion, "/admin/reconcile?leave");
-    thread_release(&reunion->thread);
-    reunion_free(reunion);
+    thread_end(&reconciler->thread);
+    post_lease(reconciler, "/admin/reconcile?leave");
+    thread_release(&reconciler->thread);
+    reconciler_free(reconciler);
 }
 
 /* --- sending --- */
 
 /* The batch is emptied also where it failed: a failure ends the run. */
-static enum status send(struct reunion *reunion)
+static enum status send_batch(struct reconciler *reconciler)
 {
     struct buf text = BUF_INIT;
-    if (!reunion->batch.len)
+    if (!reconciler->batch.len)
         return ST_OK;
-    buf_addf(&text, "{\"records\":[%s]}", buf_text(&reunion->batch));
-    enum status st = buf_ok(&text) && buf_ok(&reunion->batch)
-                         ? post(reunion->client, "/admin/reconcile", buf_text(&text),
+    buf_addf(&text, "{\"records\":[%s]}", buf_text(&reconciler->batch));
+    enum status st = buf_ok(&text) && buf_ok(&reconciler->batch)
+                         ? post(reconciler->client, "/admin/reconcile", buf_text(&text),
                                 "send what the volumes tell")
                          : ST_NO_MEMORY;
     buf_free(&text);
-    buf_clear(&reunion->batch);
+    buf_clear(&reconciler->batch);
     return st;
 }
 
 /* Frees the text. null: the index is to have nothing there, and drops what it has. */
-static void add_text(struct buf *out, const char *name, bool there, struct buf *text)
+static void add_text(struct buf *out, const char *name, bool present, struct buf *text)
 {
     buf_addf(out, ",\"%s\":", name);
-    if (there)
+    if (present)
         json_add_string(out, buf_text(text), text->len);
     else
         buf_adds(out, "null");
@@ -303,30 +303,30 @@ static void add_text(struct buf *out, const char *name, bool there, struct buf *
     buf_free(text);
 }
 
-static enum status add_record(struct reunion *reunion, const struct key *key,
+static enum status add_record(struct reconciler *reconciler, const struct key *key,
                               const struct resolution *resolution)
 {
     const struct record *record = &resolution->record;
-    struct buf *out = &reunion->batch;
+    struct buf *out = &reconciler->batch;
     struct buf value = BUF_INIT, work = BUF_INIT;
     buf_adds(out, out->len ? ",{\"key\":\"" : "{\"key\":\"");
     key_encode(out, key->bytes, key->len);
     buf_addc(out, '"');
-    bool there = record_encode(record, key, &value);
-    add_text(out, "value", there, &value);
-    there = record_encode_work(record, &work);
-    add_text(out, "work", there, &work);
+    bool present = record_encode(record, key, &value);
+    add_text(out, "value", present, &value);
+    present = record_encode_work(record, &work);
+    add_text(out, "work", present, &work);
     buf_adds(out, resolution->reread ? ",\"reread\":true}" : "}");
-    return out->len < BATCH_BYTES && buf_ok(out) ? ST_OK : send(reunion);
+    return out->len < BATCH_BYTES && buf_ok(out) ? ST_OK : send_batch(reconciler);
 }
 
 /* --- one key --- */
 
 /* The first few by name: they are to be looked after by people. */
-static void count_laid_aside(struct reunion *reunion, const struct scan_group *group)
+static void count_quarantined(struct reconciler *reconciler, const struct scan_group *group)
 {
     struct buf key = BUF_INIT;
-    if (++reunion->laid_aside > NAMED)
+    if (++reconciler->quarantined > QUARANTINED_SHOWN)
         return;
     key_encode(&key, group->key.bytes, group->key.len);
     output_error("%s: its last copies are damaged; one is in the quarantine of %s", buf_text(&key),
@@ -336,23 +336,23 @@ static void count_laid_aside(struct reunion *reunion, const struct scan_group *g
 
 /* `known`: what the index says of it. What is as it was, or in doubt, is not sent: most keys are.
  */
-static enum status visit(struct reunion *reunion, const struct record *known,
+static enum status visit(struct reconciler *reconciler, const struct record *known,
                          struct scan_group *group)
 {
     struct resolution resolution;
-    progress_add(reunion->progress, group->files.count);
-    if (reunion->map && !shard_map_holds(reunion->map, group->key.bytes, group->key.len))
+    progress_add(reconciler->progress, group->files.count);
+    if (reconciler->map && !shard_map_holds(reconciler->map, group->key.bytes, group->key.len))
         return interrupt_seen() ? ST_CLOSED : ST_OK; /* the master drops it at the end */
-    enum status st = resolve(reunion->resolver, group, known, &resolution);
+    enum status st = resolve(reconciler->resolver, group, known, &resolution);
     if (!st && (resolution.end != RESOLVE_SAME || resolution.reread) &&
         resolution.end != RESOLVE_KEPT)
-        st = add_record(reunion, &group->key, &resolution);
+        st = add_record(reconciler, &group->key, &resolution);
     if (!st && resolution.laid_aside)
-        count_laid_aside(reunion, group);
+        count_quarantined(reconciler, group);
     else if (!st)
-        reunion->counts[resolution.end]++;
-    reunion->damaged += resolution.damaged;
-    reunion->conflicts += resolution.conflict;
+        reconciler->counts[resolution.end]++;
+    reconciler->corrupt += resolution.damaged;
+    reconciler->conflicts += resolution.conflict;
     record_free(&resolution.record);
     return interrupt_seen() && !st ? ST_CLOSED : st;
 }
@@ -360,44 +360,44 @@ static enum status visit(struct reunion *reunion, const struct record *known,
 /* A key that the list does not show may have a tombstone in the index, or a write under way. */
 static enum status visit_merged(void *arg, const struct info *info, struct scan_group *group)
 {
-    struct reunion *reunion = arg;
+    struct reconciler *reconciler = arg;
     if (info)
-        return visit(reunion, &info->record, group);
-    struct info *next = &reunion->next_work;
+        return visit(reconciler, &info->record, group);
+    struct info *next = &reconciler->next_work;
     struct record absent;
     int order = 1;
     record_init(&absent);
-    while (!reunion->work_st && (order = strcmp(next->key.bytes, group->key.bytes)) < 0)
-        reunion->work_st = keylist_next(reunion->work, next);
-    if (reunion->work_st && reunion->work_st != ST_NOT_FOUND)
-        return reunion->work_st;
-    return visit(reunion, order ? &absent : &next->record, group);
+    while (!reconciler->work_st && (order = strcmp(next->key.bytes, group->key.bytes)) < 0)
+        reconciler->work_st = keylist_next(reconciler->work, next);
+    if (reconciler->work_st && reconciler->work_st != ST_NOT_FOUND)
+        return reconciler->work_st;
+    return visit(reconciler, order ? &absent : &next->record, group);
 }
 
 /* --- all keys --- */
 
 /* x4 */
-static enum status visit_side_by_side(struct reunion *reunion, const struct scan *scan)
+static enum status visit_all_keys(struct reconciler *reconciler, const struct scan *scan)
 {
-    reunion->work = keylist_new_restored(reunion->client, true);
-    if (!reunion->work)
+    reconciler->work = keylist_new_restored(reconciler->client, true);
+    if (!reconciler->work)
         return ST_NO_MEMORY;
-    reunion->work_st = ST_OK;
-    info_init(&reunion->next_work);
+    reconciler->work_st = ST_OK;
+    info_init(&reconciler->next_work);
     enum status st =
-        merge_run(keylist_new_restored(reunion->client, false), scan, visit_merged, reunion);
-    info_free(&reunion->next_work);
-    keylist_free(reunion->work);
-    return st ? st : send(reunion);
+        merge_run(keylist_new_restored(reconciler->client, false), scan, visit_merged, reconciler);
+    info_free(&reconciler->next_work);
+    keylist_free(reconciler->work);
+    return st ? st : send_batch(reconciler);
 }
 
 /* Keys that are neither in the list nor on a volume: work that has nothing to speak of any more. */
-static enum status visit_work(struct reunion *reunion, const struct scan *scan)
+static enum status visit_work(struct reconciler *reconciler, const struct scan *scan)
 {
     struct scan_group group = {0};
     struct info info;
     info_init(&info);
-    struct keylist *list = keylist_new_restored(reunion->client, true);
+    struct keylist *list = keylist_new_restored(reconciler->client, true);
     struct scan_reader *reader = scan_reader_new(scan);
     enum status st = list && reader ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = keylist_next(list, &info))) {
@@ -405,13 +405,13 @@ static enum status visit_work(struct reunion *reunion, const struct scan *scan)
             continue;
         st = scan_lookup(reader, &info.key, &group);
         if (!st && group.files.count + group.tombstones.count == 0)
-            st = visit(reunion, &info.record, &group);
+            st = visit(reconciler, &info.record, &group);
     }
     info_free(&info);
     scan_group_free(&group);
     scan_reader_free(reader);
     keylist_free(list);
-    return st == ST_NOT_FOUND ? send(reunion) : st;
+    return st == ST_NOT_FOUND ? send_batch(reconciler) : st;
 }
 
 /* --- all of it --- */
@@ -423,14 +423,14 @@ static bool wait_for_writes(struct client *client)
     while (loop_now_ms() < until_ms && !interrupt_seen()) {
         if (!client_request(client, "GET", "/admin/ready") && client_status(client) == 200)
             return true;
-        interrupt_sleep(REST_MS);
+        interrupt_sleep(POLL_MS);
     }
     return false;
 }
 
-static void report(const struct reunion *reunion, bool writes)
+static void report(const struct reconciler *reconciler, bool writes)
 {
-    const uint64_t *counts = reunion->counts;
+    const uint64_t *counts = reconciler->counts;
     say("Index and volumes are together again; %s.\n",
         writes ? "writes are taken" : "'larder status' says why writes are not taken yet");
     progress_row(12, "new", counts[RESOLVE_NEW], "keys that came after the backup");
@@ -442,62 +442,62 @@ static void report(const struct reunion *reunion, bool writes)
     progress_row(12, "as they were", counts[RESOLVE_SAME] + counts[RESOLVE_WORK], "keys");
     progress_row(12, "in doubt", counts[RESOLVE_KEPT],
                  "keys without a file, kept: a volume that was left out may have one");
-    progress_row(12, "quarantined", reunion->laid_aside,
+    progress_row(12, "quarantined", reconciler->quarantined,
                  "keys whose last copies are damaged, and in quarantine; what the index has of "
                  "them stays");
-    progress_row(12, "damaged", reunion->damaged,
+    progress_row(12, "damaged", reconciler->corrupt,
                  "copies that are not what they should be; garbage");
-    progress_row(12, "conflicts", reunion->conflicts, "keys whose copies differ");
+    progress_row(12, "conflicts", reconciler->conflicts, "keys whose copies differ");
 }
 
 /* The master's numbers, not ours: placement has to come out as it does there. */
-static enum status make_resolver(struct reunion *reunion)
+static enum status make_resolver(struct reconciler *reconciler)
 {
     struct json *status;
-    enum status st = fetch_status(reunion->client, &status);
+    enum status st = fetch_status(reconciler->client, &status);
     const struct resolve_options options = {
-        .inventory = reunion->options.inventory,
+        .inventory = reconciler->options.inventory,
         .subvolumes = (unsigned)json_int(json_member(status, "subvolumes"), 0),
         .replicas = (unsigned)json_int(json_member(status, "replicas"), 0),
         .made_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0)};
     json_free(status);
-    reunion->resolver = st ? NULL : resolver_new(&options);
-    return st || reunion->resolver ? st : ST_NO_MEMORY;
+    reconciler->resolver = st ? NULL : resolver_new(&options);
+    return st || reconciler->resolver ? st : ST_NO_MEMORY;
 }
 
-static enum status repair(struct reunion *reunion, const struct target *target,
+static enum status repair(struct reconciler *reconciler, const struct target *target,
                           const struct scan *scan)
 {
-    reunion->client = target->client;
-    reunion->map =
-        target->shard ? topology_report(reunion->options.topology, target->shard)->map : NULL;
-    enum status st = make_resolver(reunion);
+    reconciler->client = target->client;
+    reconciler->map =
+        target->shard ? topology_report(reconciler->options.topology, target->shard)->map : NULL;
+    enum status st = make_resolver(reconciler);
     if (!st)
-        st = visit_side_by_side(reunion, scan);
+        st = visit_all_keys(reconciler, scan);
     if (!st)
-        st = visit_work(reunion, scan);
+        st = visit_work(reconciler, scan);
     if (!st)
-        st = post(reunion->client, "/admin/reconcile?end", NULL, "have writes taken again");
+        st = post(reconciler->client, "/admin/reconcile?end", NULL, "have writes taken again");
     if (!st && target->shard)
         say("Shard %u has its keys again.\n", target->shard);
-    resolver_free(reunion->resolver);
+    resolver_free(reconciler->resolver);
     return st;
 }
 
-enum status reconcile_run(struct reunion *reunion, const struct scan *scan, uint64_t files,
-                          bool *well)
+enum status reconcile_run(struct reconciler *reconciler, const struct scan *scan, uint64_t files,
+                          bool *healthy)
 {
     bool writes = true;
-    reunion->progress = progress_new("comparing", "files", files * reunion->count + 1);
-    enum status st = reunion->progress ? ST_OK : ST_NO_MEMORY;
-    for (size_t i = 0; i < reunion->count && !st; i++)
-        st = repair(reunion, &reunion->targets[i], scan);
-    progress_free(reunion->progress);
-    *well = reunion->laid_aside == 0;
-    for (size_t i = 0; i < reunion->count && !st && writes; i++)
-        writes = wait_for_writes(reunion->targets[i].client);
+    reconciler->progress = progress_new("comparing", "files", files * reconciler->count + 1);
+    enum status st = reconciler->progress ? ST_OK : ST_NO_MEMORY;
+    for (size_t i = 0; i < reconciler->count && !st; i++)
+        st = repair(reconciler, &reconciler->targets[i], scan);
+    progress_free(reconciler->progress);
+    *healthy = reconciler->quarantined == 0;
+    for (size_t i = 0; i < reconciler->count && !st && writes; i++)
+        writes = wait_for_writes(reconciler->targets[i].client);
     if (!st)
-        report(reunion, writes);
-    buf_free(&reunion->batch);
+        report(reconciler, writes);
+    buf_free(&reconciler->batch);
     return st;
 }

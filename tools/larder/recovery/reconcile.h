@@ -15,7 +15,7 @@
 
 struct client;
 struct inventory;
-struct reunion;
+struct reconciler;
 struct scan;
 struct topology;
 
@@ -37,15 +37,15 @@ struct reconcile_options {
  * shards know their keys. From now on this is the only repair: their masters refuse all others
  * while it is heard of. ST_CONFLICT: another is at it. *begun is there where writes may be refused
  * from now on, also after a failure. */
-enum status reconcile_begin(struct reunion **begun,
+enum status reconcile_begin(struct reconciler **created,
                             const struct reconcile_options *options) MUST_CHECK;
 /* With what is on the volumes since (`files` of them): looks at all keys, sends what is to change,
  * and ends the restored state. *well: no key has lost all of its copies to quarantine. Shows
  * progress, and says on standard output what was done. Interrupted or failed: the index counts as
  * restored still, and it can be begun again. */
-enum status reconcile_run(struct reunion *reunion, const struct scan *scan, uint64_t files,
-                          bool *well) MUST_CHECK;
+enum status reconcile_run(struct reconciler *reconciler, const struct scan *scan, uint64_t files,
+                          bool *healthy) MUST_CHECK;
 /* Another may begin. NULL is fine. */
-void reconcile_end(struct reunion *reunion);
+void reconcile_end(struct reconciler *reconciler);
 
 #endif

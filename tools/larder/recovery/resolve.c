@@ -32,7 +32,7 @@ struct resolver {
     struct place *ranked;       /* a place on each volume, in the order of placement */
     size_t *ranks;              /* where each volume stands there */
     const struct record *known; /* NULL: nothing is */
-    bool again;                 /* a version 0 came after `known`, of a key that was gone by then */
+    bool recreated;             /* a version 0 came after `known`, of a key that was gone by then */
 };
 
 /* The copies of one generation, in the order of placement; part of a group's row of files. */
@@ -97,7 +97,7 @@ static int compare_files(const void *a, const void *b, void *arg)
 /* --- which content --- */
 
 /* Whether the file is whole, as far as a listing tells; its bytes are for `verify --deep`. */
-static bool is_sound(const struct scan_file *file)
+static bool is_intact(const struct scan_file *file)
 {
     return file->has_expected ? file->expected == file->size : file->size > 0;
 }
@@ -106,7 +106,7 @@ static bool is_sound(const struct scan_file *file)
 struct votes {
     bool is_known;   /* what a client was told outweighs any number of copies */
     bool has_md5;    /* a plain server cannot tell more than the size */
-    size_t copies;   /* that say the same */
+    size_t replicas; /* that say the same */
     uint64_t newest; /* of them: a copy that was left behind on a volume which was away is older */
 };
 
@@ -116,8 +116,8 @@ static bool is_better(const struct votes *a, const struct votes *b)
         return a->is_known;
     if (a->has_md5 != b->has_md5)
         return a->has_md5;
-    if (a->copies != b->copies)
-        return a->copies > b->copies;
+    if (a->replicas != b->replicas)
+        return a->replicas > b->replicas;
     return a->newest > b->newest;
 }
 
@@ -132,13 +132,13 @@ static const struct scan_file *vote(const struct version *version, const char *k
         const struct scan_file *file = &version->files[i];
         struct votes votes = {.has_md5 = file->md5[0],
                               .is_known = file->md5[0] && strcmp(file->md5, known) == 0};
-        if (!is_sound(file))
+        if (!is_intact(file))
             continue;
         for (size_t j = 0; j < version->count; j++) {
             const struct scan_file *other = &version->files[j];
-            if (!is_sound(other) || !scan_files_match(other, file))
+            if (!is_intact(other) || !scan_files_match(other, file))
                 continue;
-            votes.copies++;
+            votes.replicas++;
             votes.newest = other->created > votes.newest ? other->created : votes.newest;
         }
         if (!best || is_better(&votes, &most)) {
@@ -150,16 +150,16 @@ static const struct scan_file *vote(const struct version *version, const char *k
 }
 
 /* A copy without an MD5 is judged by its size alone. */
-static bool is_like(const struct scan_file *file, const struct scan_file *chosen)
+static bool matches(const struct scan_file *file, const struct scan_file *chosen)
 {
-    return is_sound(file) && file->size == chosen->size &&
+    return is_intact(file) && file->size == chosen->size &&
            (!chosen->md5[0] || !file->md5[0] || strcmp(file->md5, chosen->md5) == 0);
 }
 
 /* True for a copy that is whole, and says another thing. */
 static bool contradicts(const struct scan_file *file, const struct scan_file *chosen)
 {
-    return is_sound(file) && !is_like(file, chosen) && (file->md5[0] || !chosen->md5[0]);
+    return is_intact(file) && !matches(file, chosen) && (file->md5[0] || !chosen->md5[0]);
 }
 
 /* --- generation 0 --- */
@@ -167,19 +167,19 @@ static bool contradicts(const struct scan_file *file, const struct scan_file *ch
 /* Allowance for volumes whose clocks are behind the master's. At worst it brings back what was
  * written so shortly before the backup, and deleted with no volume having taken the tombstone; too
  * small a one loses a value that was acknowledged. Clocks that are kept at all differ by less. */
-enum { CLOCKS_MS = 10 * 1000 };
+enum { CLOCK_SKEW_MS = 10 * 1000 };
 
 /* Generation 0 is given again to a key of which nothing is left in the index. So a record of an
  * earlier index may speak of another version 0 than the one that is on the volumes; only the time
  * at which files were made tells them apart. */
 static bool is_newer(const struct scan_file *file, uint64_t made_ms)
 {
-    return file->created + CLOCKS_MS > made_ms;
+    return file->created + CLOCK_SKEW_MS > made_ms;
 }
 
 /* True where a version 0 of the key came after the earlier index. A tombstone on any volume says
  * that something was left of the key. */
-static bool came_again(const struct resolver *resolver, const struct scan_group *group)
+static bool was_recreated(const struct resolver *resolver, const struct scan_group *group)
 {
     uint64_t made_ms = resolver->options.made_ms;
     if (!resolver->known || !made_ms || group->tombstones.count)
@@ -197,19 +197,19 @@ static bool is_known(const struct resolver *resolver, const struct version *vers
     uint64_t generation = version->files[0].generation;
     if (!info_is_visible(resolver->known) || resolver->known->generation != generation)
         return false;
-    for (size_t i = 0; i < version->count && resolver->again && generation == 0; i++)
+    for (size_t i = 0; i < version->count && resolver->recreated && generation == 0; i++)
         if (!is_newer(&version->files[i], resolver->options.made_ms))
             return true;
-    return !resolver->again || generation > 0;
+    return !resolver->recreated || generation > 0;
 }
 
 /* --- which version --- */
 
 /* Deleted or replaced, as far as is known. */
-static bool is_past(const struct resolver *resolver, const struct record *record,
-                    uint64_t generation)
+static bool is_obsolete(const struct resolver *resolver, const struct record *record,
+                        uint64_t generation)
 {
-    if (resolver->again && generation == 0)
+    if (resolver->recreated && generation == 0)
         return false;
     if (record->has_tombstone && generation <= record->tombstone)
         return true;
@@ -224,15 +224,15 @@ static struct version choose_version(const struct resolver *resolver, const stru
 {
     struct version newest = {files->items, 0};
     struct version version;
-    for (size_t at = 0; at < files->count; at += version.count) {
-        bool any_sound = false;
-        version = (struct version){files->items + at, 0};
-        while (at + version.count < files->count &&
+    for (size_t start = 0; start < files->count; start += version.count) {
+        bool any_intact = false;
+        version = (struct version){files->items + start, 0};
+        while (start + version.count < files->count &&
                version.files[version.count].generation == version.files[0].generation)
-            any_sound = is_sound(&version.files[version.count++]) || any_sound;
-        if (is_past(resolver, &resolution->record, version.files[0].generation))
+            any_intact = is_intact(&version.files[version.count++]) || any_intact;
+        if (is_obsolete(resolver, &resolution->record, version.files[0].generation))
             continue;
-        if (any_sound) {
+        if (any_intact) {
             resolution->fell_back = newest.count > 0;
             return version;
         }
@@ -246,14 +246,14 @@ static struct version choose_version(const struct resolver *resolver, const stru
 /* What the record says of the version; its places are take_files()'. An UNLINK is acknowledged when
  * the index has it; a volume that was down then missed it. So one copy that knows of it is enough.
  * Returns the copy that all good ones are like. */
-static const struct scan_file *take_version(const struct resolver *resolver,
-                                            const struct version *version,
-                                            struct resolution *resolution)
+static const struct scan_file *apply_version(const struct resolver *resolver,
+                                             const struct version *version,
+                                             struct resolution *resolution)
 {
     struct record *record = &resolution->record;
     const struct record *known = is_known(resolver, version) ? resolver->known : NULL;
     const struct scan_file *chosen = version->files;
-    size_t old = 0, ours = 0;
+    size_t mkv_names = 0, larder_names = 0;
     if (!resolution->none_is_sound)
         chosen = vote(version, known ? known->md5 : "");
     bool is_unlinked = known && known->state == KEY_UNLINKED;
@@ -261,14 +261,14 @@ static const struct scan_file *take_version(const struct resolver *resolver,
         const struct scan_file *file = &version->files[i];
         is_unlinked = is_unlinked || file->unlinked;
         resolution->conflict = resolution->conflict || contradicts(file, chosen);
-        old += is_like(file, chosen) && file->naming == NAMING_MKV;
-        ours += is_like(file, chosen) && file->naming == NAMING_LARDER;
+        mkv_names += matches(file, chosen) && file->naming == NAMING_MKV;
+        larder_names += matches(file, chosen) && file->naming == NAMING_LARDER;
     }
     record->state = is_unlinked ? KEY_UNLINKED : KEY_LIVE;
     record->generation = chosen->generation;
-    record->naming = resolution->none_is_sound ? chosen->naming
-                     : old > ours              ? NAMING_MKV
-                                               : NAMING_LARDER;
+    record->naming = resolution->none_is_sound  ? chosen->naming
+                     : mkv_names > larder_names ? NAMING_MKV
+                                                : NAMING_LARDER;
     /* A key that was deleted and written again can reach the same generation and MD5 with other
      * metadata. Only a copy that is older than the index rules that out. */
     resolution->reread = chosen->md5[0] && info_is_visible(resolver->known);
@@ -281,8 +281,8 @@ static const struct scan_file *take_version(const struct resolver *resolver,
 
 /* Good copies of the version become places, in their order, all else garbage. Two disks of one
  * volume are lost together: they count as one copy. `chosen` NULL: there is no version. */
-static enum status take_files(const struct resolver *resolver, const struct scan_list *files,
-                              const struct scan_file *chosen, struct resolution *resolution)
+static enum status assign_files(const struct resolver *resolver, const struct scan_list *files,
+                                const struct scan_file *chosen, struct resolution *resolution)
 {
     struct record *record = &resolution->record;
     bool none_is_sound = resolution->none_is_sound;
@@ -290,9 +290,9 @@ static enum status take_files(const struct resolver *resolver, const struct scan
     size_t volumes = 0, last = SIZE_MAX;
     for (size_t i = 0; i < files->count && !st; i++) {
         const struct scan_file *file = &files->items[i];
-        bool is_copy = chosen && file->generation == chosen->generation;
-        bool is_good = is_copy && (none_is_sound || is_like(file, chosen));
-        resolution->damaged += is_copy && (none_is_sound || !is_good);
+        bool is_replica = chosen && file->generation == chosen->generation;
+        bool is_good = is_replica && (none_is_sound || matches(file, chosen));
+        resolution->damaged += is_replica && (none_is_sound || !is_good);
         bool is_place = is_good && file->naming == record->naming;
         if (is_place) {
             volumes += file->volume != last; /* copies of one volume stand together */
@@ -300,7 +300,7 @@ static enum status take_files(const struct resolver *resolver, const struct scan
         }
         if (is_place && record->place_count < RECORD_COPIES_MAX)
             st = record_add_place(record, file->place);
-        else if (!none_is_sound || is_past(resolver, record, file->generation))
+        else if (!none_is_sound || is_obsolete(resolver, record, file->generation))
             st = record_add_garbage(record, file->generation, file->naming, file->place);
     }
     record->few_copies = chosen && (none_is_sound || volumes < resolver->options.replicas);
@@ -311,8 +311,8 @@ static enum status take_files(const struct resolver *resolver, const struct scan
 
 /* The highest counts; every volume that keeps one is remembered, so that the janitor can have it
  * dropped. */
-static enum status take_tombstones(const struct resolver *resolver, const struct scan_list *list,
-                                   struct record *record)
+static enum status apply_tombstones(const struct resolver *resolver, const struct scan_list *list,
+                                    struct record *record)
 {
     enum status st = ST_OK;
     bool had_tombstone = resolver->known && resolver->known->has_tombstone;
@@ -328,7 +328,7 @@ static enum status take_tombstones(const struct resolver *resolver, const struct
 
 /* No version is to be seen. What is left of older ones than the earlier index shows needs a
  * tombstone until it is gone; a tombstone that speaks of nothing is none. */
-static void note_absence(const struct resolver *resolver, struct record *record)
+static void set_absent(const struct resolver *resolver, struct record *record)
 {
     if (!record->has_tombstone && record->garbage.count && info_is_visible(resolver->known)) {
         record->has_tombstone = true;
@@ -351,8 +351,8 @@ static bool is_deleted(const struct scan_group *group, uint64_t generation)
  * that has none, and nothing tells that it was deleted. What is laid aside stays there for people
  * to look at, also when its key is overwritten or deleted afterwards: so an older version counts
  * for nothing, nor does one that a tombstone covers. */
-static bool is_laid_aside(const struct scan_group *group, const struct record *known,
-                          const struct record *record)
+static bool is_quarantined(const struct scan_group *group, const struct record *known,
+                           const struct record *record)
 {
     size_t count = group->quarantined.count;
     uint64_t generation = count ? group->quarantined.items[count - 1].generation : 0;
@@ -366,20 +366,20 @@ static bool is_laid_aside(const struct scan_group *group, const struct record *k
 
 /* --- where nobody looked --- */
 
-static bool is_unseen(const struct resolver *resolver, const char *place)
+static bool is_excluded(const struct resolver *resolver, const char *place)
 {
-    return inventory_left_out(resolver->options.inventory, place);
+    return inventory_excludes(resolver->options.inventory, place);
 }
 
 /* A deleted key may have a copy there. Without this a volume that was left out would bring the
  * deleted value back at the next rebuild. */
-static enum status add_unseen(const struct resolver *resolver, const struct key *key,
-                              struct record *record)
+static enum status add_excluded_garbage(const struct resolver *resolver, const struct key *key,
+                                        struct record *record)
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < resolver->volume_count && record->has_tombstone && !st; i++) {
         const char *place = resolver->ranked[i].name;
-        if (!is_unseen(resolver, place))
+        if (!is_excluded(resolver, place))
             continue;
         st = record_add_garbage(record, record->tombstone, NAMING_LARDER, place);
         /* Old namings exist of the first generation only; a place keeps one entry a generation. */
@@ -392,30 +392,30 @@ static enum status add_unseen(const struct resolver *resolver, const struct key 
 /* What the earlier index says of such places: copies of the version that is to be seen stay places,
  * all others are garbage. Its garbage of that version is a copy by now, or was one that was being
  * made (resolve.h). Holders become `maybe`: they were that at the time. */
-static enum status keep_unseen(const struct resolver *resolver, const struct record *known,
-                               struct record *record)
+static enum status keep_excluded(const struct resolver *resolver, const struct record *known,
+                                 struct record *record)
 {
     enum status st = ST_OK;
-    bool is_seen = info_is_visible(record);
+    bool visible = info_is_visible(record);
     for (size_t i = 0; i < known->place_count && info_is_visible(known) && !st; i++) {
         const char *place = known->places[i];
-        if (!is_unseen(resolver, place))
+        if (!is_excluded(resolver, place))
             continue;
-        if (!is_seen || record->generation != known->generation)
+        if (!visible || record->generation != known->generation)
             st = record_add_garbage(record, known->generation, known->naming, place);
         else if (!record_has_place(record, place))
             st = record_add_place(record, place);
     }
     for (size_t i = 0; i < known->garbage.count && !st; i++) {
         const struct copy *copy = &known->garbage.list[i];
-        if (is_unseen(resolver, copy->place) &&
-            !(is_seen && copy->generation == record->generation))
+        if (is_excluded(resolver, copy->place) &&
+            !(visible && copy->generation == record->generation))
             st = record_add_garbage(record, copy->generation, copy->naming, copy->place);
     }
     for (size_t i = 0; i < known->holder_count + known->maybe_count && !st; i++) {
         const char *place =
             i < known->holder_count ? known->holders[i] : known->maybes[i - known->holder_count];
-        if (is_unseen(resolver, place))
+        if (is_excluded(resolver, place))
             st = record_add_maybe(record, place);
     }
     return st;
@@ -442,8 +442,8 @@ static bool has_work(const struct record *record)
 
 /* The gravest change names it: a key that has a newer version mostly has its copies elsewhere, too.
  * Both namings of a first version may give the same path: then it does not matter which is said. */
-static enum resolve_end compare(const struct key *key, const struct record *known,
-                                const struct record *record)
+static enum resolve_end classify_change(const struct key *key, const struct record *known,
+                                        const struct record *record)
 {
     bool same_names =
         record->naming == known->naming || (record->generation == 0 && name_same(key));
@@ -465,21 +465,21 @@ static enum resolve_end compare(const struct key *key, const struct record *know
  * those that were not is put back into it, and only then the two are compared. A key that was
  * there, and of which nothing was found, is not said to be deleted where not everything was looked
  * at: that would be to delete it, should a copy be there. */
-static enum status join(const struct resolver *resolver, const struct scan_group *group,
-                        const struct record *known, struct resolution *resolution)
+static enum status merge_known(const struct resolver *resolver, const struct scan_group *group,
+                               const struct record *known, struct resolution *resolution)
 {
     struct record *record = &resolution->record;
     bool is_gone = info_is_visible(known) && !info_is_visible(record);
-    bool in_doubt =
-        inventory_incomplete(resolver->options.inventory) && !is_deleted(group, known->generation);
+    bool in_doubt = inventory_has_exclusions(resolver->options.inventory) &&
+                    !is_deleted(group, known->generation);
     resolution->end = RESOLVE_KEPT;
     if (is_gone && (resolution->laid_aside || in_doubt))
         return ST_OK;
-    enum status st = keep_unseen(resolver, known, record);
+    enum status st = keep_excluded(resolver, known, record);
     /* An absent record is not stored, and its work would be lost with it. */
     if (!st && record->state == KEY_ABSENT && has_work(record))
         record_move(record, KEY_PENDING);
-    resolution->end = compare(&group->key, known, record);
+    resolution->end = classify_change(&group->key, known, record);
     return st;
 }
 
@@ -492,10 +492,10 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     memset(resolution, 0, sizeof *resolution);
     record_init(record);
     resolver->known = known;
-    resolver->again = came_again(resolver, group);
+    resolver->recreated = was_recreated(resolver, group);
     enum status st = rank_volumes(resolver, &group->key);
     if (!st)
-        st = take_tombstones(resolver, &group->tombstones, record);
+        st = apply_tombstones(resolver, &group->tombstones, record);
     if (st)
         return st;
     if (group->files.count)
@@ -503,14 +503,14 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
                 resolver);
     struct version version = choose_version(resolver, &group->files, resolution);
     if (version.count)
-        chosen = take_version(resolver, &version, resolution);
-    st = take_files(resolver, &group->files, chosen, resolution);
+        chosen = apply_version(resolver, &version, resolution);
+    st = assign_files(resolver, &group->files, chosen, resolution);
     if (chosen && chosen->generation == 0)
         record->has_tombstone = false; /* one of `known`, of which nothing was left since */
     if (!st)
-        st = add_unseen(resolver, &group->key, record);
+        st = add_excluded_garbage(resolver, &group->key, record);
     if (!st && !chosen)
-        note_absence(resolver, record);
-    resolution->laid_aside = is_laid_aside(group, known, record);
-    return st || !known ? st : join(resolver, group, known, resolution);
+        set_absent(resolver, record);
+    resolution->laid_aside = is_quarantined(group, known, record);
+    return st || !known ? st : merge_known(resolver, group, known, resolution);
 }

@@ -29,7 +29,7 @@ enum {
 };
 
 /* Before every key, since keys begin with '/'. */
-static const unsigned char suspects[2] = {0, 's'};
+static const unsigned char suspect_prefix[2] = {0, 's'};
 
 struct scan {
     struct ldb *db;
@@ -45,7 +45,7 @@ struct scan {
 struct scan_reader {
     const struct scan *scan;
     struct ldb_iter *iter;
-    bool begun; /* the iterator stands somewhere */
+    bool started; /* the iterator stands somewhere */
 };
 
 /* --- groups --- */
@@ -66,7 +66,7 @@ void scan_group_free(struct scan_group *group)
 /* A key has a few files mostly, and one that was overwritten all day thousands. */
 enum status scan_list_add(struct scan_list *list, const struct scan_file *file)
 {
-    struct scan_file *items = grow_list(list->items, list->count, &list->room, sizeof *items);
+    struct scan_file *items = grow_list(list->items, list->count, &list->capacity, sizeof *items);
     if (!items)
         return ST_NO_MEMORY;
     list->items = items;
@@ -77,7 +77,7 @@ enum status scan_list_add(struct scan_list *list, const struct scan_file *file)
 /* --- opening and removing --- */
 
 /* Takes `why` over, and returns `st` for the caller to hand on. */
-static enum status complain(const char *doing, const char *path, enum status st, char *why)
+static enum status report_error(const char *doing, const char *path, enum status st, char *why)
 {
     if (st == ST_LOCKED)
         output_error("%s %s: another run is at work on it; wait for it to end", doing, path);
@@ -89,7 +89,8 @@ static enum status complain(const char *doing, const char *path, enum status st,
 }
 
 /* Takes `path` over. */
-static enum status make(struct scan **made, char *path, const struct place *places, size_t count)
+static enum status create(struct scan **created, char *path, const struct place *places,
+                          size_t count)
 {
     const struct ldb_options options = {
         .create = true, .exclusive = true, .buffer_bytes = BUFFER_BYTES};
@@ -101,36 +102,36 @@ static enum status make(struct scan **made, char *path, const struct place *plac
     if (st) {
         ldb_batch_free(batch);
         free(scan);
-        st = complain("could not make the scratch database", path, st, why);
+        st = report_error("could not make the scratch database", path, st, why);
         free(path);
         return st;
     }
     *scan = (struct scan){
         .db = db, .path = path, .places = places, .place_count = count, .batch = batch};
     (void)pthread_mutex_init(&scan->lock, NULL);
-    *made = scan;
+    *created = scan;
     return ST_OK;
 }
 
 /* LevelDB's own lock keeps two runs at once apart. */
-enum status scan_open(struct scan **made, const char *path, const struct place *places,
+enum status scan_open(struct scan **created, const char *path, const struct place *places,
                       size_t count)
 {
-    struct stat there;
-    *made = NULL;
-    enum status st = stat(path, &there) == 0 ? ldb_destroy(path) : ST_OK;
+    struct stat file_stat;
+    *created = NULL;
+    enum status st = stat(path, &file_stat) == 0 ? ldb_destroy(path) : ST_OK;
     if (st)
-        return complain("could not remove the old scratch database", path, st, NULL);
+        return report_error("could not remove the old scratch database", path, st, NULL);
     char *copy = strdup(path);
-    return copy ? make(made, copy, places, count) : ST_NO_MEMORY;
+    return copy ? create(created, copy, places, count) : ST_NO_MEMORY;
 }
 
 /* A directory that nobody else can have prepared: /tmp belongs to everyone. */
-enum status scan_open_below(struct scan **made, const char *dir, const struct place *places,
-                            size_t count)
+enum status scan_open_temporary(struct scan **created, const char *dir, const struct place *places,
+                                size_t count)
 {
     char *path = NULL;
-    *made = NULL;
+    *created = NULL;
     if (!dir)
         dir = getenv("TMPDIR");
     if (!dir || !*dir)
@@ -138,7 +139,7 @@ enum status scan_open_below(struct scan **made, const char *dir, const struct pl
     if (asprintf(&path, "%s/larder-verify-XXXXXX", dir) < 0)
         return ST_NO_MEMORY;
     if (mkdtemp(path))
-        return make(made, path, places, count);
+        return create(created, path, places, count);
     output_error("could not make a scratch directory in %s: %s; give another with --scratch", dir,
                  strerror(errno));
     free(path);
@@ -166,13 +167,13 @@ void scan_discard(struct scan *scan)
 static enum status write_batch(struct scan *scan)
 {
     char *why = NULL;
-    bool said = scan->failed;
+    bool reported = scan->failed;
     enum status st = ldb_write(scan->db, scan->batch, false, &why);
     ldb_batch_clear(scan->batch);
     scan->entries = 0;
-    scan->failed = said || st;
-    if (st && !said)
-        return complain("could not write to the scratch database", scan->path, st, why);
+    scan->failed = reported || st;
+    if (st && !reported)
+        return report_error("could not write to the scratch database", scan->path, st, why);
     free(why);
     return st;
 }
@@ -201,24 +202,24 @@ enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *k
                      const struct scan_file *file)
 {
     unsigned char entry[KEY_CAPACITY + TAIL];
-    unsigned char *at = entry + key->len;
+    unsigned char *tail = entry + key->len;
     uint64_t generation = htobe64(file->generation);
     uint32_t number = htobe32(place);
     memcpy(entry, key->bytes, key->len);
-    at[0] = 0;
-    at[1] = (unsigned char)kind;
-    memcpy(at + 2, &generation, sizeof generation);
-    memcpy(at + 10, &number, sizeof number);
-    at[14] = (unsigned char)file->naming;
+    tail[0] = 0;
+    tail[1] = (unsigned char)kind;
+    memcpy(tail + 2, &generation, sizeof generation);
+    memcpy(tail + 10, &number, sizeof number);
+    tail[14] = (unsigned char)file->naming;
     return put(scan, entry, key->len + TAIL, file, sizeof *file);
 }
 
 enum status scan_add_suspect(struct scan *scan, const struct key *key)
 {
-    unsigned char entry[sizeof suspects + KEY_CAPACITY];
-    memcpy(entry, suspects, sizeof suspects);
-    memcpy(entry + sizeof suspects, key->bytes, key->len);
-    return put(scan, entry, sizeof suspects + key->len, "", 0);
+    unsigned char entry[sizeof suspect_prefix + KEY_CAPACITY];
+    memcpy(entry, suspect_prefix, sizeof suspect_prefix);
+    memcpy(entry + sizeof suspect_prefix, key->bytes, key->len);
+    return put(scan, entry, sizeof suspect_prefix + key->len, "", 0);
 }
 
 /* --- reading --- */
@@ -243,7 +244,7 @@ void scan_reader_free(struct scan_reader *reader)
     free(reader);
 }
 
-static enum status unreadable(enum status st)
+static enum status check_read(enum status st)
 {
     if (st && st != ST_NOT_FOUND)
         output_error(
@@ -253,7 +254,7 @@ static enum status unreadable(enum status st)
 }
 
 /* The entry under the iterator; ST_NOT_FOUND behind the last. */
-static enum status entry_at(const struct scan_reader *reader, const char **entry, size_t *len)
+static enum status current_entry(const struct scan_reader *reader, const char **entry, size_t *len)
 {
     if (ldb_iter_valid(reader->iter)) {
         *entry = ldb_iter_key(reader->iter, len);
@@ -265,7 +266,7 @@ static enum status entry_at(const struct scan_reader *reader, const char **entry
 
 /* Adds the entry under the iterator to the group, whose key it has. Anything that this program did
  * not write is damage. */
-static enum status take_entry(const struct scan_reader *reader, const char *tail, size_t tail_len,
+static enum status read_entry(const struct scan_reader *reader, const char *tail, size_t tail_len,
                               struct scan_group *group)
 {
     size_t len;
@@ -289,17 +290,17 @@ static enum status take_entry(const struct scan_reader *reader, const char *tail
 
 /* Takes all entries from the iterator's on that are of group->key, and leaves it at the first that
  * is not: there the next call goes on. */
-static enum status take_group(const struct scan_reader *reader, struct scan_group *group)
+static enum status read_group(const struct scan_reader *reader, struct scan_group *group)
 {
     const char *entry;
     size_t len;
     enum status st;
     scan_group_clear(group);
-    for (; !(st = entry_at(reader, &entry, &len)); ldb_iter_next(reader->iter)) {
+    for (; !(st = current_entry(reader, &entry, &len)); ldb_iter_next(reader->iter)) {
         size_t key_len = group->key.len;
         if (len <= key_len || memcmp(entry, group->key.bytes, key_len) != 0 || entry[key_len])
             return ST_OK;
-        st = take_entry(reader, entry + key_len, len - key_len, group);
+        st = read_entry(reader, entry + key_len, len - key_len, group);
         if (st)
             return st;
     }
@@ -310,13 +311,13 @@ enum status scan_next(struct scan_reader *reader, struct scan_group *group)
 {
     const char *entry;
     size_t len;
-    if (!reader->begun)
+    if (!reader->started)
         ldb_iter_seek(reader->iter, "/", 1);
-    reader->begun = true;
-    enum status st = entry_at(reader, &entry, &len);
+    reader->started = true;
+    enum status st = current_entry(reader, &entry, &len);
     if (!st && key_from_bytes(&group->key, entry, strnlen(entry, len)))
         st = ST_CORRUPT;
-    return unreadable(st ? st : take_group(reader, group));
+    return check_read(st ? st : read_group(reader, group));
 }
 
 /* Leaves the iterator behind the key; scan_next() on the same reader would go on there. */
@@ -325,7 +326,7 @@ enum status scan_lookup(struct scan_reader *reader, const struct key *key, struc
     group->key = *key;
     /* The NUL behind the bytes of a key is the one that ends KEY in an entry. */
     ldb_iter_seek(reader->iter, key->bytes, key->len + 1);
-    return unreadable(take_group(reader, group));
+    return check_read(read_group(reader, group));
 }
 
 /* The first entry that is no suspect is that of a key: the end. */
@@ -333,15 +334,16 @@ enum status scan_next_suspect(struct scan_reader *reader, struct key *key)
 {
     const char *entry;
     size_t len;
-    if (reader->begun)
+    if (reader->started)
         ldb_iter_next(reader->iter);
     else
-        ldb_iter_seek(reader->iter, suspects, sizeof suspects);
-    reader->begun = true;
-    enum status st = entry_at(reader, &entry, &len);
-    if (!st && (len < sizeof suspects || memcmp(entry, suspects, sizeof suspects) != 0))
+        ldb_iter_seek(reader->iter, suspect_prefix, sizeof suspect_prefix);
+    reader->started = true;
+    enum status st = current_entry(reader, &entry, &len);
+    if (!st &&
+        (len < sizeof suspect_prefix || memcmp(entry, suspect_prefix, sizeof suspect_prefix) != 0))
         return ST_NOT_FOUND;
-    if (!st && key_from_bytes(key, entry + sizeof suspects, len - sizeof suspects))
+    if (!st && key_from_bytes(key, entry + sizeof suspect_prefix, len - sizeof suspect_prefix))
         st = ST_CORRUPT;
-    return unreadable(st);
+    return check_read(st);
 }

@@ -55,7 +55,7 @@ static inline bool scan_files_match(const struct scan_file *a, const struct scan
 
 struct scan_list {
     struct scan_file *items;
-    size_t count, room;
+    size_t count, capacity;
 };
 
 /* All that was found of one key, each list by generation, then place. Zero it to make an empty one.
@@ -73,11 +73,11 @@ enum status scan_list_add(struct scan_list *list, const struct scan_file *file) 
 /* Makes an empty scan in the directory `path`; what an interrupted run left there is removed first.
  * `places` are those that files will be on, and must outlive it. Where it fails, it has said why
  * (ST_LOCKED: another run is at work on it). */
-enum status scan_open(struct scan **made, const char *path, const struct place *places,
+enum status scan_open(struct scan **created, const char *path, const struct place *places,
                       size_t count) MUST_CHECK;
 /* The same in a new directory below `dir` (NULL: TMPDIR, or /tmp). */
-enum status scan_open_below(struct scan **made, const char *dir, const struct place *places,
-                            size_t count) MUST_CHECK;
+enum status scan_open_temporary(struct scan **created, const char *dir, const struct place *places,
+                                size_t count) MUST_CHECK;
 /* Closes it and removes its directory; after all readers have been freed. NULL is fine. */
 void scan_discard(struct scan *scan);
 

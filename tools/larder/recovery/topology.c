@@ -17,13 +17,13 @@
 #include "tools/larder/terminal/proxy.h"
 
 enum {
-    ANSWER_MS = 5000,
+    TIMEOUT_MS = 5000,
     FIND_MS = 5000, /* for shards that have just started to find each other */
-    PLACE_MS = 30000,
-    AGAIN_MS = 200
+    ANNOUNCE_MS = 30000,
+    RETRY_MS = 200
 };
 
-static void forget(struct shard_report *report)
+static void clear_report(struct shard_report *report)
 {
     free(report->map);
     report->map = NULL;
@@ -32,27 +32,27 @@ static void forget(struct shard_report *report)
 void topology_free(struct topology *topology)
 {
     for (size_t i = 0; topology->reports && i < SHARDS_MAX; i++)
-        forget(&topology->reports[i]);
+        clear_report(&topology->reports[i]);
     free(topology->reports);
     free(topology->map);
-    json_free(topology->roll);
+    json_free(topology->volume_list);
     *topology = (struct topology){.map = NULL};
 }
 
 /* NULL, or why there is no report. Without a `greeting` the master learns nothing. */
-static const char *ask(struct topology *topology, struct http_fetcher *fetcher, size_t i,
-                       const char *address, const struct buf *greeting)
+static const char *fetch_report(struct topology *topology, struct http_fetcher *fetcher, size_t i,
+                                const char *address, const struct buf *heartbeat)
 {
     char url[SHARD_ADDRESS + 32];
     size_t len;
     struct shard_report *report = &topology->reports[i];
     (void)snprintf(url, sizeof url, "%s%s/admin/shards", url_scheme(), address);
-    const struct http_call_spec spec = {.method = greeting ? "PUT" : "GET",
+    const struct http_call_spec spec = {.method = heartbeat ? "PUT" : "GET",
                                         .url = url,
-                                        .has_body = greeting != NULL,
-                                        .body = greeting ? greeting->data : NULL,
-                                        .body_length = greeting ? (int64_t)greeting->len : 0,
-                                        .timeout_ms = ANSWER_MS};
+                                        .has_body = heartbeat != NULL,
+                                        .body = heartbeat ? heartbeat->data : NULL,
+                                        .body_length = heartbeat ? (int64_t)heartbeat->len : 0,
+                                        .timeout_ms = TIMEOUT_MS};
     if (http_fetch(fetcher, &spec))
         return http_fetch_why(fetcher);
     const char *body = http_fetch_body(fetcher, &len);
@@ -61,24 +61,24 @@ static const char *ask(struct topology *topology, struct http_fetcher *fetcher, 
     if (http_fetch_status(fetcher) != 200)
         return body;
     struct json *json = json_parse(body, len, NULL);
-    bool is_it = shard_report_read(report, json) && report->map->number &&
-                 report->map->self == topology->map->shards[i].name &&
-                 !strcmp(report->store, topology->store);
-    if (!is_it || !report->writes)
-        forget(report);
+    bool matches = shard_report_read(report, json) && report->map->number &&
+                   report->map->self == topology->map->shards[i].name &&
+                   !strcmp(report->store, topology->store);
+    if (!matches || !report->writes)
+        clear_report(report);
     if (report->map && json_member(json, "volumes")) {
-        json_free(topology->roll);
-        topology->roll = json;
+        json_free(topology->volume_list);
+        topology->volume_list = json;
     } else {
         json_free(json);
     }
     return report->map ? NULL
-           : is_it     ? "none of its masters writes"
+           : matches   ? "none of its masters writes"
                        : "the master there has not the index of this shard";
 }
 
 /* From the beginning whenever one has a later list. */
-static enum status ask_all(struct topology *topology, const struct buf *greeting)
+static enum status fetch_reports(struct topology *topology, const struct buf *heartbeat)
 {
     struct shard_map *map = topology->map;
     struct http_fetcher *fetcher = http_fetcher_new();
@@ -90,13 +90,13 @@ static enum status ask_all(struct topology *topology, const struct buf *greeting
         size_t i = next++;
         struct shard *shard = &map->shards[i];
         struct shard_report *report = &topology->reports[i];
-        forget(report);
+        clear_report(report);
         if (i == 0)
             topology->why[0] = 0;
-        if (greeting && shard->name == map->self)
+        if (heartbeat && shard->name == map->self)
             continue;
         for (size_t j = 0; why && shard_master(shard, j, address); j++)
-            why = ask(topology, fetcher, i, address, greeting);
+            why = fetch_report(topology, fetcher, i, address, heartbeat);
         if (why && !topology->why[0])
             (void)snprintf(topology->why, sizeof topology->why, "shard %u (%.100s): %.*s",
                            shard->name, shard->masters, (int)strcspn(why, "\r\n"), why);
@@ -116,7 +116,7 @@ static enum status ask_all(struct topology *topology, const struct buf *greeting
 }
 
 /* Each answer of a shard tells that it is one, also that to client_new(). */
-enum status topology_ask(struct topology *topology, struct client *client)
+enum status topology_fetch(struct topology *topology, struct client *client)
 {
     struct shard_report report;
     bool sharded = topology->map || client_header(client, "Larder-Shard");
@@ -125,9 +125,9 @@ enum status topology_ask(struct topology *topology, struct client *client)
         return ST_OK;
     enum status st = client_request(client, "GET", "/admin/shards");
     struct json *json = st ? NULL : client_json(client);
-    bool sound = shard_report_read(&report, json);
+    bool valid = shard_report_read(&report, json);
     json_free(json);
-    if (!sound) {
+    if (!valid) {
         client_explain(client, st, "ask for the shards", NULL);
         return st ? st : ST_PEER;
     }
@@ -135,15 +135,16 @@ enum status topology_ask(struct topology *topology, struct client *client)
     topology->map = shard_map_copy(report.map, SHARDS_MAX);
     topology->reports = calloc(SHARDS_MAX, sizeof *topology->reports);
     free(report.map);
-    return topology->map && topology->reports ? ask_all(topology, NULL) : ST_NO_MEMORY;
+    return topology->map && topology->reports ? fetch_reports(topology, NULL) : ST_NO_MEMORY;
 }
 
-enum status topology_ask_all(struct topology *topology, struct client *client, const char *doing)
+enum status topology_require_all(struct topology *topology, struct client *client,
+                                 const char *doing)
 {
     enum status st;
     uint64_t until = loop_now_ms() + FIND_MS;
-    while (!(st = topology_ask(topology, client)) && topology->why[0] && loop_now_ms() < until)
-        interrupt_sleep(AGAIN_MS);
+    while (!(st = topology_fetch(topology, client)) && topology->why[0] && loop_now_ms() < until)
+        interrupt_sleep(RETRY_MS);
     if (st || !topology->why[0])
         return st;
     if (!topology->map->number)
@@ -183,20 +184,20 @@ const struct shard_report *topology_report(const struct topology *topology, unsi
     return NULL;
 }
 
-const struct shard_report *topology_keeper(const struct topology *topology)
+const struct shard_report *topology_best_source(const struct topology *topology)
 {
     const struct shard_report *best = topology_report(topology, shard_map_first(topology->map));
     for (size_t i = 0; i < topology->map->count; i++) {
-        const struct shard_report *at = &topology->reports[i];
-        if (at->map && (!best || (!topology_is_whole(best) && topology_is_whole(at))))
-            best = at;
+        const struct shard_report *report = &topology->reports[i];
+        if (report->map && (!best || (!topology_is_current(best) && topology_is_current(report))))
+            best = report;
     }
     return best;
 }
 
 /* --- in the place of a shard --- */
 
-void topology_become(struct topology *topology, unsigned shard, const char *id)
+void topology_act_as(struct topology *topology, unsigned shard, const char *id)
 {
     struct shard_map *map = topology->map;
     map->self = shard;
@@ -205,7 +206,7 @@ void topology_become(struct topology *topology, unsigned shard, const char *id)
     memcpy(shard_map_find(map, shard)->id, id, IDENTITY_SIZE + 1);
 }
 
-static enum status greet_all(struct topology *topology, const struct shard *self)
+static enum status send_heartbeats(struct topology *topology, const struct shard *self)
 {
     struct buf text = BUF_INIT;
     struct shard_report report = {.map = topology->map, .writes = true, .astray = true};
@@ -214,7 +215,7 @@ static enum status greet_all(struct topology *topology, const struct shard *self
     buf_addc(&text, '{');
     shard_report_write(&report, &text);
     buf_addc(&text, '}');
-    enum status st = buf_ok(&text) ? ask_all(topology, &text) : ST_NO_MEMORY;
+    enum status st = buf_ok(&text) ? fetch_reports(topology, &text) : ST_NO_MEMORY;
     buf_free(&text);
     return st;
 }
@@ -222,33 +223,33 @@ static enum status greet_all(struct topology *topology, const struct shard *self
 /* Beyond any life that the shard is known to have had, whatever the clock says. */
 static uint64_t next_incarnation(const struct topology *topology)
 {
-    uint64_t life = loop_wall_ms();
+    uint64_t incarnation = loop_wall_ms();
     for (size_t i = 0; i < topology->map->count; i++) {
         const struct shard_map *theirs = topology->reports[i].map;
-        const struct shard *us =
+        const struct shard *self =
             shard_map_find(theirs ? theirs : topology->map, topology->map->self);
-        if (us && us->life >= life)
-            life = us->life + 1;
+        if (self && self->life >= incarnation)
+            incarnation = self->life + 1;
     }
-    return life;
+    return incarnation;
 }
 
-enum status topology_place(struct topology *topology)
+enum status topology_announce(struct topology *topology)
 {
     struct shard_map *map = topology->map;
     struct shard *self = shard_map_find(map, map->self);
-    struct shard_news *news = calloc(SHARDS_MAX, sizeof *news);
-    enum status st = news ? ST_OK : ST_NO_MEMORY;
-    uint64_t until = loop_now_ms() + PLACE_MS;
+    struct shard_news *peers = calloc(SHARDS_MAX, sizeof *peers);
+    enum status st = peers ? ST_OK : ST_NO_MEMORY;
+    uint64_t until = loop_now_ms() + ANNOUNCE_MS;
     self->life = next_incarnation(topology);
-    while (!st && !(st = greet_all(topology, self))) {
+    while (!st && !(st = send_heartbeats(topology, self))) {
         shard_map_begin(map, map->number, map->joins, map->leaves);
         for (size_t i = 0; i < map->count; i++) {
-            news[i].number = 0;
-            if (topology_is_whole(&topology->reports[i]))
-                shard_news_of(&news[i], &topology->reports[i], map->self);
+            peers[i].number = 0;
+            if (topology_is_current(&topology->reports[i]))
+                shard_news_of(&peers[i], &topology->reports[i], map->self);
         }
-        unsigned awaited = shard_map_place(map, news);
+        unsigned awaited = shard_map_place(map, peers);
         if (!(self = shard_map_find(map, map->self))) {
             output_error("shard %u has just left the store: it needs no index any more", map->self);
             st = ST_GONE;
@@ -262,8 +263,8 @@ enum status topology_place(struct topology *topology)
                 awaited, topology->why[0] ? ": " : "", topology->why);
             st = ST_SHARD_UNAVAILABLE;
         }
-        interrupt_sleep(AGAIN_MS);
+        interrupt_sleep(RETRY_MS);
     }
-    free(news);
+    free(peers);
     return st;
 }

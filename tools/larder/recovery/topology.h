@@ -15,17 +15,17 @@ struct topology {
     struct shard_report
         *reports; /* of their writers, as map->shards; without a map: it is silent */
     char store[IDENTITY_SIZE + 1];
-    struct json *roll; /* the last answer that had "volumes" */
-    char why[300];     /* the first silent one is so */
+    struct json *volume_list; /* the last answer that had "volumes" */
+    char why[300];            /* the first silent one is so */
 };
 
 /* Asks the client's master, then all shards. Says why where it fails; silent shards are no failure.
  */
-enum status topology_ask(struct topology *topology, struct client *client) MUST_CHECK;
+enum status topology_fetch(struct topology *topology, struct client *client) MUST_CHECK;
 /* The same until all have answered, for some seconds: else ST_SHARD_UNAVAILABLE. `doing` is for the
  * message. */
-enum status topology_ask_all(struct topology *topology, struct client *client,
-                             const char *doing) MUST_CHECK;
+enum status topology_require_all(struct topology *topology, struct client *client,
+                                 const char *doing) MUST_CHECK;
 void topology_free(struct topology *topology);
 
 /* ST_CONFLICT (said) where the volumes' list is ahead of all these masters. */
@@ -35,18 +35,18 @@ enum status topology_check(const struct topology *topology,
 /* NULL: it is silent, or no shard. */
 const struct shard_report *topology_report(const struct topology *topology, unsigned shard);
 /* A master that knows the volumes best; NULL: none has answered. */
-const struct shard_report *topology_keeper(const struct topology *topology);
+const struct shard_report *topology_best_source(const struct topology *topology);
 
 /* Its index is not out of date. */
-static inline bool topology_is_whole(const struct shard_report *report)
+static inline bool topology_is_current(const struct shard_report *report)
 {
     return report->map && !report->astray && report->map->standing == SHARD_WHOLE;
 }
 
 /* Makes topology->map that of a new index `id` of this shard, astray. */
-void topology_become(struct topology *topology, unsigned shard, const char *id);
+void topology_act_as(struct topology *topology, unsigned shard, const char *id);
 /* After that: all others learn its new life, and refuse its old index from then on; the map has its
  * positions, and is whole. Says why where it fails. */
-enum status topology_place(struct topology *topology) MUST_CHECK;
+enum status topology_announce(struct topology *topology) MUST_CHECK;
 
 #endif

@@ -34,7 +34,7 @@
 #include "tools/larder/terminal/workers.h"
 
 enum {
-    UNREADABLE_NAMED = 20,
+    UNREADABLE_SHOWN = 20,
     DIRECTORY_MAX = 4096 /* bytes; far longer than that of any key, so a loop of links ends */
 };
 
@@ -55,7 +55,7 @@ struct walk {
     struct scan *scan;
     struct progress *progress;
     struct start *starts; /* the caller's thread adds them, before the others begin */
-    size_t start_count, start_room;
+    size_t start_count, start_capacity;
     atomic_int failed; /* the first failure; ends all threads */
     struct walk_result *result;
 };
@@ -79,14 +79,14 @@ static bool fail(struct walk *walk, enum status st)
 }
 
 /* Asked by every thread before each directory: an interruption is a failure as well. */
-static enum status failure(struct walk *walk)
+static enum status walk_status(struct walk *walk)
 {
     (void)fail(walk, interrupt_seen() ? ST_CLOSED : ST_OK);
     return (enum status)atomic_load(&walk->failed);
 }
 
 /* Of many threads that fail together only the first one says so. Without `why` it was said. */
-static enum status say_failed(struct walker *walker, enum status st, const char *why)
+static enum status report_failure(struct walker *walker, enum status st, const char *why)
 {
     const char *name = walker->walk->places[walker->place].name;
     if (st && fail(walker->walk, st) && *why && !interrupt_seen())
@@ -101,34 +101,34 @@ static enum status say_failed(struct walker *walker, enum status st, const char 
 /* An URL of what is there, for people. NULL: no memory. */
 static char *url_of(const struct walker *walker, const char *directory, const char *name)
 {
-    char reached[INVENTORY_PLACE];
+    char address[INVENTORY_PLACE];
     char *url;
-    inventory_reach(walker->walk->inventory, walker->walk->places[walker->place].name, reached);
-    return asprintf(&url, "%s%s/%s%s", url_scheme(), reached, directory, name) < 0 ? NULL : url;
+    inventory_reach(walker->walk->inventory, walker->walk->places[walker->place].name, address);
+    return asprintf(&url, "%s%s/%s%s", url_scheme(), address, directory, name) < 0 ? NULL : url;
 }
 
 /* The first ones are kept by name, so that an operator can look at them. */
-static void stray(struct walker *walker, const char *directory, const char *name)
+static void count_stray(struct walker *walker, const char *directory, const char *name)
 {
     struct walk_result *result = walker->walk->result;
     uint64_t index = result->strays++;
-    if (index < WALK_STRAYS_KEPT)
+    if (index < WALK_STRAYS_SHOWN)
         result->stray[index] = url_of(walker, directory, name);
 }
 
 /* Told at once, as a stray may be somebody's own file, and this is a value that no reader gets. */
-static void unreadable(struct walker *walker, const char *directory, const char *name)
+static void count_unreadable(struct walker *walker, const char *directory, const char *name)
 {
     uint64_t count = ++walker->walk->result->unreadable;
-    char *url = count <= UNREADABLE_NAMED ? url_of(walker, directory, name) : NULL;
+    char *url = count <= UNREADABLE_SHOWN ? url_of(walker, directory, name) : NULL;
     if (url)
         output_error("%s cannot be read by its volume; see to its owner and mode", url);
     free(url);
 }
 
 /* False where the name tells no key. `item` is gone with its listing; the scan copies it. */
-static bool take_file(struct walker *walker, const char *directory, const struct listing_item *item,
-                      enum status *st)
+static bool add_file(struct walker *walker, const char *directory, const struct listing_item *item,
+                     enum status *st)
 {
     char path[DIRECTORY_MAX + 1024];
     int len = snprintf(path, sizeof path, "%s%s", directory, item->name);
@@ -148,7 +148,7 @@ static bool take_file(struct walker *walker, const char *directory, const struct
         return true;
     }
     if (item->unreadable)
-        unreadable(walker, directory, item->name);
+        count_unreadable(walker, directory, item->name);
     memcpy(file.md5, item->md5, sizeof file.md5);
     *st = scan_add(walker->walk->scan, SCAN_FILE, &key, walker->place, &file);
     return true;
@@ -159,7 +159,7 @@ static bool take_file(struct walker *walker, const char *directory, const struct
 static enum status add_start(struct walk *walk, uint32_t place, const char *name)
 {
     struct start *starts =
-        grow_list(walk->starts, walk->start_count, &walk->start_room, sizeof *starts);
+        grow_list(walk->starts, walk->start_count, &walk->start_capacity, sizeof *starts);
     if (!starts)
         return ST_NO_MEMORY;
     walk->starts = starts;
@@ -168,7 +168,7 @@ static enum status add_start(struct walk *walk, uint32_t place, const char *name
 }
 
 /* True for a directory that may hold values. */
-static bool leads_on(const char *directory, const struct listing_item *item)
+static bool is_object_directory(const char *directory, const struct listing_item *item)
 {
     size_t len = strlen(directory);
     if (!item->directory)
@@ -179,8 +179,8 @@ static bool leads_on(const char *directory, const struct listing_item *item)
 
 /* Files become entries, and directories are gone through. The listing of one is at hand where it
  * came along; that counts below aa only, so that no server can make this go deeper and deeper. */
-static enum status take_listing(struct walker *walker, const char *directory,
-                                const struct listing *listing)
+static enum status add_listing(struct walker *walker, const char *directory,
+                               const struct listing *listing)
 {
     struct walk *walk = walker->walk;
     size_t level = strlen(directory);
@@ -190,23 +190,23 @@ static enum status take_listing(struct walker *walker, const char *directory,
         struct listing_item item;
         char *below = NULL;
         if (!listing_item(listing, i, &item)) {
-            stray(walker, directory, "(an entry without a sound name)");
-        } else if (leads_on(directory, &item) && level == AT_PLACE) {
+            count_stray(walker, directory, "(an entry without a sound name)");
+        } else if (is_object_directory(directory, &item) && level == AT_PLACE) {
             st = add_start(walk, walker->place, item.name);
-        } else if (leads_on(directory, &item)) {
+        } else if (is_object_directory(directory, &item)) {
             if (asprintf(&below, "%s%s/", directory, item.name) < 0)
                 return ST_NO_MEMORY;
-            st = level == AT_AA && item.below ? take_listing(walker, below, item.below)
+            st = level == AT_AA && item.below ? add_listing(walker, below, item.below)
                                               : walk_directory(walker, below);
             free(below);
-        } else if (level > AT_AA && !item.directory && take_file(walker, directory, &item, &st)) {
+        } else if (level > AT_AA && !item.directory && add_file(walker, directory, &item, &st)) {
             files++;
             bytes += item.size;
         } else if (level != AT_PLACE ||
-                   (!inventory_is_subvolume(item.name) && item.name[0] != '.' &&
+                   (!inventory_is_disk_name(item.name) && item.name[0] != '.' &&
                     strcmp(item.name, "lost+found") != 0)) {
             /* Subvolumes are places of their own; what begins with a dot is the volume's. */
-            stray(walker, directory, item.name);
+            count_stray(walker, directory, item.name);
         }
     }
     walk->result->files += files;
@@ -220,17 +220,17 @@ static enum status walk_directory(struct walker *walker, const char *directory)
 {
     struct walk *walk = walker->walk;
     char why[VOLUME_WHY];
-    char reached[INVENTORY_PLACE];
+    char address[INVENTORY_PLACE];
     struct listing *listing;
-    enum status st = failure(walk);
+    enum status st = walk_status(walk);
     if (st)
         return st;
-    inventory_reach(walk->inventory, walk->places[walker->place].name, reached);
+    inventory_reach(walk->inventory, walk->places[walker->place].name, address);
     st =
-        volume_list(walker->fetcher, reached, directory, strlen(directory) == AT_AA, &listing, why);
+        volume_list(walker->fetcher, address, directory, strlen(directory) == AT_AA, &listing, why);
     if (st == ST_NOT_FOUND && directory[0])
         return ST_OK;
-    st = st ? say_failed(walker, st, why) : take_listing(walker, directory, listing);
+    st = st ? report_failure(walker, st, why) : add_listing(walker, directory, listing);
     listing_free(listing);
     return st;
 }
@@ -238,7 +238,7 @@ static enum status walk_directory(struct walker *walker, const char *directory)
 /* --- what no file tells --- */
 
 /* A second try brings the same again: it is the same entry in the scan. */
-static enum status take_tombstone(void *arg, const struct key *key, uint64_t generation)
+static enum status add_tombstone(void *arg, const struct key *key, uint64_t generation)
 {
     const struct walker *walker = arg;
     return scan_add(walker->walk->scan, SCAN_TOMBSTONE, key, walker->place,
@@ -246,7 +246,7 @@ static enum status take_tombstone(void *arg, const struct key *key, uint64_t gen
 }
 
 /* What stood there tells key and generation, as a file does. */
-static enum status take_quarantine(const struct walker *walker, const struct json *list)
+static enum status add_quarantined(const struct walker *walker, const struct json *list)
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < json_count(list) && !st; i++) {
@@ -264,7 +264,7 @@ static enum status take_quarantine(const struct walker *walker, const struct jso
     return st;
 }
 
-static enum status walk_marks(struct walker *walker)
+static enum status walk_metadata(struct walker *walker)
 {
     const struct place *place = &walker->walk->places[walker->place];
     const struct inventory_volume *volume =
@@ -272,12 +272,12 @@ static enum status walk_marks(struct walker *walker)
     const char *disk = inventory_disk(walker->walk->inventory, place->volume, place->name);
     char why[VOLUME_WHY];
     struct json *quarantine = NULL;
-    enum status st = tombstones_read(walker->fetcher, volume, disk, take_tombstone, walker, why);
+    enum status st = tombstones_read(walker->fetcher, volume, disk, add_tombstone, walker, why);
     if (!st && volume->is_larder)
         st = volume_quarantine(walker->fetcher, volume->address, disk, &quarantine, why);
-    (void)say_failed(walker, st, why);
+    (void)report_failure(walker, st, why);
     if (!st)
-        st = take_quarantine(walker, json_member(quarantine, "quarantine"));
+        st = add_quarantined(walker, json_member(quarantine, "quarantine"));
     json_free(quarantine);
     return st;
 }
@@ -317,7 +317,7 @@ static enum status find_starts(struct walk *walk)
     struct walker walker = {.walk = walk, .fetcher = http_fetcher_new()};
     enum status st = walker.fetcher ? ST_OK : ST_NO_MEMORY;
     for (; walker.place < walk->place_count && !st; walker.place++) {
-        st = walk_marks(&walker);
+        st = walk_metadata(&walker);
         if (!st)
             st = walk_directory(&walker, "");
     }
@@ -340,7 +340,7 @@ static enum status walk_starts(struct walk *walk, unsigned threads)
     for (size_t i = 0; workers && i < walk->start_count; i++)
         workers_give(workers, &walk->starts[i]);
     workers_finish(workers);
-    return workers ? failure(walk) : ST_NO_MEMORY;
+    return workers ? walk_status(walk) : ST_NO_MEMORY;
 }
 
 enum status walk_run(const struct inventory *inventory, unsigned threads, struct scan *scan,
@@ -357,7 +357,7 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, struct
         st = walk_starts(&walk, threads);
     if (!st)
         st = scan_flush(scan);
-    if (!st && result->unreadable > UNREADABLE_NAMED)
+    if (!st && result->unreadable > UNREADABLE_SHOWN)
         output_error("%" PRIu64 " files in all cannot be read by their volumes",
                      result->unreadable);
     progress_free(walk.progress);
@@ -367,6 +367,6 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, struct
 
 void walk_result_free(struct walk_result *result)
 {
-    for (size_t i = 0; i < WALK_STRAYS_KEPT; i++)
+    for (size_t i = 0; i < WALK_STRAYS_SHOWN; i++)
         free(result->stray[i]);
 }

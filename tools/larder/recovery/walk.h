@@ -16,14 +16,14 @@
 struct inventory;
 struct scan;
 
-enum { WALK_STRAYS_KEPT = 20, WALK_THREADS_MAX = 256 };
+enum { WALK_STRAYS_SHOWN = 20, WALK_THREADS_MAX = 256 };
 
 struct walk_result {
     _Atomic uint64_t files;      /* that tell a key */
     _Atomic uint64_t bytes;      /* in them */
     _Atomic uint64_t unreadable; /* of the files, those that their volumes may not open; said */
     _Atomic uint64_t strays;
-    char *stray[WALK_STRAYS_KEPT]; /* URLs of the first ones, NULL where there are fewer */
+    char *stray[WALK_STRAYS_SHOWN]; /* URLs of the first ones, NULL where there are fewer */
 };
 
 /*
