@@ -130,7 +130,7 @@ START_TEST(a_volume_that_has_moved)
         (void)fake_copy("a:1/sv00", two_keys[i], 3, 5, MD5_X, "");
         moved = fake_copy("c:1/sv00", two_keys[i], 3, 5, MD5_X, "");
     }
-    verify_says("--deep", EXIT_OK, "2 keys, 4 files, 20 bytes; every copy was read; all is well");
+    verify_says("--deep", EXIT_OK, "2 keys, 4 files, 20 bytes; every replica was read; all is well");
     moved->gone = true;
     verify_says("--deep", EXIT_FAILED, "missing   /b on b:1/sv00");
 }
@@ -149,7 +149,7 @@ START_TEST(a_missing_copy)
     both_copies("/a", MD5_A);
     (void)fake_copy("a:1/sv00", "/b", 3, 5, MD5_A, "");
     verify_says("", EXIT_FAILED, "missing   /b on b:1/sv00, generation 3: ");
-    check_output("1 problems: 1 missing\n");
+    check_output("1 problem: 1 missing\n");
 }
 END_TEST
 
@@ -199,7 +199,7 @@ START_TEST(a_deep_check_of_good_values)
     index_has(two_keys, MD5_X, "");
     both_copies("/a", MD5_X);
     both_copies("/b", NULL);
-    verify_says("--deep", EXIT_OK, "every copy was read; all is well");
+    verify_says("--deep", EXIT_OK, "every replica was read; all is well");
 }
 END_TEST
 
@@ -311,7 +311,7 @@ START_TEST(an_interruption_makes_no_findings)
     index_has(one_key, MD5_X, "");
     (void)fake_copy("a:1/sv00", "/b", 3, 5, MD5_X, "");
     fake_before = interrupt_the_second_look;
-    verify_says("--deep", EXIT_TROUBLE, "1 keys could not be looked at");
+    verify_says("--deep", EXIT_TROUBLE, "1 key could not be checked");
     struct buf text = output();
     ck_assert_msg(!strstr(buf_text(&text), "missing"), "%s", buf_text(&text));
     buf_free(&text);
@@ -403,7 +403,7 @@ START_TEST(a_second_repair_is_refused)
     ck_assert_ptr_eq(fake_method("POST", "http://m:1/admin/reconcile?begin", 409, NULL), begin);
     repair_said();
     ck_assert_uint_eq(begin->requests, 1);
-    check_output("could not have writes stopped: http://m:1 answered 409");
+    check_output("could not stop writes: http://m:1 answered 409");
     struct buf text = output();
     ck_assert(!strstr(buf_text(&text), "writes stay refused"));
     buf_free(&text);

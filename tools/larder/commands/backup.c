@@ -186,7 +186,7 @@ static const struct checkpoint_sink file_sink = {NULL, count_entry, write_block}
 static enum status truncate_to(struct backup *backup, uint64_t size)
 {
     if (ftruncate(backup->fd, (off_t)size) != 0 || lseek(backup->fd, (off_t)size, SEEK_SET) < 0)
-        return fail_io(backup, "shorten", backup->part);
+        return fail_io(backup, "truncate", backup->part);
     return ST_OK;
 }
 
@@ -199,8 +199,8 @@ static enum status start_over(void *arg)
     checkpoint_reader_reset(backup->reader);
     if (backup->part)
         return truncate_to(backup, backup->bytes_before);
-    output_error("the master does not hold this checkpoint any more, and what went to %s cannot be "
-                 "taken back; begin again",
+    output_error("the master no longer has this snapshot, and the output to %s cannot be "
+                 "rewritten; run the backup again",
                  backup->file);
     backup->reported = true;
     return ST_GONE;
@@ -215,7 +215,7 @@ static enum status resume_part(struct backup *backup)
     backup->replaying = false;
     bool corrupt = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED;
     if (corrupt)
-        output_error("%s is left of something else, or damaged (%s); beginning anew", backup->part,
+        output_error("%s is corrupt or is not a backup (%s); starting over", backup->part,
                      checkpoint_reader_fault(backup->reader));
     if (corrupt || (!st && (checkpoint_reader_whole(backup->reader) ||
                             !checkpoint_reader_begun(backup->reader))))
@@ -290,9 +290,9 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
     if (st || (topology_is_current(report) &&
                !strcmp(checkpoint_reader_head(backup->reader)->store, report->id)))
         return st;
-    output_error("could not back up: the index of shard %u is out of date; run 'larder verify "
-                 "--repair' first",
-                 report->map->self);
+    output_error(
+        "could not back up: the index of shard %u is outdated; run 'larder verify --repair' first",
+        report->map->self);
     return ST_SHARD_UNAVAILABLE;
 }
 
@@ -317,7 +317,7 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
         st = topology_fetch(&backup->topology, client);
     if (st || backup->topology.map->number <= last_version)
         return st;
-    output_error("could not back up: a shard has begun to join or leave meanwhile; run it again");
+    output_error("could not back up: a shard started to join or leave; run the command again");
     return ST_SHARD_UNAVAILABLE;
 }
 
@@ -339,7 +339,7 @@ static enum status backup_finish(struct backup *backup)
     if (!backup->part)
         return ST_OK;
     if (rename(backup->part, backup->file) != 0)
-        return fail_io(backup, "put in place", backup->file);
+        return fail_io(backup, "rename the backup to", backup->file);
     enum status st = swap_sync_parent(backup->file);
     if (st)
         output_error("could not sync the directory of %s: %s", backup->file, status_text(st));
@@ -351,10 +351,10 @@ static void report_backup(const struct backup *backup)
 {
     struct buf text = BUF_INIT;
     const struct shard_map *map = backup->topology.map;
-    progress_counts(
-        &text, map ? "# keys, # bytes, # shards as of " : "# keys, # bytes, the index of ",
-        (uint64_t[]){backup->keys, backup->bytes_before + checkpoint_reader_offset(backup->reader),
-                     map ? map->count : 0});
+    progress_counts(&text, map ? "# keys, # bytes, # shards as of " : "# keys, # bytes, as of ",
+                    (uint64_t[]){backup->keys,
+                                 backup->bytes_before + checkpoint_reader_offset(backup->reader),
+                                 map ? map->count : 0});
     add_time(&text, backup);
     if (!map)
         buf_addf(&text, " at sequence %" PRIu64, checkpoint_reader_head(backup->reader)->sequence);
@@ -389,10 +389,10 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
         report_backup(&backup);
     else if (st && interrupt_seen() && backup.part && !backup.topology.map)
         output_error(
-            "interrupted; what has come is in %s. Run it again within two minutes to go on",
+            "interrupted; %s is incomplete. Run the command again within two minutes to resume",
             backup.part);
     else if (st && interrupt_seen())
-        output_error("interrupted; what went to %s is no backup",
+        output_error("interrupted; the output in %s is not a complete backup",
                      backup.part ? backup.part : backup.file);
     else if (st == ST_NO_MEMORY && !backup.reported)
         output_error("%s", status_text(st));
@@ -434,12 +434,10 @@ static void explain_restore_error(const struct backup *backup, enum status st)
 {
     struct buf why = BUF_INIT;
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
-        output_error("%s is no backup, or a damaged one: %s. Nothing was restored", backup->file,
+        output_error("%s is corrupt or is not a backup: %s. Nothing was restored", backup->file,
                      checkpoint_reader_fault(backup->reader));
     else if (!st)
-        output_error("%s ends in the middle, after %" PRIu64
-                     " keys: the backup broke off, or was cut. "
-                     "Nothing was restored",
+        output_error("%s is incomplete: it ends after %" PRIu64 " keys. Nothing was restored",
                      backup->file, backup->keys);
     else if (st != ST_CLOSED && !backup->reported &&
              checkpoint_load_explain(newindex_load(backup->index), st, &why))
@@ -455,8 +453,8 @@ static enum status choose_shard(struct backup *backup, const char *names)
          name = strchr(name + 1, ' '), backup->skip++)
         if (strtoul(name, NULL, 10) == backup->shard)
             return ST_OK;
-    output_error("%s has the shards%.*s: say with --shard which of them is to be restored. 'larder "
-                 "rebuild --join URL' makes the index of any other",
+    output_error("%s contains the shards%.*s; choose one with --shard. For any other shard, use "
+                 "'larder rebuild --join URL'",
                  backup->file, (int)strspn(names, " 0123456789"), names);
     backup->reported = true;
     return ST_BAD_REQUEST;
@@ -502,16 +500,16 @@ static void report_restore(const struct backup *backup, const char *db)
     add_time(&text, backup);
     say("The index in %s has %s.\n", db, buf_text(&text));
     if (backup->shard)
-        say("Start the master of shard %u on it, with --join URL if other shards have new "
+        say("Start the master of shard %u on it. Add --join URL if other shards have new "
             "addresses.\n"
-            "It serves no key until all shards run, and 'larder verify --repair' has come to its "
-            "end.\n",
+            "It serves no keys until all shards are running and you have run 'larder verify "
+            "--repair'.\n",
             backup->shard);
     else
-        say("Start its master; it serves reads, and refuses writes until 'larder verify --repair' "
-            "has\n"
-            "brought index and volumes together. If the store has got shards since the backup,\n"
-            "give it --join URL of one of them; then it serves no key until the repair.\n");
+        say("Start the master on it, and run 'larder verify --repair'. Until that finishes, the\n"
+            "master serves only unchanged objects and refuses writes. If shards were added after\n"
+            "the backup, start it with --join URL; it then serves no keys until the repair "
+            "ends.\n");
     buf_free(&text);
 }
 
@@ -525,7 +523,7 @@ static int restore_all(void *arg, char *const *args, int count UNUSED)
     const struct restore_options *options = arg;
     const char *file = args[0], *db = options->db;
     if (!db) {
-        output_error("restore: --db DIR is missing: where the index is to be");
+        output_error("restore: --db DIR is required; DIR is the master's index directory");
         return EXIT_TROUBLE;
     }
     bool is_stdin = strcmp(file, "-") == 0;
@@ -558,19 +556,17 @@ int backup_run(int argc, char **argv)
 {
     char *master = NULL;
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &master, 0, 0, NULL, "URL", "the master"},
+        {"master", 'm', OPTION_TEXT, &master, 0, 0, NULL, "URL", "address of the master"},
     };
     const struct option_program program = {
         "larder backup", "FILE|-",
-        "Writes the index of a running master, all of it as it is at one moment, to FILE, or to\n"
-        "standard output. Clients go on. FILE.part is written first, checked block by block, and\n"
-        "becomes FILE when it is whole and on the disk. After an interruption the same command\n"
-        "goes on where it was, if it comes within two minutes; else it begins anew.\n"
-        "Of a store with shards FILE has the indexes of all, and it always begins anew.\n"
-        "\n"
-        "The values are not in it: they are on the volumes. 'larder restore' makes an index of it\n"
-        "again, and 'larder verify --repair' brings that and the volumes together.\n"
-        "Exit status: 0 the backup is whole, 1 it is not, 2 wrong usage.",
+        "Saves a snapshot of a running master's index to FILE, or to standard output ('-').\n"
+        "Clients can keep using the store. The backup does not contain the objects. To use it,\n"
+        "run 'larder restore' and then 'larder verify --repair'; see larder-recovery(7).\n\n"
+        "The backup is written to FILE.part, and renamed to FILE when it is complete and synced.\n"
+        "An interrupted backup resumes if you run the command again within two minutes. If the\n"
+        "store has shards, FILE contains all their indexes, and the backup always starts over.\n\n"
+        "Exit status: 0 the backup is complete, 1 it failed, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 1, 1, back_up, &master);
     return output_flush() ? result : EXIT_FAILED;
@@ -580,21 +576,19 @@ int restore_run(int argc, char **argv)
 {
     struct restore_options restore = {0};
     const struct option_spec options[] = {
-        {"db", 'd', OPTION_TEXT, &restore.db, 0, 0, NULL, "DIR", "the index directory (required)"},
+        {"db", 'd', OPTION_TEXT, &restore.db, 0, 0, NULL, "DIR",
+         "directory of the index (required)"},
         {"shard", 0, OPTION_UNSIGNED, &restore.shard, 1, INT32_MAX, NULL, "NAME",
-         "of a store with shards: whose index"},
+         "number of the shard to restore, if the backup has several"},
     };
     const struct option_program program = {
         "larder restore", "FILE|- --db DIR",
-        "Makes the index DIR of a backup; '-' is standard input. Every block is checked, and the "
-        "new\n"
-        "index read back, before it takes the place of DIR, which may be missing, empty, or an\n"
-        "index without keys, but nothing else. May be interrupted at any time, and begun again.\n"
-        "\n"
-        "Then start the master on it, and run 'larder verify --repair': until that has brought "
-        "the\n"
-        "index and the volumes together, the master refuses writes and reads of changed objects.\n"
-        "Exit status: 0 the index is in place, 1 it is not, 2 wrong usage.",
+        "Restores an index from a backup in FILE, or on standard input ('-'). DIR must be\n"
+        "missing, empty, or an index without keys. It does not change until the new index is\n"
+        "complete and verified, so you can interrupt the command and run it again.\n\n"
+        "Afterwards, start the master and run 'larder verify --repair'. Until that finishes, the\n"
+        "master refuses writes, and serves only objects that have not changed since the backup.\n\n"
+        "Exit status: 0 the index is in place, 1 it is not, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 1, 1, restore_all, &restore);
     return output_flush() ? result : EXIT_FAILED;

@@ -48,7 +48,7 @@ static bool add_member(struct members *members, const char *address)
         if (strcmp(members->list[i].address, address) == 0)
             return true;
     if (members->count == MEMBERS_MAX) {
-        output_error("more than %d masters", MEMBERS_MAX);
+        output_error("cannot compare more than %d masters", MEMBERS_MAX);
         return false;
     }
     struct member *member = &members->list[members->count];
@@ -61,14 +61,14 @@ static bool add_member(struct members *members, const char *address)
 static bool find_members(struct members *members, struct client *client, const char *masters)
 {
     enum status st = client_request(client, "GET", "/admin/status");
-    if (response_expect(client, st, 200, "ask for the masters"))
+    if (response_expect(client, st, 200, "list the masters"))
         return false;
     struct json *json = client_json(client);
     const struct json *cluster = json_member(json, "cluster");
     const struct json *list = json_member(cluster, "members");
     bool ok = cluster != NULL;
     if (!ok)
-        output_error("this master is the only one: there is nothing to compare it with");
+        output_error("the store has only one master, so there is nothing to compare");
     for (size_t i = 0; i < json_count(list) && ok; i++) {
         const char *address = json_text(json_member(json_item(list, i), "address"));
         ok = address && add_member(members, address);
@@ -87,7 +87,7 @@ static bool find_members(struct members *members, struct client *client, const c
 static bool read_digest(struct member *member)
 {
     enum status st = client_request(member->client, "GET", "/admin/digest");
-    if (response_expect(member->client, st, 200, "read the digest of a master"))
+    if (response_expect(member->client, st, 200, "get the digest of a master's index"))
         return false;
     struct json *json = client_json(member->client);
     member->sequence = (uint64_t)json_int(json_member(json, "sequence"), -1);
@@ -114,8 +114,8 @@ static bool read_digests(struct members *members)
             return true;
         (void)usleep(PAUSE_US);
     } while (loop_now_ms() < until && !interrupt_seen());
-    output_error(
-        "the masters did not come to the same sequence; compare them while less is written");
+    output_error("the masters did not reach the same sequence number; try again when there are "
+                 "fewer writes");
     return false;
 }
 

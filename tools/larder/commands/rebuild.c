@@ -76,10 +76,9 @@ static enum status rebuild_begin(struct rebuild *rebuild)
     if (st == ST_NO_MEMORY)
         return st;
     if (st)
-        output_error(
-            "the old index cannot be read (%s), so make sure yourself that --volumes has all "
-            "volumes, those too that were added later. Going on",
-            status_text(st));
+        output_error("could not read the old index (%s); continuing. Make sure that --volumes "
+                     "lists all volumes, including those added later",
+                     status_text(st));
     st = members_require(rebuild->inventory);
     return st ? st : inventory_probe(rebuild->inventory);
 }
@@ -95,10 +94,9 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
     struct buf all = BUF_INIT;
     size_t found = 0;
     if (!topology->map || !topology->map->number) {
-        output_error(
-            "no shard of a store answers at %s. --join takes a master that runs; where there "
-            "is none, or the store has no shards, give --volumes instead",
-            rebuild->join);
+        output_error("no shard responds at %s. --join needs the running master of another shard; "
+                     "if there is none, use --volumes instead",
+                     rebuild->join);
         return ST_SHARD_UNAVAILABLE;
     }
     bool is_address = requested && !placement_volume_name(requested, strlen(requested), address);
@@ -116,9 +114,10 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
     }
     const struct shard_report *running = found == 1 ? topology_report(topology, *chosen) : NULL;
     if (found != 1)
-        output_error("say with --shard which of these is to be rebuilt:%s", buf_text(&all));
+        output_error("use --shard to choose the shard to rebuild:%s", buf_text(&all));
     else if (running)
-        output_error("the master of shard %u runs at %s: stop it first", *chosen, running->address);
+        output_error("the master of shard %u is running at %s; stop it first", *chosen,
+                     running->address);
     buf_free(&all);
     return found != 1 ? ST_BAD_REQUEST : running ? ST_BUSY : ST_OK;
 }
@@ -128,7 +127,7 @@ static enum status fetch_settings(struct rebuild *rebuild)
     const struct shard_report *source = topology_best_source(&rebuild->topology);
     if (sscanf(rebuild->topology.map->settings, "--replicas=%9u --subvolumes=%9u",
                &rebuild->replicas, &rebuild->subvolumes) != 2) {
-        output_error("the store's settings are not understood: is the tool as new as the masters?");
+        output_error("could not parse the store's settings; is larder older than the masters?");
         return ST_PEER;
     }
     struct client *client = client_new(source ? source->address : rebuild->join);
@@ -157,7 +156,7 @@ static enum status rebuild_join(struct rebuild *rebuild)
     topology_act_as(topology, shard, newindex_id(rebuild->index));
     for (size_t i = 0; i < topology->map->count; i++)
         if (topology->map->shards[i].name != shard && !topology_is_current(&topology->reports[i])) {
-            output_error("shard %u is down or out of date, too", topology->map->shards[i].name);
+            output_error("shard %u is also down or outdated", topology->map->shards[i].name);
             return ST_OK;
         }
     return topology_announce(topology);
@@ -206,13 +205,11 @@ static void count_key(struct rebuild *rebuild, const struct key *key,
     rebuild->lost += resolution->none_is_sound;
     rebuild->quarantined += resolution->laid_aside;
     const char *note =
-        resolution->laid_aside
-            ? "its newest version, or all of it, is damaged, and in quarantine; or "
-              "it was deleted"
-        : resolution->none_is_sound ? "every copy is damaged; they are left as they are"
+        resolution->laid_aside ? "its newest version is corrupt and in quarantine, or was deleted"
+        : resolution->none_is_sound ? "all replicas are corrupt; they were left unchanged"
         : resolution->fell_back
-            ? "every copy of the newest version is damaged; an older one was taken"
-        : resolution->conflict ? "its copies differ; what most of them have was taken"
+            ? "all replicas of the newest version are corrupt; using an older version"
+        : resolution->conflict ? "its replicas differ; using the content that most of them have"
                                : NULL;
     if (!note || rebuild->note_count == NOTES_SHOWN)
         return;
@@ -289,54 +286,53 @@ static void rebuild_report(const struct rebuild *rebuild)
 {
     say("The new index is in %s.\n", rebuild->db);
     if (rebuild->old)
-        say("The old one is in %s; remove it when you are content.\n", rebuild->old);
+        say("The old index is in %s; remove it when you have verified the new one.\n",
+            rebuild->old);
     const struct shard_map *map = rebuild->topology.map;
     size_t shards = inventory_shards(rebuild->inventory)->count;
     if (!gets_keys(rebuild)) {
-        say("It is that of shard %u, and has no keys yet: to tell which are its own takes all "
-            "shards.\n"
-            "Start its master, and when all shards run, 'larder verify --repair'.\n",
+        say("It belongs to shard %u, and has no keys yet because another shard is down or "
+            "outdated.\n"
+            "Start its master. When all shards are running, run 'larder verify --repair'.\n",
             map->self);
         return;
     }
     if (map)
-        say("It is that of shard %u: start its master.\n", map->self);
+        say("It belongs to shard %u. Start its master.\n", map->self);
     else if (shards > 1)
-        say("The store had %zu shards; this one index has the keys of all. Once its master has "
-            "run,\n"
-            "their indexes are of no use: shards join anew with empty directories.\n",
+        say("The store had %zu shards, and this index has all their keys. Once its master starts,\n"
+            "their old indexes are useless. Shards must join again with empty directories.\n",
             shards);
     progress_row(16, "live keys", rebuild->live, "");
     progress_row(16, "unlinked keys", rebuild->unlinked, "");
     progress_row(16, "deleted keys", rebuild->deleted,
-                 "tombstones whose copies may not all be gone");
+                 "keys whose replicas may not all be removed yet");
     progress_row(16, "files", rebuild->found.files, "");
     progress_row(16, "quarantined", rebuild->quarantined,
-                 "keys whose last copies are damaged, and in quarantine: not as they were");
-    progress_row(16, "few copies", rebuild->under_replicated,
-                 "keys that the master will copy again");
+                 "keys whose newest version is corrupt and in quarantine");
+    progress_row(16, "under-replicated", rebuild->under_replicated,
+                 "keys that the master will re-replicate");
     progress_row(16, "garbage", rebuild->garbage,
-                 "files that the master will remove: old, deleted or damaged");
-    progress_row(16, "damaged", rebuild->corrupt,
-                 "of these, copies that are not what they should be");
-    progress_row(16, "conflicts", rebuild->conflicts, "keys whose copies differ; see below");
-    progress_row(16, "fallen back", rebuild->fell_back, "keys of which an older version was taken");
-    progress_row(16, "lost", rebuild->lost, "keys without one sound copy");
-    progress_row(16, "strays", rebuild->found.strays, "files that tell no key");
+                 "old, deleted or corrupt files that the master will remove");
+    progress_row(16, "corrupt", rebuild->corrupt, "replicas with the wrong size or MD5");
+    progress_row(16, "conflicts", rebuild->conflicts, "keys whose replicas differ; see below");
+    progress_row(16, "older version", rebuild->fell_back,
+                 "keys whose newest version has no intact replica");
+    progress_row(16, "lost", rebuild->lost, "keys without an intact replica");
+    progress_row(16, "strays", rebuild->found.strays, "files that are not replicas");
     progress_row(16, "unreadable", rebuild->found.unreadable,
                  "files that their volumes cannot read; their keys are in the index");
     if (rebuild->note_count)
-        say("Keys to look at%s:\n%s",
-            rebuild->note_count == NOTES_SHOWN ? " (the first of them)" : "",
-            buf_text(&rebuild->notes));
+        say("Keys that need attention%s:\n%s",
+            rebuild->note_count == NOTES_SHOWN ? " (first 20)" : "", buf_text(&rebuild->notes));
     if (rebuild->found.strays)
-        say("Files that tell no key; they were left alone%s:\n",
-            rebuild->found.strays > WALK_STRAYS_SHOWN ? " (the first of them)" : "");
+        say("Files that are not replicas and were ignored%s:\n",
+            rebuild->found.strays > WALK_STRAYS_SHOWN ? " (first 20)" : "");
     for (size_t i = 0; i < WALK_STRAYS_SHOWN && rebuild->found.stray[i]; i++)
         say("  %s\n", rebuild->found.stray[i]);
     if (inventory_has_exclusions(rebuild->inventory))
-        say("What is on the volumes that were left out is not in the index. Wipe them before they "
-            "come back, or rebuild once more with them.\n");
+        say("The index does not include the files on the volumes in --without. Wipe those\n"
+            "volumes before they return, or rebuild again with them.\n");
 }
 
 /* --- the command line --- */
@@ -346,13 +342,13 @@ static bool check_usage(const struct rebuild *rebuild)
 {
     const char *why = NULL;
     if (!rebuild->db)
-        why = "--db DIR is missing: where the index is to be";
+        why = "--db DIR is required; DIR is the master's index directory";
     else if (rebuild->shard && !rebuild->join)
-        why = "--shard goes with --join URL, a master of another shard";
+        why = "--shard requires --join URL, the master of another shard";
     else if (rebuild->join && rebuild->volumes.count)
-        why = "with --join the store tells its volumes: leave --volumes out";
+        why = "--volumes cannot be used with --join, which gets the volumes from the store";
     else if (!rebuild->join && !rebuild->volumes.count)
-        why = "--volumes HOST:PORT,... is missing: where the values are";
+        why = "--volumes HOST:PORT,... or --join URL is required";
     if (why)
         output_error("rebuild: %s", why);
     return !why;
@@ -383,9 +379,9 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count UNUSED)
         output_error("%s", status_text(st));
     }
     if (st && interrupt_seen())
-        output_error("interrupted; no index was made, and the old one %s",
-                     rebuild->topology.map ? "may count as out of date by now: run it again"
-                                           : "is as it was");
+        output_error("interrupted; no index was created, and the old one %s",
+                     rebuild->topology.map ? "may already be outdated, so run the command again"
+                                           : "is unchanged");
     topology_free(&rebuild->topology);
     scan_discard(rebuild->scan);
     newindex_free(rebuild->index);
@@ -397,44 +393,41 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count UNUSED)
 }
 
 static const char summary[] =
-    "Makes a new index from the files on the volumes: keys, MD5s, unlinked states, versions and\n"
-    "tombstones. Stop the master first. The old index is left alone until the new one is whole;\n"
-    "then it is kept as DIR.old-TIME. May be interrupted at any time, and begun again.\n"
-    "\n"
-    "Needs space beside DIR for the new index and for a scratch database (DIR.rebuild-scan).\n"
-    "Volumes that cannot be reached, or that the old index has and --volumes does not, stop it,\n"
-    "unless they are left out with --without; what is on those is not in the new index. Plain "
-    "WebDAV\n"
-    "servers (nginx) keep no MD5s, unlinked states or tombstones: those are not found again.\n"
-    "\n"
-    "With --join it makes the index of one shard, while the others go on; volumes, --replicas and\n"
-    "--subvolumes are the store's then.\n"
-    "\n"
-    "Output: what was found, a line each; then keys whose copies differ or are damaged, and files\n"
-    "that tell no key (the first 20 of either). Progress goes to standard error.\n"
-    "Exit status: 0 the new index is in place, 1 it is not, or it is but some files were\n"
-    "unreadable, 2 wrong usage.";
+    "Creates a new index from the files on the volumes. Stop the master first. DIR does not\n"
+    "change until the new index is complete, so you can interrupt the command and run it again.\n"
+    "The old index is kept as DIR.old-TIME. The file system that holds DIR needs space for the\n"
+    "new index and for a scratch database, DIR.rebuild-scan.\n\n"
+    "The rebuild stops if a volume of the store is offline or missing from --volumes. You can\n"
+    "skip it with --without, but objects that exist only there will not be in the index. WebDAV\n"
+    "volumes, such as nginx, do not record MD5s, unlinks or deletions, so those are lost.\n\n"
+    "With --join, rebuilds the index of one shard while the others keep running. The volumes,\n"
+    "--replicas and --subvolumes then come from the store. See larder-recovery(7).\n\n"
+    "Prints a summary, the first 20 keys whose replicas differ or are corrupt, and the first 20\n"
+    "files that are not replicas.\n"
+    "Exit status: 0 the new index is in place, 1 it is not, or some files were unreadable,\n"
+    "2 usage error, including a volume that is missing from --volumes.";
 
 int rebuild_run(int argc, char **argv)
 {
     /* Four threads are faster in the page cache, but cold disks want more requests. */
     struct rebuild rebuild = {.subvolumes = 10, .replicas = 3, .threads = 16};
     const struct option_spec options[] = {
-        {"db", 'd', OPTION_TEXT, &rebuild.db, 0, 0, NULL, "DIR", "the index directory (required)"},
+        {"db", 'd', OPTION_TEXT, &rebuild.db, 0, 0, NULL, "DIR",
+         "directory of the index (required)"},
         {"volumes", 'v', OPTION_LIST, &rebuild.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
-         "all volumes, by address or name (or --join)"},
+         "all volumes, by address or name (required without --join)"},
         {"join", 0, OPTION_TEXT, &rebuild.join, 0, 0, NULL, "URL",
-         "for one shard: a master of another"},
+         "rebuild one shard; URL is a master of another shard"},
         {"shard", 0, OPTION_TEXT, &rebuild.shard, 0, 0, NULL, "NAME|ADDRESS",
-         "with --join: which (default: the one that is down)"},
+         "with --join, the shard to rebuild (default: the one that is down)"},
         {"without", 0, OPTION_LIST, &rebuild.without, 0, 0, NULL, "VOLUME,...",
-         "volumes or disks (VOLUME/svXX) that are lost or away"},
+         "skip volumes or disks (VOLUME/svXX) that are lost or offline"},
         {"subvolumes", 's', OPTION_UNSIGNED, &rebuild.subvolumes, 1, PLACEMENT_SUBVOLUMES_MAX, NULL,
-         "N", "disks a volume, as the master has it (default 10)"},
+         "N", "the master's --subvolumes (default: 10)"},
         {"replicas", 'r', OPTION_UNSIGNED, &rebuild.replicas, 1, RECORD_COPIES_MAX, NULL, "N",
-         "copies that each value should have (default 3)"},
+         "the master's --replicas (default: 3)"},
         {"threads", 't', OPTION_UNSIGNED, &rebuild.threads, 1, WALK_THREADS_MAX, NULL, "N",
-         "directories that are listed at the same time (default 16)"},
+         "directories to list at a time (default: 16)"},
     };
     const struct option_program program = {"larder rebuild",
                                            "--db DIR --volumes HOST:PORT,... [OPTION]...", summary,

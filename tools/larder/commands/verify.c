@@ -131,7 +131,7 @@ static void report_key(struct verify *verify, const struct key *key,
     }
     output_bytes(buf_text(&text), text.len);
     if (!buf_ok(&text))
-        output_error("out of memory; a finding is not in the list");
+        output_error("out of memory; a problem could not be printed");
     (void)pthread_mutex_unlock(&verify->lock);
     buf_free(&text);
 }
@@ -158,20 +158,20 @@ static void finish_text(const struct verify *verify, bool complete)
     struct buf text = BUF_INIT;
     progress_counts(&text, "# key~, # file~, # byte~; ",
                     (uint64_t[]){verify->keys, verify->found.files, verify->found.bytes});
-    buf_adds(&text, verify->deep ? "every copy was read; " : "");
+    buf_adds(&text, verify->deep ? "every replica was read; " : "");
     if (verify->found.strays)
-        progress_counts(&text, "# files that tell no key; ", (uint64_t[]){verify->found.strays});
+        progress_counts(&text, "# stray file~; ", (uint64_t[]){verify->found.strays});
     if (verify->found.unreadable)
         progress_counts(&text, "# file~ could not be read; ",
                         (uint64_t[]){verify->found.unreadable});
     if (verify->unchecked)
-        progress_counts(&text, "# keys could not be looked at; ", (uint64_t[]){verify->unchecked});
+        progress_counts(&text, "# key~ could not be checked; ", (uint64_t[]){verify->unchecked});
     if (verify->repaired)
-        progress_counts(&text, "# keys were repaired; ", (uint64_t[]){verify->repaired});
+        progress_counts(&text, "# key~ repaired; ", (uint64_t[]){verify->repaired});
     if (verify->problems == 0)
-        buf_adds(&text, complete ? "all is well" : "nothing was found so far");
+        buf_adds(&text, complete ? "all is well" : "no problems found so far");
     else
-        progress_counts(&text, "# problems:", &verify->problems);
+        progress_counts(&text, "# problem~:", &verify->problems);
     for (int i = 0, shown = 0; i < PROBLEM_COUNT; i++)
         if (verify->by_problem[i]) {
             progress_counts(&text, shown++ ? ", # " : " # ", &verify->by_problem[i]);
@@ -187,9 +187,8 @@ static void finish_reports(struct verify *verify)
     enum { COUNT_MS = 30 * 1000 };
     if (verify->reports_failed)
         output_error(
-            "the master did not accept all findings, so 'larder status' and 'larder repair' "
-            "may not know which replicas are intact. To repair bad replicas, run 'larder "
-            "verify%s --repair'",
+            "the master did not accept all findings, so 'larder status' and 'larder repair' may "
+            "miss bad replicas. To repair them, run 'larder verify%s --repair'",
             verify->deep ? " --deep" : "");
     if (verify->reports_accepted && !watch_count(verify->client, COUNT_MS) && !interrupt_seen())
         output_error("'larder status' will show the findings when the master has finished counting "
@@ -364,7 +363,7 @@ static enum status verify_suspects(struct verify *verify)
     struct key key;
     enum status st = reader ? scan_next_suspect(reader, &key) : ST_NO_MEMORY;
     if (!st) {
-        verify->progress = progress_new("looking again", "keys", verify->suspects);
+        verify->progress = progress_new("rechecking", "keys", verify->suspects);
         interrupt_sleep(verify->settle_ms);
         struct workers *workers = verify->progress ? workers_new(verify->threads, &work) : NULL;
         st = workers ? record_failure(verify, ST_OK) : ST_NO_MEMORY;
@@ -429,7 +428,7 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     struct verify *verify = arg;
     if (verify->adopt && !verify->repair) {
-        output_error("verify: --adopt goes with --repair");
+        output_error("verify: --adopt requires --repair");
         return EXIT_TROUBLE;
     }
     if (verify->masters)
@@ -452,9 +451,7 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
     if (interrupt_seen())
         output_error("interrupted; the check is not complete");
     if (st && verify->reconciler)
-        output_error(
-            "writes stay refused until 'larder verify --repair' has come to its end; run it "
-            "again");
+        output_error("writes stay refused until 'larder verify --repair' finishes; run it again");
     bool complete = !st && !verify->unchecked;
     bool readable = verify->reconciler || !verify->found.unreadable;
     if (verify->has_results)
@@ -472,60 +469,53 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
 }
 
 static const char summary[] =
-    "Compares the index with what is on the volumes, through the running master, while clients go\n"
-    "on. All that is found is looked at a second time before it is reported. Without --repair, it\n"
-    "changes no object and no replica. It tells the master which replicas are missing or corrupt, "
-    "so\n"
-    "that 'larder status' shows them and 'larder repair' replaces them.\n"
-    "\n"
-    "With --repair, copies that are missing, damaged or too few are made anew, and what that has\n"
-    "repaired is not reported. And an index that was restored from a backup is brought together "
-    "with\n"
-    "the volumes: what came, was overwritten, unlinked or deleted since goes into it. All volumes\n"
-    "have to be in the list of the master for that; writes are refused until it is done. --adopt "
-    "does\n"
-    "the same for an index that does not count as restored, for example because a volume was\n"
-    "missing then.\n"
-    "\n"
-    "A line for each problem: PROBLEM KEY on VOLUME: DETAIL; KEY is percent-encoded. Problems:\n"
-    "  missing    a copy that the index has is not there\n"
-    "  extra      a file that the index knows nothing of\n"
-    "  size       a copy has another size than it should have, or than the other copies\n"
-    "  md5        a copy has another MD5 than the index (without --deep: as its volume says)\n"
-    "  few        there are fewer copies than wanted\n"
-    "  tombstone  a volume remembers as deleted what is there\n"
-    "Then one line with the totals. With --json one document: {\"findings\":[{\"key\":encoded,\n"
-    "\"problem\":..., \"volume\":..., \"generation\":N, \"detail\":...},...], "
-    "\"problems\":{\"missing\":N,\n"
-    "...}, \"keys\":N, \"files\":N, \"bytes\":N, \"strays\":N, \"unchecked\":N, \"repaired\":N, "
-    "\"deep\":true|false,\n"
-    "\"complete\":true|false, \"ok\":true|false}. \"ok\": it is complete, and nothing was found.\n"
-    "Exit status: 0 all is well, 1 problems were found, 2 wrong usage, or it could not be checked\n"
-    "(a volume is down).";
+    "Compares a running master's index with the files on the volumes. Clients can keep using\n"
+    "the store, because each problem is checked a second time before it is reported. Without\n"
+    "--repair, no object or replica is changed. Missing and corrupt replicas are reported to\n"
+    "the master, so that 'larder status' shows them and 'larder repair' replaces them.\n\n"
+    "With --repair, replaces missing and corrupt replicas, and prints only remaining problems.\n"
+    "If the index was restored from a backup, --repair instead reconciles it with the volumes,\n"
+    "which recovers all changes since the backup. Writes are refused until that finishes. Add\n"
+    "--adopt to reconcile again, for example if a volume was missing. See larder-recovery(7).\n\n"
+    "Prints PROBLEM KEY on VOLUME: DETAIL for each problem, and then the totals. KEY is\n"
+    "percent-encoded, and PROBLEM is one of the following:\n"
+    "  missing    a replica that the index lists does not exist\n"
+    "  extra      the index does not refer to this file\n"
+    "  size       a replica has the wrong size, or the replicas' sizes differ\n"
+    "  md5        a replica's MD5 differs from the index (only --deep computes it)\n"
+    "  few        the object is under-replicated\n"
+    "  tombstone  a volume records an existing object as deleted\n\n"
+    "With --json, prints one object with these members: findings (a list of objects with key,\n"
+    "problem, volume, generation and detail), problems (a count for each PROBLEM), the counts\n"
+    "keys, files, bytes, strays, unchecked and repaired, and the booleans deep, complete and\n"
+    "ok. ok is true if the check is complete and found no problems.\n"
+    "Exit status: 0 no problems remain, 1 some do, 2 usage error, or the check is incomplete\n"
+    "(for example, because a volume is down).";
 
 int verify_run(int argc, char **argv)
 {
     struct verify verify = {.threads = 16, .settle_ms = 2000, .lock = PTHREAD_MUTEX_INITIALIZER};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &verify.master, 0, 0, NULL, "URL", "the master"},
+        {"master", 'm', OPTION_TEXT, &verify.master, 0, 0, NULL, "URL", "address of the master"},
         {"deep", 0, OPTION_FLAG, &verify.deep, 0, 0, NULL, NULL,
-         "read every copy, and compare its MD5"},
-        {"masters", 0, OPTION_FLAG, &verify.masters, 0, 0, NULL, NULL, "compare masters instead"},
+         "read every replica, and check its MD5"},
+        {"masters", 0, OPTION_FLAG, &verify.masters, 0, 0, NULL, NULL,
+         "compare the masters' indexes with each other instead"},
         {"repair", 0, OPTION_FLAG, &verify.repair, 0, 0, NULL, NULL,
-         "have what is wrong repaired; see above"},
+         "repair the problems, or reconcile a restored index"},
         {"adopt", 0, OPTION_FLAG, &verify.adopt, 0, 0, NULL, NULL,
-         "with --repair: as if the index had been restored from a backup"},
-        {"json", 'j', OPTION_FLAG, &verify.json, 0, 0, NULL, NULL, "one JSON document"},
+         "with --repair, treat the index as restored"},
+        {"json", 'j', OPTION_FLAG, &verify.json, 0, 0, NULL, NULL, "print JSON"},
         {"rate", 0, OPTION_SIZE, &verify.rate, 0, 0, NULL, "BYTES",
-         "with --deep: read at most so many bytes a second"},
+         "with --deep, maximum bytes to read per second (default: no limit)"},
         {"without", 0, OPTION_LIST, &verify.without, 0, 0, NULL, "VOLUME,...",
-         "volumes or disks (VOLUME/svXX) that are not looked at"},
+         "volumes or disks (VOLUME/svXX) to skip"},
         {"threads", 't', OPTION_UNSIGNED, &verify.threads, 1, WALK_THREADS_MAX, NULL, "N",
-         "requests that are under way at the same time (default 16)"},
+         "requests to send at a time (default: 16)"},
         {"settle", 0, OPTION_DURATION, &verify.settle_ms, 0, 0, NULL, "TIME",
-         "how long to wait before the second look (default 2s)"},
+         "pause before problems are checked again (default: 2s)"},
         {"scratch", 0, OPTION_TEXT, &verify.scratch, 0, 0, NULL, "DIR",
-         "where the scratch database goes (TMPDIR, or /tmp)"},
+         "directory for the scratch database (default: TMPDIR or /tmp)"},
     };
     const struct option_program program = {"larder verify", "[OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};

@@ -100,13 +100,13 @@ static bool check_replica(struct comparison *comparison, const struct scan_file 
     const char *md5 = comparison->record->md5;
     if (file->has_expected && file->expected != file->size)
         add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
-                    "%" PRIu64 " bytes, and should have %" PRIu64, file->size, file->expected);
+                    "%" PRIu64 " bytes, but should have %" PRIu64, file->size, file->expected);
     else if (file->size == 0 && !file->has_expected && strcmp(md5, MD5_OF_NOTHING) != 0)
         add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
-                    "empty, and the value is not");
+                    "empty, but the object is not");
     else if (md5[0] && file->md5[0] && strcmp(md5, file->md5) != 0)
         add_finding(comparison, PROBLEM_MD5, file->place, file->generation,
-                    "its MD5 is %s, the index has %s", file->md5, md5);
+                    "its MD5 is %s, but the index has %s", file->md5, md5);
     else
         return true;
     return false;
@@ -118,11 +118,11 @@ static void check_against(struct comparison *comparison, const struct scan_file 
 {
     if (file->size != other->size)
         add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
-                    "%" PRIu64 " bytes, and the copy on %s has %" PRIu64, file->size, other->place,
-                    other->size);
+                    "%" PRIu64 " bytes, but the replica on %s has %" PRIu64, file->size,
+                    other->place, other->size);
     else if (file->md5[0] && other->md5[0] && strcmp(file->md5, other->md5) != 0)
         add_finding(comparison, PROBLEM_MD5, file->place, file->generation,
-                    "its MD5 is %s, of the copy on %s it is %s", file->md5, other->place,
+                    "its MD5 is %s, but the replica on %s has %s", file->md5, other->place,
                     other->md5);
 }
 
@@ -165,7 +165,7 @@ static void check_replicas(struct comparison *comparison)
         const struct scan_file *file = find_replica(comparison->group, record, place);
         if (!file) {
             add_finding(comparison, PROBLEM_MISSING, place, record->generation,
-                        "the copy is not there");
+                        "the replica does not exist");
             bad->missing |= bit;
         } else if (!check_replica(comparison, file)) {
             bad->corrupt |= bit;
@@ -184,8 +184,8 @@ static void check_replicas(struct comparison *comparison)
     comparison->findings->differs_from_record =
         !bad_replicas_equal(comparison->findings->bad, record->bad);
     if (record->few_copies)
-        add_finding(comparison, PROBLEM_FEW, "", record->generation,
-                    "%zu copies, fewer than wanted", record->place_count);
+        add_finding(comparison, PROBLEM_FEW, "", record->generation, "too few replicas (%zu)",
+                    record->place_count);
 }
 
 /* New versions have higher generations than any tombstone, so one that reaches the live version
@@ -197,7 +197,7 @@ static void check_tombstones(struct comparison *comparison)
         if (list->items[i].generation >= comparison->record->generation)
             add_finding(
                 comparison, PROBLEM_TOMBSTONE, list->items[i].place, comparison->record->generation,
-                "its tombstone covers generation %" PRIu64 ": a rebuild would lose the value",
+                "its tombstone covers generation %" PRIu64 ", so a rebuild would lose the object",
                 list->items[i].generation);
 }
 
@@ -232,7 +232,7 @@ enum status examine_compare(const struct inventory *inventory, const struct info
         const struct scan_file *file = &group->files.items[i];
         if (!is_accounted_for(&comparison, file))
             add_finding(&comparison, PROBLEM_EXTRA, file->place, file->generation,
-                        "%" PRIu64 " bytes that the index does not know of", file->size);
+                        "%" PRIu64 " bytes that the index does not refer to", file->size);
     }
     return comparison.st;
 }
@@ -301,7 +301,7 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
              : volume_head(examiner->fetcher, address, key, file->generation, file->naming, &copy,
                            why);
     if (st && !interrupt_seen())
-        output_error("could not look at a copy: %s", why);
+        output_error("could not check a replica: %s", why);
     if (st)
         return st;
     *exists = copy.there || (file->has_expected && file->expected != file->size);
@@ -392,7 +392,7 @@ static enum status refresh_tombstones(struct examiner *examiner, const struct re
                              inventory_disk(inventory, volume, search.tombstone.place),
                              compare_tombstone, &search, why);
         if (st)
-            output_error("could not look at the tombstones: %s", why);
+            output_error("could not read the tombstones: %s", why);
         else if (search.found)
             st = scan_list_add(&examiner->fresh.tombstones, &search.tombstone);
     }
@@ -463,7 +463,7 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
     buf_free(&path);
     bool accepted = !st && client_status(examiner->client) == 204;
     if (!accepted && print_error)
-        client_explain(examiner->client, st, "report to the master what was found for", key);
+        client_explain(examiner->client, st, "report the findings for", key);
     return accepted;
 }
 

@@ -127,7 +127,7 @@ static enum status add_volume(struct inventory *inventory, const char *text)
         return ST_BAD_REQUEST;
     for (size_t i = 0; i < inventory->count; i++)
         if (strcmp(inventory->names[i], volume->name) == 0) {
-            output_error("the volume %s is given twice", volume->name);
+            output_error("the volume %s is listed twice", volume->name);
             return ST_BAD_REQUEST;
         }
     volume->kind = volume->state = volume->expected_identity = volume->why = "";
@@ -249,7 +249,7 @@ enum status inventory_fetch(struct inventory **created, struct client *client,
     static const struct option_list none;
     *created = NULL;
     enum status st = client_request(client, "GET", "/admin/volumes");
-    st = response_expect(client, st, 200, "ask for the volumes");
+    st = response_expect(client, st, 200, "list the volumes");
     if (st)
         return st;
     struct json *reported = client_json(client);
@@ -263,7 +263,7 @@ enum status inventory_fetch(struct inventory **created, struct client *client,
     if (valid)
         st = inventory_new(created, &names, without ? without : &none);
     else
-        output_error("the master's list of volumes is not understood");
+        output_error("could not parse the master's list of volumes");
     for (size_t i = 0; *created && i < names.count; i++)
         copy_master_entry(&(*created)->volumes[i], json_item(list, i));
     if (*created)
@@ -287,7 +287,7 @@ static enum status check_exclusions(const struct inventory *inventory)
             known = is_on(name, inventory->unlisted[j].text);
         if (known)
             continue;
-        output_error("--without %s: there is no such volume, nor disk of one", name);
+        output_error("--without %s: there is no such volume or disk", name);
         st = ST_BAD_REQUEST;
     }
     return st;
@@ -301,7 +301,7 @@ static enum status check_owners(const struct inventory *inventory)
         if (strcmp(volume->state, "foreign") != 0 || !*volume->why ||
             inventory_excludes(inventory, volume->name))
             continue;
-        output_error("%s cannot be compared with this index: %s. '--without %s' leaves it out",
+        output_error("%s cannot be compared with this index: %s. To skip it, add '--without %s'",
                      volume->name, volume->why, volume->name);
         return ST_CONFLICT;
     }
@@ -328,10 +328,9 @@ static void check_disk(void *arg, const char *name, const struct json *disk)
     if (strcmp(string_member(disk, "state"), "missing") != 0 ||
         inventory_excludes(probe->inventory, place))
         return;
-    output_error(
-        "the disk of %s is missing (not mounted?). Mount it and start the volume again, or "
-        "leave it out with '--without %s': what is on it is not looked at then",
-        place, place);
+    output_error("the disk %s is missing (not mounted?). Mount it, or add '--without %s' to ignore "
+                 "its files",
+                 place, place);
     probe->st = ST_UNAVAILABLE;
 }
 
@@ -343,7 +342,7 @@ static enum status apply_health(struct probe *probe, const struct json *health)
     const char *reported = string_member(health, "name");
     if (!volume->name_confirmed && !placement_volume_name(reported, strlen(reported), name) &&
         strcmp(name, volume->name) != 0) {
-        output_error("%s says that the store knows it as %s", volume->address, name);
+        output_error("the volume at %s is named %s in the store", volume->address, name);
         memcpy(volume->name, name, sizeof name);
     }
     volume->is_larder = true;
@@ -413,8 +412,8 @@ static void add_owner(struct probe *probe, const char *text, bool active)
         probe->st = add_epoch(probe->inventory, &owner.turn);
         return;
     }
-    output_error("%s belongs to store %s, others of the list to store %s: name the volumes of one "
-                 "store only",
+    output_error("%s belongs to store %s, but other volumes belong to store %s; list the volumes "
+                 "of only one store",
                  probe->volume->name, owner.store, store);
     probe->st = ST_CONFLICT;
 }
@@ -435,7 +434,8 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
         .method = "GET", .url = buf_text(&url), .timeout_ms = WEBDAV_TIMEOUT_MS};
     enum status st = buf_ok(&url) ? http_fetch(fetcher, &spec) : ST_NO_MEMORY;
     if (st) {
-        output_error("%s: read /.larder/%s: %s", volume->name, file, http_fetch_why(fetcher));
+        output_error("%s: could not read /.larder/%s: %s", volume->name, file,
+                     http_fetch_why(fetcher));
     } else if (http_fetch_status(fetcher) == 200) {
         size_t len;
         const char *body = http_fetch_body(fetcher, &len);
@@ -525,12 +525,12 @@ static enum status fetch_health(struct probe *probe, struct json **health, char 
             break; /* that took long enough */
     }
     if (!interrupt_seen())
-        output_error(
-            "%s is in use by the master %s: stop it first%s", volume->name, probe->busy.master,
-            inventory->shard || inventory->shards.count < 2
-                ? ""
-                : ", and all other shards, to make one index of the whole store. For that of "
-                  "one shard leave them running: 'larder rebuild --db DIR --join URL'");
+        output_error("%s is in use by the master %s; stop it first%s", volume->name,
+                     probe->busy.master,
+                     inventory->shard || inventory->shards.count < 2
+                         ? ""
+                         : ". To rebuild the whole store, stop all shards. To rebuild one shard, "
+                           "leave the others running and use 'larder rebuild --db DIR --join URL'");
     return ST_BUSY;
 }
 
@@ -551,9 +551,9 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
     if (st && (proxy_is_at_fault(why) || failure_is_rejection(why)))
         output_error("the volume %s cannot be read: %s", volume->name, why);
     else if (st && *why)
-        output_error("the volume %s cannot be read: %s. Start it, or leave it out with '--without "
-                     "%s': what is on it is not looked at then",
-                     volume->name, why, volume->name);
+        output_error(
+            "the volume %s cannot be read: %s. Start it, or add '--without %s' to ignore its files",
+            volume->name, why, volume->name);
     if (!st && health)
         st = apply_health(&probe, health);
     if (!st)
@@ -578,12 +578,10 @@ static enum status check_duplicates(const struct inventory *inventory)
             const struct inventory_volume *b = &inventory->volumes[j];
             if (a->identity[0] && strcmp(a->identity, b->identity) == 0)
                 output_error(
-                    "%s and %s are one and the same volume: give it under the name by which "
-                    "the master knows it",
+                    "%s and %s are the same volume; list it only once, under its name in the store",
                     b->name, a->name);
             else if (strcmp(a->name, b->name) == 0)
-                output_error("%s and %s both are the volume %s of the store: one of them is not; "
-                             "leave it out of the list",
+                output_error("%s and %s both claim to be the volume %s; list only the real one",
                              b->address, a->address, a->name);
             else
                 continue;
@@ -601,8 +599,8 @@ static enum status check_unlisted(const struct inventory *inventory)
         const char *name = inventory->unlisted[i].text;
         if (is_listed(inventory, name) || inventory_excludes(inventory, name))
             continue;
-        output_error("the store has the volume %s too, which --volumes does not name. Name it, "
-                     "or, where it is gone for good, say '--without %s'",
+        output_error("the store also has the volume %s. Add it to --volumes, or add '--without %s' "
+                     "if it is permanently lost",
                      name, name);
         st = ST_BAD_REQUEST;
     }
@@ -648,17 +646,16 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
                     (!probed || !*reported->expected_identity ||
                      strcmp(probed->identity, reported->expected_identity) == 0);
         if (!probed) {
-            output_error("%s knows the volume %s, which was not in the store's list: 'larder "
-                         "add-volume' it, and begin again",
+            output_error("%s has the volume %s, which was not in the store's list; add it with "
+                         "'larder add-volume', and run this command again",
                          client_masters(client)[0], reported->name);
             st = ST_CONFLICT;
         }
         if (same || inventory_excludes(inventory, reported->name))
             continue;
-        output_error(
-            "who answers for %s is not the volume that the master knows by that name; see to "
-            "its address (larder add-volume), or leave it out with --without %s",
-            reported->name, reported->name);
+        output_error("a different volume responds at the address of %s. Correct that with 'larder "
+                     "add-volume', or add '--without %s'",
+                     reported->name, reported->name);
         st = ST_CONFLICT;
     }
     inventory_free(now);

@@ -144,8 +144,7 @@ enum status members_require(struct inventory *inventory)
 
 static enum status add_volume(struct client *client, const char *address)
 {
-    output_error("the store also has the volume %s, which this index does not know; adding it",
-                 address);
+    output_error("the store also has the volume %s, which this index lacks; adding it", address);
     enum status st = client_post(client, "/admin/add-volume", address);
     return response_expect(client, st, 200, "add the volume");
 }
@@ -165,9 +164,7 @@ static bool is_listed(const struct json *members, const struct inventory_volume 
  */
 static enum status remove_volume(struct client *client, const char *name)
 {
-    output_error("the volume %s was removed from the store after this index was saved; removing it "
-                 "again",
-                 name);
+    output_error("the volume %s was removed after this index was saved; removing it again", name);
     enum status st = client_post(client, "/admin/remove-volume?lost", name);
     return response_expect(client, st, 200, "remove the volume");
 }
@@ -187,9 +184,8 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
             st = remove_volume(client, volume->name);
         else
             output_error(
-                "this index has the volume %s, but the newest member list on the volumes "
-                "does not. It stays a member. If it was removed after the backup, remove it "
-                "again after the repair",
+                "this index has the volume %s, but the newest list on the volumes does not. It "
+                "stays in the store; if you had removed it, remove it again after the repair",
                 volume->name);
     }
     return st;
@@ -222,7 +218,7 @@ enum status members_update(struct client *client, const struct option_list *with
 {
     enum status st = client_request(client, "GET", "/admin/shards");
     if (st) {
-        client_explain(client, st, "ask for the name of the store", NULL);
+        client_explain(client, st, "get the ID of the store", NULL);
         return st;
     }
     struct json *report = client_json(client);

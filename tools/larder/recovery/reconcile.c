@@ -81,7 +81,7 @@ static enum status fetch_status(struct client *client, struct json **status)
     *status = !st && client_status(client) == 200 ? client_json(client) : NULL;
     if (*status)
         return ST_OK;
-    client_explain(client, st, "ask for the state of the master", NULL);
+    client_explain(client, st, "get the master's status", NULL);
     return st ? st : ST_PEER;
 }
 
@@ -151,7 +151,7 @@ static enum status wait_until_idle(struct client *client)
         interrupt_sleep(POLL_MS);
     }
     if (!interrupt_seen())
-        output_error("writes that were under way have not ended within a minute; try again");
+        output_error("writes in progress did not finish within a minute; try again");
     return ST_BUSY;
 }
 
@@ -193,7 +193,7 @@ static enum status prepare(struct reconciler *reconciler)
 
 static enum status stop_writes(struct client *client)
 {
-    return post(client, "/admin/reconcile?begin", NULL, "have writes stopped");
+    return post(client, "/admin/reconcile?begin", NULL, "stop writes");
 }
 
 /* A target that does not know its keys yet, or the first shard's volumes; 0: none. */
@@ -220,10 +220,9 @@ static enum status wait_for_positions(struct reconciler *reconciler)
     while (!(st = topology_require_all(options->topology, options->client, "repair the store")) &&
            (unready = find_unready(reconciler))) {
         if (loop_now_ms() > until_ms) {
-            output_error(
-                "shard %u does not learn which keys it has: it must reach all other shards; "
-                "see its log",
-                unready);
+            output_error("shard %u cannot determine which keys it owns. Check its log, and that it "
+                         "can reach all other shards",
+                         unready);
             return ST_SHARD_UNAVAILABLE;
         }
         interrupt_sleep(POLL_MS);
@@ -245,7 +244,7 @@ enum status reconcile_begin(struct reconciler **created, const struct reconcile_
     reconciler->options = *options;
     st = prepare(reconciler);
     if (st) {
-        output_error("could not begin the repair: %s", status_text(st));
+        output_error("could not start the repair: %s", status_text(st));
         reconciler_free(reconciler);
         return st;
     }
@@ -284,7 +283,7 @@ static enum status send_batch(struct reconciler *reconciler)
     buf_addf(&text, "{\"records\":[%s]}", buf_text(&reconciler->batch));
     enum status st = buf_ok(&text) && buf_ok(&reconciler->batch)
                          ? post(reconciler->client, "/admin/reconcile", buf_text(&text),
-                                "send what the volumes tell")
+                                "send the recovered records")
                          : ST_NO_MEMORY;
     buf_free(&text);
     buf_clear(&reconciler->batch);
@@ -329,7 +328,7 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     if (++reconciler->quarantined > QUARANTINED_SHOWN)
         return;
     key_encode(&key, group->key.bytes, group->key.len);
-    output_error("%s: its last copies are damaged; one is in the quarantine of %s", buf_text(&key),
+    output_error("%s: its last replicas are corrupt; one is in quarantine on %s", buf_text(&key),
                  group->quarantined.items[group->quarantined.count - 1].place);
     buf_free(&key);
 }
@@ -431,23 +430,21 @@ static bool wait_for_writes(struct client *client)
 static void report(const struct reconciler *reconciler, bool writes)
 {
     const uint64_t *counts = reconciler->counts;
-    say("Index and volumes are together again; %s.\n",
-        writes ? "writes are taken" : "'larder status' says why writes are not taken yet");
-    progress_row(12, "new", counts[RESOLVE_NEW], "keys that came after the backup");
+    say("The index is reconciled with the volumes; %s.\n",
+        writes ? "writes are accepted" : "'larder status' shows why writes are not accepted yet");
+    progress_row(12, "new", counts[RESOLVE_NEW], "keys written after the backup");
     progress_row(12, "overwritten", counts[RESOLVE_VERSION], "keys that have a newer version");
-    progress_row(12, "unlinked", counts[RESOLVE_HIDDEN], "keys that were unlinked since");
+    progress_row(12, "unlinked", counts[RESOLVE_HIDDEN], "keys unlinked after the backup");
     progress_row(12, "deleted", counts[RESOLVE_DELETED],
-                 "keys of the backup of which no volume has a file");
-    progress_row(12, "moved", counts[RESOLVE_MOVED], "keys whose copies have changed");
-    progress_row(12, "as they were", counts[RESOLVE_SAME] + counts[RESOLVE_WORK], "keys");
+                 "keys that no longer have a file on any volume");
+    progress_row(12, "moved", counts[RESOLVE_MOVED], "keys whose replicas have changed");
+    progress_row(12, "unchanged", counts[RESOLVE_SAME] + counts[RESOLVE_WORK], "keys");
     progress_row(12, "in doubt", counts[RESOLVE_KEPT],
-                 "keys without a file, kept: a volume that was left out may have one");
+                 "keys without a file, kept because a volume in --without may have one");
     progress_row(12, "quarantined", reconciler->quarantined,
-                 "keys whose last copies are damaged, and in quarantine; what the index has of "
-                 "them stays");
-    progress_row(12, "damaged", reconciler->corrupt,
-                 "copies that are not what they should be; garbage");
-    progress_row(12, "conflicts", reconciler->conflicts, "keys whose copies differ");
+                 "keys whose last replicas are corrupt and in quarantine");
+    progress_row(12, "corrupt", reconciler->corrupt, "replicas with the wrong size or MD5");
+    progress_row(12, "conflicts", reconciler->conflicts, "keys whose replicas differ");
 }
 
 /* The master's numbers, not ours: placement has to come out as it does there. */
@@ -477,9 +474,9 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
     if (!st)
         st = visit_work(reconciler, scan);
     if (!st)
-        st = post(reconciler->client, "/admin/reconcile?end", NULL, "have writes taken again");
+        st = post(reconciler->client, "/admin/reconcile?end", NULL, "enable writes");
     if (!st && target->shard)
-        say("Shard %u has its keys again.\n", target->shard);
+        say("Shard %u has recovered its keys.\n", target->shard);
     resolver_free(reconciler->resolver);
     return st;
 }

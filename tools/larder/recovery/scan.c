@@ -80,9 +80,9 @@ enum status scan_list_add(struct scan_list *list, const struct scan_file *file)
 static enum status report_error(const char *doing, const char *path, enum status st, char *why)
 {
     if (st == ST_LOCKED)
-        output_error("%s %s: another run is at work on it; wait for it to end", doing, path);
+        output_error("%s %s: another command is using it; wait for that to finish", doing, path);
     else
-        output_error("%s %s: %s; is there space and the right to write?", doing, path,
+        output_error("%s %s: %s; check the free space and permissions", doing, path,
                      why ? why : status_text(st));
     free(why);
     return st;
@@ -102,7 +102,7 @@ static enum status create(struct scan **created, char *path, const struct place 
     if (st) {
         ldb_batch_free(batch);
         free(scan);
-        st = report_error("could not make the scratch database", path, st, why);
+        st = report_error("could not create the scratch database", path, st, why);
         free(path);
         return st;
     }
@@ -140,8 +140,8 @@ enum status scan_open_temporary(struct scan **created, const char *dir, const st
         return ST_NO_MEMORY;
     if (mkdtemp(path))
         return create(created, path, places, count);
-    output_error("could not make a scratch directory in %s: %s; give another with --scratch", dir,
-                 strerror(errno));
+    output_error("could not create a scratch directory in %s: %s; choose another with --scratch",
+                 dir, strerror(errno));
     free(path);
     return ST_IO;
 }
@@ -154,8 +154,8 @@ void scan_discard(struct scan *scan)
     ldb_close(scan->db);
     enum status st = ldb_destroy(scan->path);
     if (st)
-        output_error("could not remove the scratch database %s (%s); remove it by hand", scan->path,
-                     status_text(st));
+        output_error("could not remove the scratch database %s (%s); remove it manually",
+                     scan->path, status_text(st));
     (void)pthread_mutex_destroy(&scan->lock);
     free(scan->path);
     free(scan);
@@ -247,9 +247,8 @@ void scan_reader_free(struct scan_reader *reader)
 static enum status check_read(enum status st)
 {
     if (st && st != ST_NOT_FOUND)
-        output_error(
-            "could not read the scratch database back: %s; see to the disk, and begin again",
-            status_text(st));
+        output_error("could not read the scratch database: %s; check the disk, and try again",
+                     status_text(st));
     return st;
 }
 

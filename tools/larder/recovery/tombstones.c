@@ -114,8 +114,8 @@ enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory
         why[0] = 0; /* take() speaks for itself */
     } else if (parser.bad || (!st && !parser.complete)) {
         st = ST_PEER;
-        (void)snprintf(why, VOLUME_WHY, "GET %s%s/admin/%s: not a list", url_scheme(),
-                       volume->address, path);
+        (void)snprintf(why, VOLUME_WHY, "GET %s%s/admin/%s: the response is not a list",
+                       url_scheme(), volume->address, path);
     }
     buf_free(&parser.item);
     return st;

@@ -73,8 +73,8 @@ static const char *fetch_report(struct topology *topology, struct http_fetcher *
         json_free(json);
     }
     return report->map ? NULL
-           : matches   ? "none of its masters writes"
-                       : "the master there has not the index of this shard";
+           : matches   ? "none of its masters is the leader"
+                       : "the master there does not have this shard's index";
 }
 
 /* From the beginning whenever one has a later list. */
@@ -128,7 +128,7 @@ enum status topology_fetch(struct topology *topology, struct client *client)
     bool valid = shard_report_read(&report, json);
     json_free(json);
     if (!valid) {
-        client_explain(client, st, "ask for the shards", NULL);
+        client_explain(client, st, "list the shards", NULL);
         return st ? st : ST_PEER;
     }
     memcpy(topology->store, report.store, sizeof topology->store);
@@ -148,15 +148,15 @@ enum status topology_require_all(struct topology *topology, struct client *clien
     if (st || !topology->why[0])
         return st;
     if (!topology->map->number)
-        output_error("could not %s: this master has not joined the store yet; ask another", doing);
+        output_error("could not %s: this master has not joined the store yet; use another one",
+                     doing);
     else if (proxy_is_at_fault(topology->why) || failure_is_rejection(topology->why))
-        output_error("could not %s, which takes all shards: %s%s", doing, topology->why,
+        output_error("could not %s, which requires all shards: %s%s", doing, topology->why,
                      proxy_advice(topology->why));
     else
-        output_error(
-            "could not %s, which takes all shards: %s. Start its master; if its index is lost, "
-            "'larder restore' or 'larder rebuild --join URL' makes one%s",
-            doing, topology->why, proxy_advice(topology->why));
+        output_error("could not %s, which requires all shards: %s. Start its master. If its index "
+                     "is lost, use 'larder restore' or 'larder rebuild --join URL'%s",
+                     doing, topology->why, proxy_advice(topology->why));
     return ST_SHARD_UNAVAILABLE;
 }
 
@@ -170,9 +170,9 @@ enum status topology_check(const struct topology *topology, const struct owner_l
              : list->count == 1 && !owner_has_left(list, 1)))
         return ST_OK;
     output_error(
-        "the volumes say that shards have come or gone, of which this master knows nothing. Start "
-        "it with --join URL of a shard that does; if there is none, stop all masters, and "
-        "'larder rebuild --volumes' makes one index of the whole store");
+        "the volumes show that shards have joined or left, but this master has no record of that. "
+        "Restart it with --join URL of a current shard. If there is none, stop all masters and run "
+        "'larder rebuild --volumes' to create one index for the whole store");
     return ST_CONFLICT;
 }
 
@@ -251,16 +251,16 @@ enum status topology_announce(struct topology *topology)
         }
         unsigned awaited = shard_map_place(map, peers);
         if (!(self = shard_map_find(map, map->self))) {
-            output_error("shard %u has just left the store: it needs no index any more", map->self);
+            output_error("shard %u has just left the store, so it no longer needs an index",
+                         map->self);
             st = ST_GONE;
         } else if (!awaited) {
             map->standing = SHARD_WHOLE;
             break;
         } else if (loop_now_ms() > until) {
-            output_error(
-                "shard %u has not taken note of the new index%s%s; see 'larder status', and "
-                "begin again",
-                awaited, topology->why[0] ? ": " : "", topology->why);
+            output_error("shard %u has not acknowledged the new index%s%s; check 'larder status', "
+                         "and try again",
+                         awaited, topology->why[0] ? ": " : "", topology->why);
             st = ST_SHARD_UNAVAILABLE;
         }
         interrupt_sleep(RETRY_MS);

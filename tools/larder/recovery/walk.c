@@ -90,8 +90,8 @@ static enum status report_failure(struct walker *walker, enum status st, const c
 {
     const char *name = walker->walk->places[walker->place].name;
     if (st && fail(walker->walk, st) && *why && !interrupt_seen())
-        output_error("could not read all of %s: %s. See to the volume and begin again, or leave it "
-                     "out with '--without %s': what is on it is not looked at then",
+        output_error("could not read all of %s: %s. Fix the volume and try again, or add "
+                     "'--without %s' to ignore its files",
                      name, why, name);
     return st;
 }
@@ -122,7 +122,7 @@ static void count_unreadable(struct walker *walker, const char *directory, const
     uint64_t count = ++walker->walk->result->unreadable;
     char *url = count <= UNREADABLE_SHOWN ? url_of(walker, directory, name) : NULL;
     if (url)
-        output_error("%s cannot be read by its volume; see to its owner and mode", url);
+        output_error("%s cannot be read by its volume; check its owner and mode", url);
     free(url);
 }
 
@@ -190,7 +190,7 @@ static enum status add_listing(struct walker *walker, const char *directory,
         struct listing_item item;
         char *below = NULL;
         if (!listing_item(listing, i, &item)) {
-            count_stray(walker, directory, "(an entry without a sound name)");
+            count_stray(walker, directory, "(an entry with an invalid name)");
         } else if (is_object_directory(directory, &item) && level == AT_PLACE) {
             st = add_start(walk, walker->place, item.name);
         } else if (is_object_directory(directory, &item)) {
@@ -358,7 +358,7 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, struct
     if (!st)
         st = scan_flush(scan);
     if (!st && result->unreadable > UNREADABLE_SHOWN)
-        output_error("%" PRIu64 " files in all cannot be read by their volumes",
+        output_error("in total, %" PRIu64 " files cannot be read by their volumes",
                      result->unreadable);
     progress_free(walk.progress);
     free(walk.starts);
