@@ -130,7 +130,8 @@ START_TEST(a_volume_that_has_moved)
         (void)fake_copy("a:1/sv00", two_keys[i], 3, 5, MD5_X, "");
         moved = fake_copy("c:1/sv00", two_keys[i], 3, 5, MD5_X, "");
     }
-    verify_says("--deep", EXIT_OK, "2 keys, 4 files, 20 bytes; every replica was read; all is well");
+    verify_says("--deep", EXIT_OK,
+                "2 keys, 4 files, 20 bytes; every replica was read; all is well");
     moved->gone = true;
     verify_says("--deep", EXIT_FAILED, "missing   /b on b:1/sv00");
 }

@@ -1,21 +1,23 @@
 /*
- * larder backup: a checkpoint of a running master's index becomes a file. larder restore: an index
- * is made of it again.
+ * Implements `larder backup`, which saves a checkpoint (a snapshot of the index) from a running
+ * master, and `larder restore`, which creates an index from such a backup.
  *
- *   backup_open     FILE.part is made, or, where one was left by a run that broke off, read through
- *   backup_fetch    the checkpoint is fetched, from where FILE.part ends; each block is written as
- *                   soon as it has proved to be good
- *   backup_finish   FILE.part is synced, and becomes FILE
+ * A backup has three steps:
  *
- *   restore_all     the backup's entries go into a new index (newindex.h), which takes the place of
- *                   DIR when it is whole
+ * 1. backup_open() creates FILE.part, or reads the one that an interrupted run left.
+ * 2. backup_fetch() downloads the rest of the checkpoint. Each block is verified before it is
+ *    written.
+ * 3. backup_finish() syncs FILE.part and renames it to FILE.
  *
- * The backup of a store with shards is a line of their names, and then the checkpoint of each.
+ * If the backup stops before the rename, FILE is unchanged. Standard output, and anything else that
+ * is not a regular file, is written directly. Such a backup can resume after a broken connection,
+ * but it cannot start over.
  *
- * Whatever ends a backup before leaves FILE as it was, and FILE.part for the next run. What goes to
- * standard output, or to anything else that is no regular file, is written directly: it can go on
- * after a break of the connection, but cannot begin anew. A restore that fails leaves DIR as it
- * was.
+ * The backup of a store with shards starts with a line that lists the shards. The checkpoints of
+ * the shards follow in the same order.
+ *
+ * A restore loads the entries into a new index (newindex.h), which replaces DIR only when it is
+ * complete.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -47,28 +49,30 @@
 
 #define SHARDS_MAGIC "LARDERSH"
 
-/* A backup that is written, or read. */
+/* The state of a backup or a restore. */
 struct backup {
-    const char *file; /* as people know it */
+    const char *file; /* The name of the backup file, as shown in messages. */
     int fd;
     struct checkpoint_reader *reader;
     struct progress *progress;
-    uint64_t keys; /* that clients know */
-    bool reported; /* why it failed */
+    uint64_t keys; /* The number of keys so far, not counting the index's metadata entries. */
+    bool reported; /* Whether an error has already been printed. */
 
-    char *part;     /* FILE.part; NULL: written directly */
-    bool replaying; /* what is read is in the file already */
+    char *part; /* The path of FILE.part, or NULL if the output is written directly. */
+    /* Set while an existing FILE.part is read, so that its blocks are not written again. */
+    bool replaying;
     struct topology topology;
-    uint64_t bytes_before, keys_before; /* the checkpoint at hand */
+    /* The number of bytes and keys that precede the current shard's checkpoint. */
+    uint64_t bytes_before, keys_before;
 
-    struct newindex *index; /* of a restore */
-    uint64_t size;          /* of the file that is restored; 0: not known */
-    unsigned shard;         /* that is restored; 0: the backup has none */
-    size_t skip;            /* checkpoints that are still before its own */
-    uint64_t fed;           /* bytes, by the reader */
+    struct newindex *index; /* The index that a restore creates. */
+    uint64_t size;          /* The size of the file to restore, or 0 if it is not known. */
+    unsigned shard;         /* The shard to restore, or 0 if the backup has no shards. */
+    size_t skip;  /* The number of checkpoints that remain to be skipped before that of `shard`. */
+    uint64_t fed; /* The number of bytes given to the reader since the current checkpoint began. */
 };
 
-/* Always ST_IO or the like, so that a caller can return it; errno is that of the failure. */
+/* Prints "could not DOING FILE" with the text of errno, and returns errno as a status. */
 static enum status fail_io(struct backup *backup, const char *doing, const char *file)
 {
     enum status st = status_of_errno(errno);
@@ -77,18 +81,22 @@ static enum status fail_io(struct backup *backup, const char *doing, const char 
     return st;
 }
 
+/* Counts an entry if it is a key. Keys start with '/', unlike the index's metadata entries. */
 static void count_key(struct backup *backup, const char *key)
 {
     if (key[0] == '/' && ++backup->keys % 1000 == 0)
         progress_add(backup->progress, 1000);
 }
 
+/* Returns whether a restore has reached the end of a shard's checkpoint. */
 static bool shard_is_read(const struct backup *backup)
 {
     return backup->shard && checkpoint_reader_whole(backup->reader);
 }
 
-/* What the reader refuses behind the end of one shard's checkpoint is the next one's. */
+/* Passes a chunk of the file to the reader. The reader rejects bytes after the end of a checkpoint.
+ * If that checkpoint is being skipped, those bytes start the next one, so they are passed again
+ * after a reset. */
 static enum status feed_reader(struct backup *backup, const char *chunk, size_t len)
 {
     enum status st = checkpoint_reader_take(backup->reader, chunk, len);
@@ -102,9 +110,10 @@ static enum status feed_reader(struct backup *backup, const char *chunk, size_t 
     return shard_is_read(backup) ? ST_OK : st;
 }
 
-/* Gives the reader all that is left to be read of the file. The signal is looked for after the
- * read, which it may have ended: whoever is interrupted keeps nothing of it. Whether the backup was
- * whole is the reader's to tell. */
+/* Passes the rest of the file to the reader, and stops early once the chosen shard has been read.
+ * Returns ST_CLOSED if a signal arrives. The signal is checked after read(), because it may also
+ * have ended the process that writes to the pipe. ST_OK does not mean that the checkpoint is
+ * complete; checkpoint_reader_whole() reports that. */
 static enum status read_file(struct backup *backup)
 {
     enum { CHUNK_BYTES = 256 * 1024 };
@@ -125,8 +134,7 @@ static enum status read_file(struct backup *backup)
     return st;
 }
 
-/* When the index was as the backup has it; nothing where that is beyond the years that can be
- * written. */
+/* Appends the time at which the checkpoint was made, or nothing if the time cannot be formatted. */
 static void add_time(struct buf *out, const struct backup *backup)
 {
     char when[32];
@@ -154,7 +162,7 @@ static void backup_release(struct backup *backup)
     free(backup->part);
 }
 
-/* --- backup: the reader's sink --- */
+/* --- Backup: writing the blocks --- */
 
 static enum status count_entry(void *arg, const char *key, size_t key_len UNUSED,
                                const char *value UNUSED, size_t value_len UNUSED)
@@ -180,9 +188,9 @@ static enum status write_block(void *arg, const char *bytes, size_t len)
 
 static const struct checkpoint_sink file_sink = {NULL, count_entry, write_block};
 
-/* --- backup: what is there --- */
+/* --- Backup: opening the output --- */
 
-/* The next block is written where the last good one ends. */
+/* Truncates FILE.part to `size` bytes, and continues writing at that offset. */
 static enum status truncate_to(struct backup *backup, uint64_t size)
 {
     if (ftruncate(backup->fd, (off_t)size) != 0 || lseek(backup->fd, (off_t)size, SEEK_SET) < 0)
@@ -190,8 +198,9 @@ static enum status truncate_to(struct backup *backup, uint64_t size)
     return ST_OK;
 }
 
-/* The master holds the snapshot no more, or what is in the file is of no use. What was written
- * directly has been read by somebody by now. */
+/* Discards what has been written of the current checkpoint, because the master no longer has the
+ * snapshot or the content of FILE.part cannot be used. Returns ST_GONE if the output is written
+ * directly, because another program may already have read it. */
 static enum status start_over(void *arg)
 {
     struct backup *backup = arg;
@@ -206,8 +215,9 @@ static enum status start_over(void *arg)
     return ST_GONE;
 }
 
-/* Reads what a run that broke off has left, of which the last block may be cut. One that is whole,
- * or damaged, is begun anew: whoever asks for a backup wants one of now. */
+/* Reads the FILE.part that an interrupted run left, and drops its last block if that is incomplete.
+ * Starts over if the file is corrupt. It also starts over if the file is complete, because the user
+ * expects a current snapshot. */
 static enum status resume_part(struct backup *backup)
 {
     backup->replaying = true;
@@ -226,12 +236,13 @@ static enum status resume_part(struct backup *backup)
     return truncate_to(backup, checkpoint_reader_offset(backup->reader));
 }
 
-/* The lock is for two backups at once to one FILE, by cron say: they would write into each other's
- * blocks. O_NOFOLLOW: FILE may be in a directory where others can make links. */
+/* Opens the output. FILE.part is locked, so that two backups to the same FILE (started by cron, for
+ * example) cannot overwrite each other's blocks. It is opened with O_NOFOLLOW because other users
+ * may be able to create links in its directory. */
 static enum status backup_open(struct backup *backup)
 {
     struct stat file_stat;
-    if (backup->fd >= 0) /* standard output */
+    if (backup->fd >= 0) /* Standard output is already open. */
         return ST_OK;
     if (stat(backup->file, &file_stat) == 0 && !S_ISREG(file_stat.st_mode)) {
         backup->fd = open(backup->file, O_WRONLY | O_CLOEXEC);
@@ -253,15 +264,16 @@ static enum status backup_open(struct backup *backup)
     return ST_LOCKED;
 }
 
-/* --- backup: the rest of it --- */
+/* --- Backup: fetching the checkpoints --- */
 
 static bool is_stopped(void *arg UNUSED)
 {
     return interrupt_seen();
 }
 
-/* The reader knows how far it has come, so a break is gone over from there; start_over() is called
- * where the snapshot is held no more. What failed here is told here, unless a sink has told it. */
+/* Downloads one checkpoint from the reader's current position, and resumes if the connection
+ * breaks. checkpoint_fetch() calls start_over() if the master no longer has the snapshot. Prints an
+ * error on failure, unless one has already been printed. */
 static enum status backup_fetch(struct backup *backup, const char *const *masters)
 {
     struct buf why = BUF_INIT;
@@ -279,6 +291,8 @@ static enum status backup_fetch(struct backup *backup, const char *const *master
     return st;
 }
 
+/* Appends one shard's checkpoint. Fails if the shard's index is outdated, or is not the index in
+ * its report. */
 static enum status fetch_shard(struct backup *backup, const struct shard_report *report)
 {
     char url[SHARD_ADDRESS + 16];
@@ -296,8 +310,9 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
     return ST_SHARD_UNAVAILABLE;
 }
 
-/* Givers before takers, so that a key that moves meanwhile is in one of them: who leaves comes
- * first, and who joins is the last anyway. */
+/* Backs up all shards. Source shards are saved before destination shards, so that a key that moves
+ * during the backup is in at least one checkpoint. A leaving shard therefore goes first; a joining
+ * shard is already last in the list. Fails if another move has started in the meantime. */
 static enum status fetch_shards(struct backup *backup, struct client *client)
 {
     struct buf line = BUF_INIT;
@@ -321,7 +336,8 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
     return ST_SHARD_UNAVAILABLE;
 }
 
-/* The checkpoint of a wrong, empty index must not replace a good backup. */
+/* Checks that an index without keys really belongs to an empty store. Otherwise, a master that was
+ * started with the wrong --db could replace a good backup with an empty one. */
 static enum status confirm_empty(const struct backup *backup, struct client *client)
 {
     if (info_confirm_empty(client, "back up"))
@@ -331,7 +347,8 @@ static enum status confirm_empty(const struct backup *backup, struct client *cli
     return ST_PEER;
 }
 
-/* A pipe or a terminal cannot be synced, and need not be. */
+/* Syncs the output, and renames FILE.part to FILE. It is not an error if the output, such as a pipe
+ * or a terminal, does not support fsync(). */
 static enum status backup_finish(struct backup *backup)
 {
     if (fsync(backup->fd) != 0 && errno != EINVAL && errno != EROFS && errno != ENOTSUP)
@@ -401,7 +418,7 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
     return st ? EXIT_FAILED : EXIT_OK;
 }
 
-/* --- restore --- */
+/* --- Restore --- */
 
 static enum status load_head(void *arg, const struct checkpoint_head *head)
 {
@@ -429,7 +446,8 @@ static enum status measure_block(void *arg, const char *bytes UNUSED, size_t len
 
 static const struct checkpoint_sink index_sink = {load_head, load_entry, measure_block};
 
-/* Once for each failure: what reading says by itself is not said again here, nor is a signal. */
+/* Prints why a restore failed. ST_OK means that the file ended too early. Prints nothing after an
+ * interruption, or if the error has already been printed. */
 static void explain_restore_error(const struct backup *backup, enum status st)
 {
     struct buf why = BUF_INIT;
@@ -445,6 +463,8 @@ static void explain_restore_error(const struct backup *backup, enum status st)
     buf_free(&why);
 }
 
+/* Finds the shard to restore in `names`, such as " 1 2 3", and counts the checkpoints before it.
+ * --shard is optional if there is only one name. */
 static enum status choose_shard(struct backup *backup, const char *names)
 {
     if (!backup->shard && strrchr(names, ' ') == names)
@@ -460,8 +480,9 @@ static enum status choose_shard(struct backup *backup, const char *names)
     return ST_BAD_REQUEST;
 }
 
-/* Reads the line of shards, a byte at a time; what turns out to be none is the reader's. A store
- * without shards is shard 1. */
+/* Reads the line that lists the shards, and chooses the shard to restore. It reads one byte at a
+ * time, so that it does not consume the start of the first checkpoint. If there is no such line,
+ * the backup counts as shard 1, and the bytes read so far go to the checkpoint reader. */
 static enum status read_shard_names(struct backup *backup)
 {
     char line[16 * SHARDS_MAX] = "";
@@ -475,6 +496,7 @@ static enum status read_shard_names(struct backup *backup)
     return st ? st : feed_reader(backup, line, len);
 }
 
+/* Reads the backup into the new index. Fails unless the checkpoint is complete. */
 static enum status load(struct backup *backup)
 {
     struct stat file_stat;
@@ -518,6 +540,7 @@ struct restore_options {
     unsigned shard;
 };
 
+/* Runs `larder restore`. */
 static int restore_all(void *arg, char *const *args, int count UNUSED)
 {
     const struct restore_options *options = arg;
@@ -550,7 +573,7 @@ static int restore_all(void *arg, char *const *args, int count UNUSED)
     return st ? EXIT_FAILED : EXIT_OK;
 }
 
-/* --- the command lines --- */
+/* --- The command lines --- */
 
 int backup_run(int argc, char **argv)
 {

@@ -1,10 +1,14 @@
 /*
- * Asks one of the masters who the members are, and each of those for a digest of its index, until
- * they are at the same sequence. The path: masters_compare → find_members → (read_digests until all
- * are at one sequence) → judge → name_differences.
+ * Implements `larder verify --masters`, which checks that all masters of a cluster have the same
+ * index.
  *
- * A digest is of a snapshot, together with its sequence; changes have one order for all masters. So
- * the same sequence with another digest is a difference, however much is going on meanwhile.
+ * The command gets the list of members from one master. It then requests a digest of each member's
+ * index until all digests have the same sequence number. If they differ, it compares the records to
+ * find the affected keys.
+ *
+ * A master computes its digest from a snapshot, and all masters apply changes in the same order.
+ * Different digests at the same sequence number therefore prove that the indexes differ, even while
+ * clients are writing.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -32,16 +36,16 @@ struct member {
     char digest[MD5_HEX + 1];
 };
 
-/* Each has a client of its own, since each is asked on its own address. */
+/* The masters to compare. Each has its own client, which is tied to that master's address. */
 struct members {
     struct member list[MEMBERS_MAX];
     size_t count;
-    unsigned shown; /* keys that differ */
+    unsigned shown; /* The number of differing keys printed so far. */
 };
 
-/* --- who they are --- */
+/* --- Finding the masters --- */
 
-/* Those that are there already are not added again. */
+/* Adds a master, unless it is already in the list. Returns false on failure. */
 static bool add_member(struct members *members, const char *address)
 {
     for (size_t i = 0; i < members->count; i++)
@@ -58,6 +62,8 @@ static bool add_member(struct members *members, const char *address)
     return member->client != NULL;
 }
 
+/* Adds all masters of the cluster. `masters` is the value of --master, or NULL. Returns false if
+ * there is nothing to compare. */
 static bool find_members(struct members *members, struct client *client, const char *masters)
 {
     enum status st = client_request(client, "GET", "/admin/status");
@@ -73,7 +79,8 @@ static bool find_members(struct members *members, struct client *client, const c
         const char *address = json_text(json_member(json_item(list, i), "address"));
         ok = address && add_member(members, address);
     }
-    /* Those that were named, too: one that has just begun may not be known to the others yet. */
+    /* Also include the masters that the user listed, because one that has just started may not be
+     * registered as a member yet. */
     bool explicit_list = masters || getenv("LARDER_MASTER");
     for (const char *const *url = client_masters(client); explicit_list && *url && ok; url++)
         ok = add_member(members, *url + url_scheme_in(*url));
@@ -81,9 +88,10 @@ static bool find_members(struct members *members, struct client *client, const c
     return ok && members->count;
 }
 
-/* --- digests --- */
+/* --- Reading the digests --- */
 
-/* A master that is away makes the comparison impossible, not unequal: so this is an error. */
+/* Fetches a master's digest and sequence number. Returns false on failure. An unreachable master
+ * makes the comparison impossible, so it counts as an error and not as a difference. */
 static bool read_digest(struct member *member)
 {
     enum status st = client_request(member->client, "GET", "/admin/digest");
@@ -97,7 +105,8 @@ static bool read_digest(struct member *member)
     return member->digest[0] != 0;
 }
 
-/* Until all are at one sequence. Those that are at the highest need not be asked again. */
+/* Fetches digests until all masters are at the same sequence number. Only the masters that are
+ * behind are queried again. Returns false after an error or a timeout. */
 static bool read_digests(struct members *members)
 {
     uint64_t until = loop_now_ms() + TIMEOUT_MS, highest = 0;
@@ -119,9 +128,9 @@ static bool read_digests(struct members *members)
     return false;
 }
 
-/* --- which keys --- */
+/* --- Finding the keys that differ --- */
 
-/* Compares one record, as its master has it, with that of another. */
+/* Fetches one key's record from both masters, and prints the key if the responses differ. */
 static void compare_record(struct members *members, const struct json *record,
                            const struct member *from, struct member *to)
 {
@@ -142,7 +151,7 @@ static void compare_record(struct members *members, const struct json *record,
     buf_free(&path);
 }
 
-/* Goes through the keys of one master, and looks at each on the other. */
+/* Compares each key of `from` with the same key on `to`, until SHOWN_MAX keys have been printed. */
 static void compare_keys(struct members *members, struct member *from, struct member *to)
 {
     struct buf next = BUF_INIT;
@@ -162,10 +171,10 @@ static void compare_keys(struct members *members, struct member *from, struct me
     buf_free(&next);
 }
 
-/* --- the answer --- */
+/* --- The result --- */
 
-/* The first is what the others are compared with; which of two that differ is right nobody can
- * tell here. */
+/* Compares each master with the first, prints the result, and returns the exit status. The command
+ * cannot determine which of two differing indexes is correct. */
 static int print_comparison(struct members *members)
 {
     struct member *first = &members->list[0];

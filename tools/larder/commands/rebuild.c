@@ -1,16 +1,15 @@
 /*
- * larder rebuild: a new index from what is on the volumes.
+ * Implements `larder rebuild`, which creates a new index from the files on the volumes.
  *
- *   rebuild_begin      the index directory is taken hold of, the old index asked for volumes that
- *                      may have been forgotten, the volumes are called
- *   rebuild_join       or, for one shard: the others tell the volumes, and which keys it has
- *   rebuild_scan       every file and tombstone of theirs goes into a scratch database
- *   rebuild_write      key by key, in order: what was found becomes a record of the new index
- *   newindex_finish    the new index is made durable, and takes the place of the old one
- *   rebuild_report     what was found, for people
+ * 1. rebuild_begin() locks the index directory, and checks that the list of volumes is complete and
+ *    that all of them respond. With --join, rebuild_join() instead gets the volumes, and the range
+ *    of keys that the shard owns, from the other shards.
+ * 2. rebuild_scan() stores every file and tombstone of the volumes in a scratch database.
+ * 3. rebuild_write() turns the files of each key into a record of the new index.
+ * 4. newindex_finish() makes the new index durable, and replaces the old one with it.
  *
- * Until the end the old index is as it was; whatever fails or interrupts before leaves it so, and
- * removes what was made beside it.
+ * If the command fails or is interrupted before step 4, it removes its temporary files and leaves
+ * the index directory unchanged.
  */
 #include <stdbool.h>
 #include <stdio.h>
@@ -37,34 +36,36 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { NOTES_SHOWN = 20 }; /* keys named in the report; all are counted */
+enum { NOTES_SHOWN = 20 }; /* The maximum number of keys that the summary names. */
 
 struct rebuild {
-    char *db;                   /* the options, as given */
-    struct option_list volumes; /* names or addresses; inventory.h */
-    struct option_list without; /* what is left out on purpose */
+    char *db;                   /* The index directory. */
+    struct option_list volumes; /* The names or addresses of the volumes. */
+    struct option_list without; /* The volumes and disks to skip. */
     unsigned subvolumes;
     unsigned replicas;
     unsigned threads;
     char *join, *shard;
 
-    struct topology topology; /* with --join; its map becomes that of the index */
+    /* The store's shards, with --join. The new index gets this shard map. */
+    struct topology topology;
     struct inventory *inventory;
-    struct newindex *index; /* holds the lock of the old one, too */
+    struct newindex *index; /* The new index, which also holds the lock on the old one. */
     struct scan *scan;
     struct walk_result found;
-    char *old; /* where the old index went; NULL: there was none */
+    char *old; /* The path to which the old index was moved, or NULL if there was none. */
 
-    /* Of the keys. */
+    /* The counts for the summary. rebuild_report() describes each of them. */
     uint64_t live, unlinked, deleted, under_replicated, garbage, corrupt, conflicts, fell_back,
         lost;
     uint64_t quarantined;
-    struct buf notes;  /* x1 */
-    size_t note_count; /* x2 */
+    struct buf notes;  /* Lines about the keys that need attention. */
+    size_t note_count; /* The number of lines in `notes`. */
 };
 
-/* The lock on the index first: nothing that is asked of the volumes would be of use without it. An
- * old index that is too damaged to be asked is no reason to refuse: it is why people rebuild. */
+/* Prepares to rebuild the index of a whole store. The index is locked first, so that the command
+ * fails quickly if a master is using it. An unreadable old index causes only a warning, because
+ * corruption is the usual reason for a rebuild. */
 static enum status rebuild_begin(struct rebuild *rebuild)
 {
     enum status st = inventory_new(&rebuild->inventory, &rebuild->volumes, &rebuild->without);
@@ -83,9 +84,10 @@ static enum status rebuild_begin(struct rebuild *rebuild)
     return st ? st : inventory_probe(rebuild->inventory);
 }
 
-/* --- one shard --- */
+/* --- Rebuilding one shard --- */
 
-/* The one of --shard, else the only one that is down. */
+/* Sets `*chosen` to the shard named by --shard, or without that option to the only shard that is
+ * down. Fails if there is not exactly one such shard, or if its master is running. */
 static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
 {
     const struct topology *topology = &rebuild->topology;
@@ -122,6 +124,7 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
     return found != 1 ? ST_BAD_REQUEST : running ? ST_BUSY : ST_OK;
 }
 
+/* Gets --replicas, --subvolumes and the volumes from the running shards. */
 static enum status fetch_settings(struct rebuild *rebuild)
 {
     const struct shard_report *source = topology_best_source(&rebuild->topology);
@@ -137,8 +140,13 @@ static enum status fetch_settings(struct rebuild *rebuild)
     return st;
 }
 
-/* The others are told last, when nothing is misspelt or away: that ends the shard's old index.
- * Without all of them nobody can tell which keys it has, and the map stays astray. */
+/*
+ * Prepares to rebuild the index of one shard. The new index is announced to the other shards last,
+ * after all checks have passed, because the announcement makes the old index permanently outdated.
+ *
+ * If another shard is down or outdated, there is no way to determine which keys this shard owns.
+ * The map then stays SHARD_STALE, and the new index gets no keys.
+ */
 static enum status rebuild_join(struct rebuild *rebuild)
 {
     struct topology *topology = &rebuild->topology;
@@ -162,15 +170,17 @@ static enum status rebuild_join(struct rebuild *rebuild)
     return topology_announce(topology);
 }
 
+/* Returns whether the new index can be filled now; see rebuild_join(). */
 static bool gets_keys(const struct rebuild *rebuild)
 {
     return !rebuild->topology.map || rebuild->topology.map->standing == SHARD_WHOLE;
 }
 
-/* --- the files --- */
+/* --- Scanning the volumes --- */
 
-/* Beside the index, so it needs no room elsewhere, and what a run that was killed left is found by
- * its name. */
+/* Scans the volumes into the scratch database DIR.rebuild-scan. That location needs no space on
+ * another file system, and the fixed name lets the next run remove what a killed run left
+ * behind. */
 static enum status rebuild_scan(struct rebuild *rebuild)
 {
     char *path;
@@ -188,8 +198,9 @@ static enum status rebuild_scan(struct rebuild *rebuild)
     return st;
 }
 
-/* --- key by key --- */
+/* --- Writing the index --- */
 
+/* Adds a resolved key to the summary. */
 static void count_key(struct rebuild *rebuild, const struct key *key,
                       const struct resolution *resolution)
 {
@@ -219,7 +230,9 @@ static void count_key(struct rebuild *rebuild, const struct key *key,
     buf_addf(&rebuild->notes, ": %s\n", note);
 }
 
-/* Progress is told in portions, as its lock is taken for each. */
+/* Writes a record for each scanned key. It uses one thread, because it sends no requests and
+ * LevelDB is fastest when keys arrive in order. Progress is reported in batches, because each
+ * report takes a lock. */
 static enum status rebuild_write(struct rebuild *rebuild)
 {
     enum { PROGRESS_FILES = 256 };
@@ -256,8 +269,9 @@ static enum status rebuild_write(struct rebuild *rebuild)
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
-/* Volumes that were left out too, where they are in the list: placement must count them, or values
- * would be wanted elsewhere. */
+/* Writes the store's ID, its epochs, the shard map and the volumes to the new index. Volumes that
+ * are in both --volumes and --without are included, because omitting a volume would change the
+ * placement of objects. */
 static enum status write_volumes(struct rebuild *rebuild)
 {
     size_t volumes, epoch_count;
@@ -279,9 +293,10 @@ static enum status write_volumes(struct rebuild *rebuild)
     return st;
 }
 
-/* --- for people --- */
+/* --- The summary --- */
 
-/* To standard output, since it is the result; zeros are left out but for the first lines. */
+/* Prints the summary to standard output. Rows that have an explanation are omitted if their count
+ * is 0. */
 static void rebuild_report(const struct rebuild *rebuild)
 {
     say("The new index is in %s.\n", rebuild->db);
@@ -335,9 +350,9 @@ static void rebuild_report(const struct rebuild *rebuild)
             "volumes before they return, or rebuild again with them.\n");
 }
 
-/* --- the command line --- */
+/* --- The command --- */
 
-/* What the option table cannot say: which of them go together. */
+/* Checks that the required options are present and that none conflict. Prints an error if not. */
 static bool check_usage(const struct rebuild *rebuild)
 {
     const char *why = NULL;
@@ -354,8 +369,8 @@ static bool check_usage(const struct rebuild *rebuild)
     return !why;
 }
 
-/* Every step has said why it failed, but for lack of memory and what cannot happen. From
- * newindex_finish() on nothing is interrupted. What was not finished is removed with its struct. */
+/* Runs the command and returns the exit status. Each step prints its own errors, except for
+ * ST_NO_MEMORY and ST_INTERNAL. A signal has no effect once newindex_finish() has started. */
 static int rebuild_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     struct rebuild *rebuild = arg;
@@ -409,7 +424,8 @@ static const char summary[] =
 
 int rebuild_run(int argc, char **argv)
 {
-    /* Four threads are faster in the page cache, but cold disks want more requests. */
+    /* Four threads are faster if the directories are in the page cache, but cold disks need more
+     * concurrent requests. */
     struct rebuild rebuild = {.subvolumes = 10, .replicas = 3, .threads = 16};
     const struct option_spec options[] = {
         {"db", 'd', OPTION_TEXT, &rebuild.db, 0, 0, NULL, "DIR",

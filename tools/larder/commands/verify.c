@@ -1,17 +1,20 @@
 /*
- * larder verify: the index against the volumes, while clients go on.
+ * Implements `larder verify`, which compares the index with the volumes while clients keep using
+ * the store.
  *
- *   verify_begin       the master says which volumes there are, and each of them who it is
- *   walk_run           what is on them goes into a scratch database
- *   verify_compare     the list of keys and the scan, both in the order of keys, side by side: what
- *                      does not agree is suspect; with --deep the copies of all others are read,
- *                      and what is wrong there is suspect too
- *   verify_suspects    a while later every suspect is looked at afresh; what is still wrong then
- *                      is reported, to the user and to the master
+ * 1. verify_begin() gets the list of volumes from the master, and probes each volume.
+ * 2. walk_run() stores the files of all volumes in a scratch database.
+ * 3. verify_compare() compares each record with the files of its key. A key with any difference
+ *    becomes a suspect. With --deep, the replicas of all other keys are read too, which may add
+ *    suspects.
+ * 4. verify_suspects() waits briefly and checks each suspect again. Problems that remain are
+ *    printed and reported to the master.
  *
- * So a value that is written, moved or deleted in the meantime is not taken for a fault. With
- * --repair, where the index was restored from a backup, what the volumes tell goes into it after
- * the walk (reconcile.h), and that is all.
+ * The second check keeps an object that is written, moved or deleted during the run from being
+ * mistaken for a problem.
+ *
+ * If --repair is given and the index was restored from a backup, reconcile_run() replaces steps 3
+ * and 4.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -44,48 +47,50 @@
 struct verify {
     char *master;
     char *scratch;
-    struct option_list without; /* what is left out on purpose */
+    struct option_list without; /* The volumes and disks to skip. */
     unsigned long long rate;
     unsigned threads;
     unsigned settle_ms;
     bool deep, masters;
     bool json;
     bool repair;
-    bool adopt;       /* repair an index as if it had been restored */
-    bool has_results; /* the second look has begun: what was said must be ended */
+    bool adopt; /* Whether to reconcile the index even if it is not marked as restored. */
+    /* Set when the output of findings starts, after which the totals must be printed. */
+    bool has_results;
 
-    struct client *client;    /* the main thread's; each checker has its own */
-    struct topology topology; /* with --repair */
+    struct client *client;    /* The main thread's client. Each checker has its own. */
+    struct topology topology; /* The store's shards. They are fetched only with --repair. */
     struct inventory *inventory;
     struct scan *scan;
     struct walk_result found;
-    struct reconciler *reconciler; /* NULL: no index is to be brought together with volumes */
+    struct reconciler *reconciler; /* The reconciliation in progress, or NULL if none is needed. */
     struct throttle *throttle;
     struct progress *progress;
-    uint64_t keys; /* visible ones in the index; the main thread counts */
+    uint64_t keys; /* The number of live and unlinked keys. Only the main thread updates it. */
 
-    struct workers *workers;  /* x1 */
-    struct findings findings; /* x2 */
+    struct workers *workers;  /* The threads that read replicas in the first check, with --deep. */
+    struct findings findings; /* The main thread's findings for the current key. */
 
-    atomic_int failed; /* x3 */
+    atomic_int failed; /* The first failure of any thread. */
     _Atomic uint64_t suspects, unchecked, repaired;
     _Atomic uint64_t reports_accepted, reports_failed;
 
-    pthread_mutex_t lock; /* x4 */
-    uint64_t problems;    /* a key may have several */
+    pthread_mutex_t lock; /* Protects the output and the members below. */
+    uint64_t problems;    /* The total number of problems. One key may have several. */
     uint64_t by_problem[PROBLEM_COUNT];
 };
 
-/* What a worker's thread has. */
+/* The state of one worker thread. */
 struct checker {
     struct verify *verify;
     struct examiner *examiner;
     struct findings findings;
 };
 
-/* --- what is told --- */
+/* --- Output --- */
 
-/* Keys are encoded, so the document is ASCII whatever the bytes of a key are. */
+/* Appends a finding as a JSON object. The key is percent-encoded, because it may contain any
+ * bytes. */
 static void add_json(struct buf *out, const struct key *key, const struct finding *finding)
 {
     buf_adds(out, "{\"key\":\"");
@@ -97,7 +102,8 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
     buf_addc(out, '}');
 }
 
-/* The word first, in a column of its own: to be sorted and grepped. */
+/* Appends a finding as a line of text. The problem comes first, so that the lines are easy to sort
+ * and search. */
 static void add_line(struct buf *out, const struct key *key, const struct finding *finding)
 {
     buf_addf(out, "%-9s ", problem_word(finding->problem));
@@ -109,10 +115,8 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
     buf_addf(out, ": %s\n", finding->detail);
 }
 
-/* All findings of a key in one piece, as threads find them: so a run that is interrupted has told
- * what it found. What cannot be printed (a full disk, a closed pipe) is noticed at the end, by
- * output_flush().
- */
+/* Prints all findings of one key together. They are printed immediately, so that an interrupted run
+ * still shows what it found. output_flush() detects write errors at the end. */
 static void report_key(struct verify *verify, const struct key *key,
                        const struct findings *findings)
 {
@@ -136,8 +140,7 @@ static void report_key(struct verify *verify, const struct key *key,
     buf_free(&text);
 }
 
-/* The members after the list are only known now. `ok` is for scripts: complete, and nothing found.
- */
+/* Ends the JSON document with the totals. `ok` gives scripts a single member to test. */
 static void finish_json(const struct verify *verify, bool complete)
 {
     say("],\n\"problems\":{");
@@ -152,7 +155,7 @@ static void finish_json(const struct verify *verify, bool complete)
         complete ? "true" : "false", complete && verify->problems == 0 ? "true" : "false");
 }
 
-/* Zeros are left out, so what is there is to be looked at. */
+/* Prints the line with the totals. Counts of problems are omitted if they are 0. */
 static void finish_text(const struct verify *verify, bool complete)
 {
     struct buf text = BUF_INIT;
@@ -181,7 +184,8 @@ static void finish_text(const struct verify *verify, bool complete)
     buf_free(&text);
 }
 
-/* The master counts the replicas again after a report, and `larder status` shows that count. */
+/* Warns if the master did not accept some findings. If it accepted any, waits until it has counted
+ * the replicas again, so that a following `larder status` shows them. */
 static void finish_reports(struct verify *verify)
 {
     enum { COUNT_MS = 30 * 1000 };
@@ -195,7 +199,7 @@ static void finish_reports(struct verify *verify)
                      "the replicas");
 }
 
-/* --- threads that look at keys --- */
+/* --- Worker threads --- */
 
 static void checker_end(void *state)
 {
@@ -205,7 +209,7 @@ static void checker_end(void *state)
     free(checker);
 }
 
-/* Each thread its own examiner, which sees the scan as it is now. */
+/* Creates the state of a worker thread. Each thread needs its own examiner. */
 static void *checker_begin(void *arg)
 {
     struct verify *verify = arg;
@@ -220,8 +224,9 @@ static void *checker_begin(void *arg)
     return NULL;
 }
 
-/* Notes a failure, of which the first is kept, and says whether there is one: all threads ask
- * before each key, and stop. An interruption is one as well. */
+/* Records `st` if it is the first failure, and returns the first failure, or ST_OK if there has
+ * been none. An interruption is recorded as ST_CLOSED. Threads call this with ST_OK before each key
+ * to find out whether to stop. */
 static enum status record_failure(struct verify *verify, enum status st)
 {
     int none = ST_OK;
@@ -236,7 +241,8 @@ static enum status add_suspect(struct verify *verify, const struct key *key)
     return scan_add_suspect(verify->scan, key);
 }
 
-/* True where there was a look, and `findings` says what it found. */
+/* Examines a key and fills in `checker->findings`. Returns false, and counts the key as unchecked,
+ * if that was not possible. */
 static bool check_key(struct checker *checker, const struct key *key)
 {
     struct verify *verify = checker->verify;
@@ -244,12 +250,13 @@ static bool check_key(struct checker *checker, const struct key *key)
     if (!st)
         st = examiner_run(checker->examiner, key, &checker->findings);
     if (st == ST_UNAVAILABLE || st == ST_NO_MEMORY)
-        (void)record_failure(verify, st); /* all others would fail the same way */
+        (void)record_failure(verify, st); /* All other keys would fail in the same way. */
     verify->unchecked += st != ST_OK;
     return !st;
 }
 
-/* The first look, with --deep. */
+/* Reads the replicas of a key for --deep, and makes the key a suspect if anything is wrong. Frees
+ * `item`. */
 static void check_first(void *state, void *item)
 {
     struct checker *checker = state;
@@ -259,7 +266,9 @@ static void check_first(void *state, void *item)
     free(item);
 }
 
-/* Sends the last findings to the master. After a few failures, it does not try any more. */
+/* Sends the checker's current findings to the master, and returns whether it accepted them. A
+ * failure counts only if `required` is set. The first such failure is printed, and after
+ * FAILURES_MAX of them no more reports are sent. */
 static bool send_findings(struct checker *checker, const struct key *key, bool required)
 {
     enum { FAILURES_MAX = 10 };
@@ -273,8 +282,8 @@ static bool send_findings(struct checker *checker, const struct key *key, bool r
     return accepted;
 }
 
-/* The master may repair or move a replica between a check and its report. The key is therefore
- * checked again after each report, until the record agrees with the volumes. */
+/* Reports the findings until the master's record agrees with the volumes. The key is checked again
+ * after each report, because the master may have repaired or moved a replica in the meantime. */
 static void update_record(struct checker *checker, const struct key *key)
 {
     enum { TRIES = 3 };
@@ -284,8 +293,9 @@ static void update_record(struct checker *checker, const struct key *key)
             return;
 }
 
-/* The master cannot see for itself that the content of a replica is corrupt, so it is told first.
- * The report afterwards makes it count the replicas again. */
+/* Asks the master to repair a key, and returns true if the key has no problems afterwards. Corrupt
+ * replicas are reported first, because the master does not read their content. The report after the
+ * repair makes the master count the replicas again. */
 static bool repair_key(struct checker *checker, const struct key *key)
 {
     if (checker->findings.bad.corrupt)
@@ -297,8 +307,8 @@ static bool repair_key(struct checker *checker, const struct key *key)
     return repaired;
 }
 
-/* The second: what is wrong now, is. What could not be repaired is a finding, not a failure of the
- * check. */
+/* Checks a suspect for the second time, repairs it with --repair, and prints any problems that
+ * remain. A failed repair counts as a problem, not as an incomplete check. Frees `item`. */
 static void check_again(void *state, void *item)
 {
     struct checker *checker = state;
@@ -315,10 +325,10 @@ static void check_again(void *state, void *item)
     free(item);
 }
 
-/* --- side by side --- */
+/* --- The first check --- */
 
-/* Holds a page of records and the files of one key, whatever the store's size. `workers` is NULL
- * without --deep. */
+/* Compares a key's record with its scanned files. With --deep, a key without differences is handed
+ * to a worker, which reads its replicas. */
 static enum status compare_key(void *arg, const struct info *info, struct scan_group *group)
 {
     struct verify *verify = arg;
@@ -333,7 +343,8 @@ static enum status compare_key(void *arg, const struct info *info, struct scan_g
     return st ? st : record_failure(verify, ST_OK);
 }
 
-/* The workers are finished before the suspects are flushed: its threads add to them. */
+/* Runs the first check on all keys. The workers also add suspects, so they must finish before the
+ * scan is flushed. */
 static enum status verify_compare(struct verify *verify)
 {
     const struct workers_work work = {checker_begin, check_first, checker_end, verify};
@@ -353,9 +364,10 @@ static enum status verify_compare(struct verify *verify)
     return st;
 }
 
-/* --- suspects --- */
+/* --- The second check --- */
 
-/* The pause lets a PUT or a removal that was under way at the end of the walk come to its end. */
+/* Checks all suspects again. It first pauses, so that the writes and deletions that were in
+ * progress during the first check can finish. */
 static enum status verify_suspects(struct verify *verify)
 {
     const struct workers_work work = {checker_begin, check_again, checker_end, verify};
@@ -377,7 +389,8 @@ static enum status verify_suspects(struct verify *verify)
     return st == ST_NOT_FOUND ? record_failure(verify, ST_OK) : st;
 }
 
-/* Without a second look nothing is reported: what the first one saw may be in motion. */
+/* Runs both checks. Nothing is printed if the first fails, because its differences may be caused by
+ * clients' writes. */
 static enum status verify_keys(struct verify *verify)
 {
     enum status st = verify_compare(verify);
@@ -389,10 +402,11 @@ static enum status verify_keys(struct verify *verify)
     return verify_suspects(verify);
 }
 
-/* --- all of it --- */
+/* --- The command --- */
 
-/* Writes are stopped last, when nothing that was misspelt or is away can leave the store without
- * them; but before anything is looked at. */
+/* Probes the volumes, opens the scratch database, and starts a reconciliation if one is needed.
+ * Starting it stops writes, which must happen before the volumes are scanned. It is the last step
+ * here, so that a typing error or an offline volume cannot leave the store read-only. */
 static enum status verify_begin(struct verify *verify)
 {
     size_t count;
@@ -424,6 +438,7 @@ static enum status verify_begin(struct verify *verify)
     return st;
 }
 
+/* Runs the command and returns the exit status. */
 static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     struct verify *verify = arg;

@@ -1,15 +1,17 @@
 /*
- * A comparison has three passes: the copies of the record (there? whole? alike?), the tombstones
- * against the record, and each file against everything that accounts for it: the record's places,
- * or its garbage, which is what keeps a PUT or a removal under way from being a finding.
+ * Finds the differences between a key's record and its files on the volumes.
  *
- * A look: examiner_run → examine_once → fetch (the record before) → look_at_copies,
- * look_at_tombstones → fetch (the record after) → examine_compare.
+ * examine_compare() makes three checks:
  *
- * The trap that shaped it: between the list of keys and a request for a copy, clients write and
- * delete. Whatever was seen counts only if the record says the same before and after; otherwise it
- * is all done again, with longer pauses, a few times. A key that never rests is ST_BUSY, and
- * counted as unchecked, not as wrong.
+ * 1. Each replica in the record must exist, be intact, and match the others.
+ * 2. No tombstone may cover the current version.
+ * 3. Each file must be either a replica or on the record's garbage list. The garbage list accounts
+ *    for the files of writes and deletions that are in progress.
+ *
+ * examiner_run() fetches current data for that comparison. Clients may change the key at any time,
+ * so it reads the record before and after it queries the volumes. If the two records differ, it
+ * tries again after a pause. A key that keeps changing results in ST_BUSY, and counts as unchecked
+ * rather than as a problem.
  */
 #include "tools/larder/recovery/examine.h"
 
@@ -39,8 +41,8 @@ const char *problem_word(enum problem problem)
     return words[problem];
 }
 
-/* Whether the file is of that version. Both namings of a first version may give the same path: then
- * a file tells no more than that. */
+/* Returns whether the file belongs to the version with this generation and naming scheme. For some
+ * keys, both schemes give generation 0 the same path, so the file matches either scheme. */
 static bool is_version(const struct key *key, const struct scan_file *file, uint64_t generation,
                        enum naming naming)
 {
@@ -48,7 +50,7 @@ static bool is_version(const struct key *key, const struct scan_file *file, uint
            (file->naming == naming || (generation == 0 && name_same(key)));
 }
 
-/* The copy that the record means at a place; NULL: it is not there. */
+/* Returns the file that holds the record's version at `place`, or NULL if there is none. */
 static struct scan_file *find_replica(const struct scan_group *group, const struct record *record,
                                       const char *place)
 {
@@ -61,15 +63,15 @@ static struct scan_file *find_replica(const struct scan_group *group, const stru
     return NULL;
 }
 
-/* --- comparing --- */
+/* --- Comparing a record with files --- */
 
-/* What one comparison looks at. */
+/* The inputs and results of one comparison. */
 struct comparison {
     const struct inventory *inventory;
-    const struct record *record; /* NULL: the index has none */
+    const struct record *record; /* The key's record, or NULL if the index has none. */
     const struct scan_group *group;
     struct findings *findings;
-    enum status st; /* a failed allocation is told once, at the end */
+    enum status st; /* ST_NO_MEMORY if an allocation failed. It is checked once, at the end. */
 };
 
 PRINTF_LIKE(5, 6)
@@ -94,7 +96,8 @@ static void add_finding(struct comparison *comparison, enum problem problem, con
     va_end(args);
 }
 
-/* By itself: its size against its attribute, its MD5 against the index. True where it is sound. */
+/* Checks a replica's size against its attribute, and its MD5 against the index. Returns true if
+ * both match, and adds a finding otherwise. */
 static bool check_replica(struct comparison *comparison, const struct scan_file *file)
 {
     const char *md5 = comparison->record->md5;
@@ -112,7 +115,7 @@ static bool check_replica(struct comparison *comparison, const struct scan_file 
     return false;
 }
 
-/* Against another sound copy: all copies of a version are the same. */
+/* Adds a finding if a replica's size or MD5 differs from that of the replica `other`. */
 static void check_against(struct comparison *comparison, const struct scan_file *file,
                           const struct scan_file *other)
 {
@@ -126,8 +129,8 @@ static void check_against(struct comparison *comparison, const struct scan_file 
                     other->md5);
 }
 
-/* Returns the first of the replicas that agree with the most others. That is no proof that it is
- * intact, but it makes the output name the replica that stands out. */
+/* Returns the first of the replicas that match the most others. That replica is not necessarily
+ * intact, but using it as the reference makes the output name the odd one out. */
 static const struct scan_file *most_common(const struct scan_file *const *files, size_t count)
 {
     const struct scan_file *best = NULL;
@@ -144,6 +147,8 @@ static const struct scan_file *most_common(const struct scan_file *const *files,
     return best;
 }
 
+/* Checks each replica in the record, and fills in the report for the master. A replica at an
+ * excluded location keeps the state that the record gives it. */
 static void check_replicas(struct comparison *comparison)
 {
     const struct record *record = comparison->record;
@@ -173,7 +178,8 @@ static void check_replicas(struct comparison *comparison)
             intact[intact_count++] = file;
         }
     }
-    /* A difference does not show which one is corrupt, so none is marked. */
+    /* A difference between two replicas does not show which is corrupt, so neither is marked as
+     * bad. */
     const struct scan_file *reference = most_common(intact, intact_count);
     for (size_t i = 0; i < intact_count; i++)
         check_against(comparison, intact[i], reference);
@@ -188,8 +194,9 @@ static void check_replicas(struct comparison *comparison)
                     record->place_count);
 }
 
-/* New versions have higher generations than any tombstone, so one that reaches the live version
- * is left over from a lost index. */
+/* Adds a finding for each tombstone that covers the record's version. A new version always gets a
+ * higher generation than the key's tombstones, so such a tombstone must date from an index that was
+ * lost. */
 static void check_tombstones(struct comparison *comparison)
 {
     const struct scan_list *list = &comparison->group->tombstones;
@@ -201,7 +208,8 @@ static void check_tombstones(struct comparison *comparison)
                 list->items[i].generation);
 }
 
-/* Without a record nothing is: not even garbage, which is a part of it. */
+/* Returns whether the record lists the file as a replica or as garbage. Returns false if there is
+ * no record. */
 static bool is_accounted_for(const struct comparison *comparison, const struct scan_file *file)
 {
     const struct record *record = comparison->record;
@@ -218,7 +226,6 @@ static bool is_accounted_for(const struct comparison *comparison, const struct s
     return false;
 }
 
-/* Only a visible version has copies to be missed; files are looked at in any case. */
 enum status examine_compare(const struct inventory *inventory, const struct info *info,
                             const struct scan_group *group, struct findings *findings)
 {
@@ -237,18 +244,19 @@ enum status examine_compare(const struct inventory *inventory, const struct info
     return comparison.st;
 }
 
-/* --- a fresh look --- */
+/* --- Examining the current state of a key --- */
 
-/* The pauses, doubled each time, add up to 1.5 s. */
+/* The pause doubles after each attempt, and all pauses add up to about 1.5 seconds. */
 enum { TRIES = 6, PAUSE_MS = 50 };
 
 struct examiner {
-    struct examine_options options; /* what they point to is shared by all threads */
+    /* The objects that these options point to are shared by all threads. */
+    struct examine_options options;
     struct client *client;
     struct http_fetcher *fetcher;
     struct scan_reader *reader;
-    struct scan_group scanned; /* what the walk found of the key at hand */
-    struct scan_group fresh;   /* what is there now */
+    struct scan_group scanned; /* The files that the walk found for the current key. */
+    struct scan_group fresh;   /* The files that exist now. */
 };
 
 struct examiner *examiner_new(const struct examine_options *options)
@@ -278,15 +286,19 @@ void examiner_free(struct examiner *examiner)
     free(examiner);
 }
 
-/* A reader that must keep a rate sleeps here; the volume waits meanwhile. */
+/* Limits the rate at which replicas are read, by sleeping during the download. */
 static void throttle_read(void *arg, size_t bytes)
 {
     throttle_moved(arg, bytes);
 }
 
-/* Asks for the file, or reads it, and corrects what is known of it; *there is false where it is
- * gone. A volume does not serve a file of the wrong size; then what the walk saw tells more than
- * that it is missing. */
+/*
+ * Updates the size and MD5 of `file` with a HEAD request, or by reading the file if `deep` is set.
+ * Sets `*exists` to false if the file is gone.
+ *
+ * A volume server does not serve a file of the wrong size. If the walk saw such a file, it still
+ * counts as existing, so that it is reported as corrupt rather than missing.
+ */
 static enum status refresh_file(struct examiner *examiner, struct scan_file *file, bool deep,
                                 bool *exists)
 {
@@ -313,9 +325,9 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     return ST_OK;
 }
 
-/* Candidates are the files that the walk found, and the copies that readers are sent to. With
- * --deep these are read, and so is a copy that is known to be corrupt. What is no copy is only
- * asked for. */
+/* Fills `examiner->fresh` with the key's files that exist now. It checks the files that the walk
+ * found and the replicas that the record lists. A replica is read in full if `deep` is set or the
+ * record marks it as corrupt. All other files get a HEAD request. */
 static enum status refresh_files(struct examiner *examiner, const struct record *record, bool deep)
 {
     struct scan_group *fresh = &examiner->fresh;
@@ -345,7 +357,8 @@ static enum status refresh_files(struct examiner *examiner, const struct record 
     return st;
 }
 
-/* Returns true if replicas differ in size and the record's MD5 can tell which are intact. */
+/* Returns true if the replicas differ in size and the record has an MD5 that can identify the
+ * intact ones. */
 static bool needs_reading(const struct scan_group *group, const struct record *record)
 {
     const struct scan_file *previous = NULL;
@@ -358,7 +371,7 @@ static bool needs_reading(const struct scan_group *group, const struct record *r
     return false;
 }
 
-/* The tombstone that is looked for. */
+/* A search for one key in a list of tombstones. */
 struct tombstone_search {
     const struct key *key;
     struct scan_file tombstone;
@@ -375,8 +388,9 @@ static enum status compare_tombstone(void *arg, const struct key *key, uint64_t 
     return ST_OK;
 }
 
-/* Those that the walk found are asked for again where they would be a finding. The whole list has
- * to be read for it, but a tombstone over a live value is a rare thing. */
+/* Checks whether the scanned tombstones that cover the record's version still exist. Each check
+ * reads the disk's whole list of tombstones, which is acceptable because such tombstones are
+ * rare. */
 static enum status refresh_tombstones(struct examiner *examiner, const struct record *record)
 {
     const struct inventory *inventory = examiner->options.inventory;
@@ -399,7 +413,8 @@ static enum status refresh_tombstones(struct examiner *examiner, const struct re
     return st;
 }
 
-/* A key that the master does not have is one whose record is absent. */
+/* Initializes `info` and fetches the key's record. A key that the master does not have gets an
+ * absent record. */
 static enum status fetch_record(struct examiner *examiner, const struct key *key, struct info *info)
 {
     info_init(info);
@@ -407,7 +422,7 @@ static enum status fetch_record(struct examiner *examiner, const struct key *key
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
-/* ST_BUSY where something happened to the key meanwhile. */
+/* Makes one attempt to examine a key. Returns ST_BUSY if the record changed during the attempt. */
 static enum status examine_once(struct examiner *examiner, const struct key *key,
                                 struct findings *findings)
 {
@@ -467,7 +482,6 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
     return accepted;
 }
 
-/* A REBALANCE mends whatever is wrong with copies. */
 bool examiner_repair(struct examiner *examiner, const struct key *key,
                      const struct findings *findings)
 {

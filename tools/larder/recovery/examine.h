@@ -1,8 +1,7 @@
 /*
- * What the index says of a key against what is on the volumes: of what a walk has found
- * (examine_compare), or afresh (examiner_run): its record by the master, its copies on their
- * volumes. Clients go on meanwhile, so the record is read before and after, and a look counts only
- * where nothing changed in between.
+ * Compares one key's record with its files on the volumes, for `larder verify`. examine_compare()
+ * uses the files that an earlier walk found. An examiner queries the master and the volumes again,
+ * and is safe to use while clients are writing.
  */
 #ifndef LARDER_TOOLS_EXAMINE_H
 #define LARDER_TOOLS_EXAMINE_H
@@ -25,67 +24,73 @@ struct scan_group;
 struct throttle;
 
 enum problem {
-    PROBLEM_MISSING,   /* a copy that the index has is not there */
-    PROBLEM_EXTRA,     /* a file that the index knows nothing of */
-    PROBLEM_SIZE,      /* a copy is longer or shorter than it should be */
-    PROBLEM_MD5,       /* a copy's MD5 is another than the index has */
-    PROBLEM_FEW,       /* there are fewer copies than wanted */
-    PROBLEM_TOMBSTONE, /* one on a volume says that a live version is deleted */
+    PROBLEM_MISSING,   /* A replica that the index lists does not exist. */
+    PROBLEM_EXTRA,     /* The index does not refer to a file. */
+    PROBLEM_SIZE,      /* A replica has the wrong size. */
+    PROBLEM_MD5,       /* A replica's MD5 differs from the index or from the other replicas. */
+    PROBLEM_FEW,       /* The object is under-replicated. */
+    PROBLEM_TOMBSTONE, /* A tombstone on a volume marks the current version as deleted. */
     PROBLEM_COUNT
 };
 
-/* "missing", …: as it is told. */
+/* Returns the name of a problem in the command's output, such as "missing". */
 const char *problem_word(enum problem problem);
 
 struct finding {
     enum problem problem;
-    uint64_t generation;              /* of the file */
-    char place[VOLUME_NAME_MAX + 16]; /* "": of the key as a whole */
-    char detail[160];                 /* for people; cut off where it is longer */
+    uint64_t generation; /* The generation of the affected file. */
+    /* The file's location, or "" if the problem affects the whole key. */
+    char place[VOLUME_NAME_MAX + 16];
+    char detail[160]; /* A description for the user, truncated if necessary. */
 };
 
-/* Zero it to make an empty one; free() the list at the end. */
+/* The problems of one key. A zeroed struct is empty. The caller must free() `list`. */
 struct findings {
     struct finding *list;
     size_t count, capacity;
-    /* What the record of this generation should say about its replicas: */
+    /* These members are the report for the master. `bad` is the set of bad replicas that the record
+     * of `generation` should have. */
     uint64_t generation;
-    char fingerprint[MD5_HEX + 1]; /* see record_fingerprint() */
+    char fingerprint[MD5_HEX + 1]; /* The result of record_fingerprint() for the examined record. */
     struct bad_replicas bad;
     bool differs_from_record;
 };
 
-/* Fills `findings` with what is wrong, of places that were not left out. `info` NULL: the index has
- * nothing of the key. Pure. ST_NO_MEMORY: some may lack. */
+/* Replaces `findings` with the differences between a record and the files in `group`. `info` is
+ * NULL if the index does not have the key. Replicas at excluded locations are not checked. Does no
+ * I/O. Returns ST_NO_MEMORY if some findings may be missing. */
 enum status examine_compare(const struct inventory *inventory, const struct info *info,
                             const struct scan_group *group, struct findings *findings) MUST_CHECK;
 
 struct examine_options {
-    const char *masters; /* as client_new() takes them */
+    const char *masters; /* The masters' addresses, for client_new(). */
     const struct inventory *inventory;
-    const struct scan *scan;   /* what the walk found, and where else files of the key may be */
-    struct throttle *throttle; /* of bytes read */
-    bool deep;                 /* read every copy whole */
+    /* The result of the walk, which may have files that no record lists. */
+    const struct scan *scan;
+    struct throttle *throttle; /* The limit on the rate at which replicas are read. */
+    bool deep;                 /* Whether to read every replica in full. */
 };
 
-/* One a thread; sees the scan as it is now. NULL where it cannot be made. */
+/* Creates an examiner for use by one thread, or returns NULL on failure. The examiner sees only the
+ * entries of the scan that have already been flushed. */
 struct examiner *examiner_new(const struct examine_options *options) MUST_CHECK;
-/* Before scan_discard(). NULL is fine. */
+/* Frees an examiner, which may be NULL. Call this before scan_discard(). */
 void examiner_free(struct examiner *examiner);
 
-/* Fills `findings`. Blocks for several requests, and seconds where the key is in motion; returns
- * early at a signal. ST_BUSY where clients changed the key all the time; for other failures it has
- * said what could not be reached. */
+/* Examines the current state of a key and fills in `findings`. Blocks for several requests, or for
+ * seconds if the key is being changed. Returns ST_BUSY if the key kept changing, and returns early
+ * if a signal arrives. Prints an error if a server cannot be reached. */
 enum status examiner_run(struct examiner *examiner, const struct key *key,
                          struct findings *findings) MUST_CHECK;
 
-/* Tells the master which replicas are bad, according to `findings`. Returns false if the master did
- * not accept that; the reason is then printed if `explains` is set. */
+/* Reports the bad replicas in `findings` to the master. Returns false if the master did not accept
+ * the report, and then prints the reason if `print_error` is set. */
 bool examiner_report(struct examiner *examiner, const struct key *key,
                      const struct findings *findings, bool print_error) MUST_CHECK;
 
-/* Has the master look at the copies of the key, and make those that are missing or damaged. False
- * where it did not, or nothing of `findings` can be mended so. */
+/* Sends a REBALANCE request, which makes the master replace the key's missing and corrupt replicas.
+ * Returns false if the request fails. Also returns false, without sending it, if the only findings
+ * are extra files and tombstones. */
 bool examiner_repair(struct examiner *examiner, const struct key *key,
                      const struct findings *findings) MUST_CHECK;
 

@@ -1,17 +1,20 @@
 /*
- * The path: inventory_new (the lists as written), or inventory_fetch (the master's) →
- * inventory_moved (what an old index knows of addresses) → inventory_call (each volume is asked) →
- * answers. After inventory_call() nothing changes any more, so any thread may ask.
+ * Builds the list of volumes and disks that a command scans, and checks that the list is complete.
  *
- * Three things are held apart that look alike on a command line: the name (what records and
- * placement use), the address (where it is reached), and the identity (which volume it really is).
- * The name of a volume may change until it was said by one who knows (`named`): the index or the
- * master, else the volume itself.
+ * Each volume has three identifiers:
  *
- * What shaped it: a walk that passes over a volume makes an index without its values, and that
- * looks like success. So everything that is not what it should be ends the work here, with the
- * option that leaves it out on purpose in the message: a volume that is down, a disk that is not
- * mounted, a name that is misspelt or doubled.
+ * - Its name is what records and placement use.
+ * - Its address is where it can be reached. The name and the address are the same unless the volume
+ *   has moved.
+ * - Its identity is a random ID that the volume server reports.
+ *
+ * The text on the command line may be either a name or an address. An old index or the master can
+ * confirm the name. Otherwise, inventory_probe() uses the name that the volume server reports.
+ *
+ * If a scan silently skipped a volume, a rebuild would appear to succeed but lose that volume's
+ * objects. Anything unexpected is therefore an error, such as a volume that is down, a disk that is
+ * not mounted, or a misspelled or duplicate name. The message shows how to exclude the volume
+ * deliberately.
  */
 #include "tools/larder/recovery/inventory.h"
 
@@ -40,25 +43,27 @@ struct name {
 
 struct inventory {
     struct inventory_volume *volumes;
-    const char **names; /* of the volumes (their own memory); what placement wants */
+    const char **names; /* Pointers to the names in `volumes`, in the form that placement needs. */
     size_t count;
-    struct name *excluded; /* names or addresses of volumes and places */
+    struct name *excluded; /* The names or addresses in --without. */
     size_t excluded_count;
-    struct name *unlisted; /* volumes that an old index has, and the list does not */
+    struct name *unlisted; /* The store's volumes that are missing from `volumes`. */
     size_t unlisted_count, unlisted_capacity;
     struct place *places;
     size_t place_count, place_capacity;
-    char store[IDENTITY_SIZE + 1]; /* "": no volume has told one */
-    struct epoch *epochs;          /* of its index */
+    char store[IDENTITY_SIZE + 1]; /* The store's ID, or "" if no volume has reported one. */
+    struct epoch *epochs; /* The epochs in which the store's indexes wrote to the volumes. */
     size_t epoch_count, epoch_capacity;
-    unsigned shard; /* whose owners count; 0: those of all */
+    unsigned shard; /* The only shard whose ownership is checked, or 0 for all shards. */
     struct owner_list shards;
-    struct json *reported; /* by the master; owns what volumes have of it. NULL: it was not asked */
+    /* The master's list of volumes, or NULL if the inventory did not come from a master. It owns
+     * the strings that `volumes` points to. */
+    struct json *reported;
 };
 
-/* --- names --- */
+/* --- Names --- */
 
-/* True where `place` is the volume, or "volume/svXX". */
+/* Returns whether `place` is `volume` itself or one of its disks, "VOLUME/svXX". */
 static bool is_on(const char *place, const char *volume)
 {
     size_t len = strlen(volume);
@@ -67,7 +72,8 @@ static bool is_on(const char *place, const char *volume)
     return place[len] == 0 || (place[len] == '/' && inventory_is_disk_name(place + len + 1));
 }
 
-/* By either, the name or the address: one does not know which an operator has written. */
+/* Returns whether `place` is on one of the inventory's volumes. Both names and addresses match,
+ * because the user may have typed either. */
 static bool is_listed(const struct inventory *inventory, const char *place)
 {
     for (size_t i = 0; i < inventory->count; i++)
@@ -76,6 +82,7 @@ static bool is_listed(const struct inventory *inventory, const char *place)
     return false;
 }
 
+/* Returns whether `place` equals a name in `list` or is a disk of one. */
 static bool is_among(const struct name *list, size_t count, const char *place)
 {
     for (size_t i = 0; i < count; i++)
@@ -94,7 +101,8 @@ bool inventory_excludes(const struct inventory *inventory, const char *place)
            is_among(inventory->excluded, inventory->excluded_count, resolved);
 }
 
-/* Of two volumes where one is a path below the other the longer name is meant. */
+/* One volume's name may be a prefix of another's, as with "host:1" and "host:1/path". The longest
+ * match wins. */
 void inventory_reach(const struct inventory *inventory, const char *place,
                      char resolved[INVENTORY_PLACE])
 {
@@ -117,9 +125,9 @@ bool inventory_is_disk_name(const char *name)
            strspn(name + 2, "0123456789ABCDEF") == strlen(name + 2);
 }
 
-/* --- the lists --- */
+/* --- Creating an inventory --- */
 
-/* A name twice would be two copies on one volume, so it is refused. */
+/* Adds a volume. A duplicate is rejected, because each of its files would count as two replicas. */
 static enum status add_volume(struct inventory *inventory, const char *text)
 {
     struct inventory_volume *volume = &inventory->volumes[inventory->count];
@@ -136,7 +144,8 @@ static enum status add_volume(struct inventory *inventory, const char *text)
     return ST_OK;
 }
 
-/* Whether there is such a volume is asked later, when an old index was read. */
+/* Adds an item of --without. check_exclusions() checks later that it exists, because it may name a
+ * volume that only the old index has. */
 static enum status add_exclusion(struct inventory *inventory, const char *text)
 {
     struct name *name = &inventory->excluded[inventory->excluded_count++];
@@ -188,7 +197,9 @@ void inventory_for_shard(struct inventory *inventory, unsigned shard)
     inventory->shard = shard;
 }
 
-/* By its name first: the address of one may have been the name of another. */
+/* Returns the volume with this name, or otherwise one with this address whose name is not
+ * confirmed. Returns NULL if there is none. Names take priority, because one volume's address may
+ * be another volume's name. */
 static struct inventory_volume *find_volume(const struct inventory *inventory, const char *name,
                                             const char *address)
 {
@@ -224,9 +235,9 @@ enum status inventory_moved(struct inventory *inventory, const char *name, const
     return ST_OK;
 }
 
-/* --- the master's list --- */
+/* --- The master's list of volumes --- */
 
-/* An older master tells names only. */
+/* Copies the details of a volume from the master's list. Older masters report only the name. */
 static void copy_master_entry(struct inventory_volume *volume, const struct json *reported)
 {
     const char *address = string_member(reported, "address");
@@ -241,8 +252,8 @@ static void copy_master_entry(struct inventory_volume *volume, const struct json
     volume->added_ms = json_int(json_member(reported, "added"), 0);
 }
 
-/* A volume without a name is something that we do not know: to go on without it would be to
- * overlook a volume. */
+/* An entry without a name makes the whole list invalid, because skipping the entry would omit a
+ * volume. */
 enum status inventory_fetch(struct inventory **created, struct client *client,
                             const struct option_list *without)
 {
@@ -274,9 +285,11 @@ enum status inventory_fetch(struct inventory **created, struct client *client,
     return valid ? st : ST_PEER;
 }
 
-/* --- what is to be right before any volume is asked --- */
+/* --- Checks before the volumes are probed --- */
 
-/* A name that is misspelt would else only be told after a volume that is down. */
+/* Checks that every item of --without is a known volume or one of its disks. This check comes
+ * first, so that a misspelled name is reported instead of the offline volume that the user meant to
+ * exclude. */
 static enum status check_exclusions(const struct inventory *inventory)
 {
     enum status st = ST_OK;
@@ -293,7 +306,8 @@ static enum status check_exclusions(const struct inventory *inventory)
     return st;
 }
 
-/* Of an index that is not theirs every value would be a fault: said once, and of one volume. */
+/* Fails if the master reports a volume as foreign and gives a reason. Every object on such a volume
+ * would otherwise be listed as a problem. Only the first foreign volume is reported. */
 static enum status check_owners(const struct inventory *inventory)
 {
     for (size_t i = 0; i < inventory->count; i++) {
@@ -308,18 +322,20 @@ static enum status check_owners(const struct inventory *inventory)
     return ST_OK;
 }
 
-/* --- what a volume says of itself --- */
+/* --- A volume's health response --- */
 
-/* x1 */
+/* The state of the probe of one volume. */
 struct probe {
     struct inventory *inventory;
     struct inventory_volume *volume;
     struct http_fetcher *fetcher;
-    struct owner busy; /* x2 */
-    enum status st;    /* x3 */
+    struct owner
+        busy;       /* The running master that uses the volume. Its store is "" if there is none. */
+    enum status st; /* The error that a callback has found, or ST_OK. */
 };
 
-/* Called for each disk of a health answer. */
+/* Fails the probe if a disk is missing and not excluded. An unmounted disk looks like an empty
+ * directory, so a scan would not notice it. */
 static void check_disk(void *arg, const char *name, const struct json *disk)
 {
     struct probe *probe = arg;
@@ -334,7 +350,9 @@ static void check_disk(void *arg, const char *name, const struct json *disk)
     probe->st = ST_UNAVAILABLE;
 }
 
-/* The volume was told its name by the master, and may have got another address since. */
+/* Copies the identity from a health response, and checks the disks. If the volume's name is not
+ * confirmed, it also adopts the name in the response, which the volume server once received from
+ * the master. */
 static enum status apply_health(struct probe *probe, const struct json *health)
 {
     struct inventory_volume *volume = probe->volume;
@@ -353,7 +371,8 @@ static enum status apply_health(struct probe *probe, const struct json *health)
     return probe->st;
 }
 
-/* Places that were left out do not become places at all. */
+/* Adds a location to scan, unless it is excluded. `subvolume` is "" for the volume's top
+ * directory. */
 static enum status add_place(struct inventory *inventory, size_t volume, const char *subvolume)
 {
     struct place place = {.volume = volume};
@@ -370,16 +389,16 @@ static enum status add_place(struct inventory *inventory, size_t volume, const c
     return ST_OK;
 }
 
-/* --- whose they are --- */
+/* --- Ownership --- */
 
 enum {
-    TRIES = 10, /* a master that was killed counts as heard for a second */
+    TRIES = 10, /* A killed master still appears active for a second, so the check is repeated. */
     WAIT_MS = 300,
-    WEBDAV_TIMEOUT_MS = 10000, /* for an answer of a plain server */
-    WEBDAV_WAIT_MS = 2500      /* until a master that lives has written there again */
+    WEBDAV_TIMEOUT_MS = 10000, /* The timeout for a request to a WebDAV volume. */
+    WEBDAV_WAIT_MS = 2500      /* Long enough for a running master to rewrite its owner file. */
 };
 
-/* Each disk tells its own number of a turn; the highest holds. */
+/* Adds an epoch. Disks may report different numbers for the same epoch, and the highest is kept. */
 static enum status add_epoch(struct inventory *inventory, const struct epoch *epoch)
 {
     for (size_t i = 0; i < inventory->epoch_count; i++)
@@ -397,7 +416,9 @@ static enum status add_epoch(struct inventory *inventory, const struct epoch *ep
     return ST_OK;
 }
 
-/* As the volume has it in a line of text. */
+/* Processes one owner line (common/format/owner.h), and ignores it if it is invalid. `active` is
+ * set if the master in that line is running. Fails the probe if the owner is a different store from
+ * that of earlier lines. */
 static void add_owner(struct probe *probe, const char *text, bool active)
 {
     struct owner owner;
@@ -423,7 +444,8 @@ static void add_disk_owner(void *arg, const char *name UNUSED, const struct json
     add_owner(arg, string_member(disk, "owner"), json_bool(json_member(disk, "heard"), false));
 }
 
-/* Appends a file that a master keeps on a plain server; nothing where there is none. */
+/* Appends the content of /.larder/FILE on a WebDAV volume to `text`. Appends nothing if the
+ * response is not 200. */
 static enum status read_webdav_file(const struct probe *probe, const char *file, struct buf *text)
 {
     const struct inventory_volume *volume = probe->volume;
@@ -445,6 +467,8 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
     return st ? st : buf_ok(text) ? ST_OK : ST_NO_MEMORY;
 }
 
+/* Reads the volume's shard list into `list`, and keeps it in the inventory if it is the newest so
+ * far. The addresses are dropped, because they point into temporary text. */
 static enum status read_shards(const struct probe *probe, const struct json *health,
                                struct owner_list *list)
 {
@@ -459,8 +483,9 @@ static enum status read_shards(const struct probe *probe, const struct json *hea
     return st;
 }
 
-/* Takes the owners that count, and appends their lines. With `before`, those of a while ago, one
- * whose line has changed is heard. True where one has not let go. */
+/* Reads the relevant owner files of a WebDAV volume, and appends their lines to `lines`. `before`
+ * is NULL or holds the lines of an earlier call; an owner whose line has changed since then is
+ * active. Returns true if any owner has not released the volume. */
 static bool read_owners(struct probe *probe, const struct owner_list *list, const char *before,
                         struct buf *lines)
 {
@@ -480,7 +505,8 @@ static bool read_owners(struct probe *probe, const struct owner_list *list, cons
     return held;
 }
 
-/* A master writes its line anew every second, each time a little different. */
+/* Checks whether a running master uses a WebDAV volume. A running master changes its owner file
+ * every second, so the files are read twice with a pause in between. */
 static void check_webdav_owners(struct probe *probe, const struct owner_list *list)
 {
     struct buf lines = BUF_INIT, later = BUF_INIT;
@@ -492,8 +518,9 @@ static void check_webdav_owners(struct probe *probe, const struct owner_list *li
     buf_free(&later);
 }
 
-/* Asks for the health of the volume, until no master uses it where none may. Without `why` it was
- * said what fails. */
+/* Fetches the volume's health response, which is NULL for a WebDAV volume. For a rebuild, it also
+ * records the volume's owners, and returns ST_BUSY if a master is still using the volume after a
+ * few attempts. On failure, `why` holds the reason, or is empty if an error has been printed. */
 static enum status fetch_health(struct probe *probe, struct json **health, char *why)
 {
     const struct inventory *inventory = probe->inventory;
@@ -507,7 +534,7 @@ static enum status fetch_health(struct probe *probe, struct json **health, char 
             volume_health(probe->fetcher, volume->address, inventory->shard, health, why);
         if (st)
             return st;
-        why[0] = '\0'; /* a WebDAV server's 404 for the health check is not a failure */
+        why[0] = '\0'; /* A WebDAV server's 404 for the health check is not a failure. */
         st = read_shards(probe, *health, &list);
         if (st || (inventory->reported && !inventory->shard))
             return st;
@@ -522,7 +549,7 @@ static enum status fetch_health(struct probe *probe, struct json **health, char 
         if (probe->st || !probe->busy.store[0])
             return probe->st;
         if (!*health)
-            break; /* that took long enough */
+            break; /* check_webdav_owners() has already waited. */
     }
     if (!interrupt_seen())
         output_error("%s is in use by the master %s; stop it first%s", volume->name,
@@ -534,10 +561,10 @@ static enum status fetch_health(struct probe *probe, struct json **health, char 
     return ST_BUSY;
 }
 
-/* --- asking all --- */
+/* --- Probing all volumes --- */
 
-/* Health before the listing, so that a missing disk is told as such and not as an empty one. The
- * volume's own directory is a place as well: with one subvolume all values are there. */
+/* Probes one volume and adds its locations. The volume's top directory is also a location, because
+ * it holds all objects if the store uses --subvolumes=1. */
 static enum status probe_volume(struct inventory *inventory, size_t i, struct http_fetcher *fetcher)
 {
     char why[VOLUME_WHY] = "";
@@ -568,8 +595,8 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
     return st;
 }
 
-/* One volume under two names would count as two copies. Two under one name: one is at the old
- * address of the other, which has moved. */
+/* Fails if two entries have the same identity, because their files would count twice. Also fails if
+ * two have the same name, which can happen if a volume runs at the former address of another. */
 static enum status check_duplicates(const struct inventory *inventory)
 {
     for (size_t i = 0; i < inventory->count; i++)
@@ -590,8 +617,9 @@ static enum status check_duplicates(const struct inventory *inventory)
     return ST_OK;
 }
 
-/* Volumes that were added while the master ran are easily forgotten on the command line, and with
- * them all that stands on them alone. Asked last, when all have told their names. */
+/* Fails if a volume of the store is neither listed nor excluded. Users easily forget volumes that
+ * were added while the master was running. This check comes last, because probing may change the
+ * names of the volumes. */
 static enum status check_unlisted(const struct inventory *inventory)
 {
     enum status st = ST_OK;
@@ -607,8 +635,9 @@ static enum status check_unlisted(const struct inventory *inventory)
     return st;
 }
 
-/* Blocks for two requests a volume, one volume after the other. All of them are asked, so that all
- * that are down are said at once; but one that is in use, or another store's, is enough. */
+/* The volumes are probed one at a time. Probing continues after a volume that is down, so that all
+ * such volumes are reported together. It stops at a volume that is in use or belongs to another
+ * store. */
 enum status inventory_probe(struct inventory *inventory)
 {
     enum status first = check_exclusions(inventory);
@@ -632,9 +661,9 @@ enum status inventory_probe(struct inventory *inventory)
     return first ? first : check_unlisted(inventory);
 }
 
-/* Two volumes may have changed places, or one been made anew: then what is there tells nothing of
- * the one that the master means. The list is asked for anew, as the master's own view of who
- * answers where may have changed while the volumes were called. */
+/* If two volumes have swapped addresses, or one was replaced, the scan would see the wrong files.
+ * The master's list is fetched again, because it may have changed while the volumes were being
+ * probed. */
 enum status inventory_confirm(const struct inventory *inventory, struct client *client)
 {
     struct inventory *now;
@@ -662,9 +691,8 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
     return st;
 }
 
-/* --- answers --- */
+/* --- Accessors --- */
 
-/* Their order is the operator's; placement does not depend on it. */
 const char *const *inventory_volumes(const struct inventory *inventory, size_t *count)
 {
     *count = inventory->count;

@@ -1,8 +1,11 @@
 /*
- * Who the volumes are: whether each is larder's or a plain WebDAV server, its identity, its name in
- * the store and the address at which it is reached, and its places (disks). A volume that cannot be
- * reached ends the work, unless it was left out on purpose: what is on it would be missing from the
- * result.
+ * An inventory describes the volumes that a command works on: their names, addresses and
+ * identities, and the locations (struct place) that can hold replicas. A location is either a disk,
+ * "VOLUME/svXX", or a volume's top directory.
+ *
+ * Create an inventory with inventory_new() or inventory_fetch(), and call inventory_probe() before
+ * scanning it. Every volume must be reachable, unless the user has excluded it with --without.
+ * After inventory_probe(), the inventory does not change, and any thread may read it.
  */
 #ifndef LARDER_TOOLS_INVENTORY_H
 #define LARDER_TOOLS_INVENTORY_H
@@ -22,85 +25,97 @@ struct option_list;
 struct owner_list;
 struct epoch;
 
-/* Bytes of a place as it is reached: an address, "/svXX", and the NUL. */
+/* The buffer size for a location's address, including "/svXX" and the NUL. */
 enum { INVENTORY_PLACE = VOLUME_NAME_MAX + 64 };
 
-/* Texts belong to the inventory. Those of the master are "" where it was not asked, or is an older
- * one. */
+/* One volume. The inventory owns all strings. `kind` and the members after it come from the master,
+ * and are "" or 0 if no master supplied them. */
 struct inventory_volume {
-    char name[VOLUME_NAME_MAX + 1];    /* in the store: what records say */
-    char address[VOLUME_NAME_MAX + 1]; /* where it is reached */
-    bool name_confirmed;               /* whoever knows the name has said it */
-    char identity[IDENTITY_SIZE + 1]; /* what it says itself, after inventory_call(); "": nothing */
-    bool is_larder;                   /* the same; else a plain WebDAV server */
-    const char *kind;                 /* as the master says: "larder", … */
-    const char *state;                /* "up", … */
+    char name[VOLUME_NAME_MAX + 1];    /* The name that records use. */
+    char address[VOLUME_NAME_MAX + 1]; /* The address at which the volume can be reached. */
+    bool name_confirmed;               /* Whether an index or a master supplied the name. */
+    /* The identity that inventory_probe() found, or "" if there is none. */
+    char identity[IDENTITY_SIZE + 1];
+    bool is_larder;    /* Set by inventory_probe(), unless this is a WebDAV volume. */
+    const char *kind;  /* The kind of server, such as "larder". */
+    const char *state; /* The state, such as "up". */
     const char *expected_identity;
-    int64_t added_ms; /* when it joined the store; 0 if the master does not say */
-    const char *why;  /* it may not be used; for people */
+    int64_t added_ms; /* The Unix time at which the volume joined the store. */
+    const char *why;  /* The reason why the master cannot use the volume, as text for the user. */
 };
 
-/* Takes the volumes as the operator wrote them (names, which are addresses as long as nothing else
- * is known), and those to leave out: volumes of the list, places of theirs, or volumes that are not
- * in it any more. ST_BAD_REQUEST (said) for a bad or doubled name. */
+/* Creates an inventory from the values of --volumes and --without. Each volume's address starts out
+ * equal to its name. `without` may contain volumes, disks, and volumes of the store that are not in
+ * `volumes`. Prints an error and returns ST_BAD_REQUEST for an invalid or duplicate name. On
+ * failure, `*created` is NULL. */
 enum status inventory_new(struct inventory **created, const struct option_list *volumes,
                           const struct option_list *without) MUST_CHECK;
-/* The same of the volumes that a running master has (GET /admin/volumes); `without` may be NULL.
- * Blocks; says why where it fails: as client_request(), or ST_PEER for an answer that is no list.
- */
+/* Like inventory_new(), but gets the volumes from a running master. `without` may be NULL. Blocks,
+ * and prints an error on failure. Returns the errors of client_request(), or ST_PEER if the
+ * response is not a list of volumes. */
 enum status inventory_fetch(struct inventory **created, struct client *client,
                             const struct option_list *without) MUST_CHECK;
 void inventory_free(struct inventory *inventory);
 
-/* The volume `name` is reached at `address`, as an index says that is to be replaced. One of the
- * list that was written in either way is meant; one that the list does not have ends
- * inventory_call(), unless it was left out. */
+/* Records that the store has a volume with this name and address. If the inventory lists the volume
+ * by either of them, its entry is updated. Otherwise, inventory_probe() fails unless the volume is
+ * excluded. */
 enum status inventory_moved(struct inventory *inventory, const char *name,
                             const char *address) MUST_CHECK;
 
-/* An index of this shard is to be made: inventory_call() is about its owners alone. */
+/* Prepares for the rebuild of one shard. inventory_probe() then ignores the masters of other
+ * shards, which may keep running. */
 void inventory_for_shard(struct inventory *inventory, unsigned shard);
 
-/* Asks every volume for its kind, identity and places, and where nobody has said its name, for
- * that. Where no master told of them, none may use them: then an index is to be made of their
- * files. Says why where it fails, of every volume that is down: ST_BAD_REQUEST where the lists are
- * not right, ST_CONFLICT where a volume belongs to another store, ST_BUSY where a master uses it.
+/*
+ * Finds the kind, identity and locations of every volume that is not excluded. For a rebuild, it
+ * also checks that no master is using the volumes. (An inventory is for a rebuild if it came from
+ * inventory_new(), or if inventory_for_shard() was called.)
+ *
+ * Blocks, and prints an error on failure. Returns ST_BAD_REQUEST if --volumes or --without is
+ * wrong, ST_CONFLICT if a volume belongs to another store, and ST_BUSY if a master is using a
+ * volume.
  */
 enum status inventory_probe(struct inventory *inventory) MUST_CHECK;
-/* Whether those that were called are the ones that the master means by their names. Says so of each
- * that is not: ST_CONFLICT. */
+/* Checks that each of the master's volumes is in the inventory, and was probed with the identity
+ * that the master expects. Prints an error for each mismatch, and returns ST_CONFLICT if there is
+ * any. */
 enum status inventory_confirm(const struct inventory *inventory, struct client *client) MUST_CHECK;
 
-/* The names of all volumes, those left out too: placement counts them. */
+/* Returns the names of all volumes. Excluded volumes are included, because placement depends on
+ * them. */
 const char *const *inventory_volumes(const struct inventory *inventory, size_t *count);
-/* One of them, by its position there. */
+/* Returns a volume by its position in inventory_volumes(). */
 const struct inventory_volume *inventory_volume(const struct inventory *inventory, size_t volume);
 
-/* The places that can be walked, after inventory_call(); their numbers are those of a scan. */
+/* Returns the locations that inventory_probe() found. A scan identifies a location by its position
+ * in this array. */
 const struct place *inventory_places(const struct inventory *inventory, size_t *count);
-/* What follows the volume's name in that of a place: "svXX", or "" for its own directory. */
+/* Returns the disk of a location on this volume: "svXX", or "" for the top directory. */
 const char *inventory_disk(const struct inventory *inventory, size_t volume, const char *place);
 
-/* The store whose volumes they are ("": none tells one), and the turns in which its index wrote to
- * them (larder-protocol(7), 'Owners'): one that is made of their files takes its place, so it must
- * know them. After inventory_call(), where no master told of the volumes. */
+/* Returns the ID of the store that owns the volumes, or "" if none was found. Also returns the
+ * epochs in which that store wrote to them. A rebuilt index must record these epochs to take over
+ * the volumes; see larder-protocol(7), 'Owners'. Valid only after inventory_probe() for a
+ * rebuild. */
 const char *inventory_store(const struct inventory *inventory, const struct epoch **epochs,
                             size_t *count);
 
-/* The latest list of shards that a volume has, without addresses; empty where none has one. */
+/* Returns the newest shard list found on any volume, without addresses. It is empty if no volume
+ * has one. */
 const struct owner_list *inventory_shards(const struct inventory *inventory);
 
-/* A place (or volume) as it is reached (cut off where it is longer than any place); the same where
- * nothing else is known. Any thread, after inventory_call(). */
+/* Converts the name of a location or volume to its address. An unknown name is copied unchanged,
+ * and is truncated if it does not fit. */
 void inventory_reach(const struct inventory *inventory, const char *place,
                      char resolved[INVENTORY_PLACE]);
 
-/* True where a place (or the volume that it is on) was left out, so nobody knows what it has. */
+/* Returns whether --without excludes this location or its volume. */
 bool inventory_excludes(const struct inventory *inventory, const char *place);
-/* True where anything was. */
+/* Returns whether --without excludes anything. */
 bool inventory_has_exclusions(const struct inventory *inventory);
 
-/* True for "svXX": at least two upper-case hex digits. */
+/* Returns whether `name` is "sv" followed by two to eight uppercase hex digits. */
 bool inventory_is_disk_name(const char *name);
 
 #endif

@@ -1,3 +1,8 @@
+/*
+ * Compares an inventory with the member lists on the volumes. The master stores a list of the
+ * store's volumes on every volume. The version of a list is the time at which it was written, and
+ * the newest list counts.
+ */
 #include "tools/larder/recovery/members.h"
 
 #include <stdio.h>
@@ -15,20 +20,22 @@
 
 enum {
     TIMEOUT_MS = 5000,
-    DEPTH_MAX = 16, /* of directories on a volume */
-    ROUNDS = 8      /* a volume that was just added may have a newer list */
+    DEPTH_MAX = 16, /* The maximum depth of directories on a volume. */
+    /* The maximum number of update rounds. A volume that was just added may have a newer list. */
+    ROUNDS = 8
 };
 
-/* The list of each volume of an inventory. */
+/* The member lists found on the volumes of an inventory. */
 struct lists {
     const struct inventory *inventory;
     struct http_fetcher *fetcher;
-    struct json **by_volume; /* NULL for a volume that has none */
+    struct json **by_volume; /* Each volume's list, or NULL if the volume has none. */
     size_t count;
-    const struct json *newest; /* NULL if no volume has one */
+    const struct json *newest; /* The newest list, or NULL if there is none. */
 };
 
-/* A volume that does not respond is reported later, by inventory_call(). */
+/* Returns the member list of a larder or WebDAV volume, or NULL if there is none. It prints no
+ * error, because inventory_probe() reports unreachable volumes later. */
 static struct json *read_list(struct http_fetcher *fetcher, const char *address)
 {
     static const char *const paths[] = {"admin/members", ".larder/members"};
@@ -53,7 +60,8 @@ static int64_t version_of(const struct json *list)
     return json_int(json_member(list, "version"), 0);
 }
 
-/* Only the lists of `store` count, unless that is NULL. Call lists_free() even after a failure. */
+/* Reads the lists of all volumes that are not excluded. If `store` is not NULL, only a list of that
+ * store can become `newest`. Call lists_free() even after a failure. */
 static enum status lists_read(struct lists *lists, const struct inventory *inventory,
                               const char *store)
 {
@@ -85,7 +93,8 @@ static void lists_free(struct lists *lists)
     http_fetcher_free(lists->fetcher);
 }
 
-/* A volume that has a new address is recognized by the name in its own list. */
+/* Returns whether the inventory contains a member. A volume that has a new address is recognized by
+ * the name that its own list gives as "self". */
 static bool is_present(const struct lists *lists, const struct json *member)
 {
     const char *name = string_member(member, "name");
@@ -99,8 +108,8 @@ static bool is_present(const struct lists *lists, const struct json *member)
     return false;
 }
 
-/* Returns true only if `directory` and all below it could be listed and have no file. `known` is
- * its listing if that came with its parent's, and NULL otherwise. */
+/* Returns true if `directory` and all its subdirectories could be listed and contain no files.
+ * `known` is the directory's listing if it arrived with that of its parent, and NULL otherwise. */
 static bool has_no_files(struct http_fetcher *fetcher, const char *address, const char *directory,
                          const struct listing *known, unsigned depth)
 {
@@ -160,8 +169,8 @@ static bool is_listed(const struct json *members, const struct inventory_volume 
     return false;
 }
 
-/* The files on a removed volume are stale and could bring deleted keys back, so they are not read.
- */
+/* Removes a volume from the master. The volume's files are stale and could bring deleted keys back,
+ * so they must not be scanned. */
 static enum status remove_volume(struct client *client, const char *name)
 {
     output_error("the volume %s was removed after this index was saved; removing it again", name);
@@ -169,8 +178,9 @@ static enum status remove_volume(struct client *client, const char *name)
     return response_expect(client, st, 200, "remove the volume");
 }
 
-/* A list says nothing about a volume that joined after it was written. A volume that is named in
- * --without must stay, because the repair refuses names that the store does not have. */
+/* Removes the volumes that the master has but the newest list does not. Two kinds of volume stay,
+ * with a warning. One that may have joined after the list was written could still be a member. One
+ * that is named in --without must stay because inventory_probe() rejects unknown names there. */
 static enum status remove_unlisted(struct client *client, const struct lists *lists)
 {
     const struct json *members = json_member(lists->newest, "volumes");
@@ -191,6 +201,8 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
     return st;
 }
 
+/* Adds the members that the master lacks, and counts them in `*added`. If there are none, removes
+ * the volumes that are no longer members. */
 static enum status update_once(struct client *client, const struct option_list *without,
                                const char *store, size_t *added)
 {
@@ -213,7 +225,8 @@ static enum status update_once(struct client *client, const struct option_list *
     return st;
 }
 
-/* A master that is too old to name its store has not written any list. */
+/* A master that is too old to report a store ID has not written any lists, so there is nothing to
+ * do. */
 enum status members_update(struct client *client, const struct option_list *without)
 {
     enum status st = client_request(client, "GET", "/admin/shards");

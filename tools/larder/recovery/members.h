@@ -1,6 +1,6 @@
 /*
- * Finds the volumes that a backup or a command line does not know, in the list of members that the
- * master keeps on every volume (larder-files(5), 'Members'). These functions block.
+ * Finds volumes that are missing from a restored index or from --volumes. It uses the member list
+ * that the master stores on every volume; see larder-files(5), 'Members'. These functions block.
  */
 #ifndef LARDER_TOOLS_MEMBERS_H
 #define LARDER_TOOLS_MEMBERS_H
@@ -12,12 +12,12 @@ struct client;
 struct inventory;
 struct option_list;
 
-/* Adds the volumes of the store that the client's master lacks to that master. It also removes
- * those that have left the store since that index was saved. It prints the cause of a failure. */
+/* Updates the volumes of a master whose index was restored. Adds the volumes that joined the store
+ * after the backup, and removes those that left it. Prints an error on failure. */
 enum status members_update(struct client *client, const struct option_list *without) MUST_CHECK;
 
-/* Makes inventory_call() fail if a volume of the store is neither in the inventory nor left out,
- * unless it responds and holds no object. */
+/* Makes inventory_probe() fail if a volume of the store is neither in the inventory nor excluded. A
+ * volume that responds and holds no objects, such as a drained one, is not required. */
 enum status members_require(struct inventory *inventory) MUST_CHECK;
 
 #endif

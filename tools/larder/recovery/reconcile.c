@@ -1,15 +1,14 @@
 /*
- * The path: reconcile_begin → reconcile_run → visit_all (the list of keys and the scan side by
- * side, then keys that only have work) → visit (one key) → send (a few hundred records) → … → the
- * end.
+ * Reconciles restored indexes with the volumes, for `larder verify --repair`.
  *
- * It can be begun again at any moment: records are sent whole, so one that was sent already comes
- * out as RESOLVE_SAME, and until the last of them has arrived the master takes no writes.
+ * For each index, visit_all_keys() and visit_work() pass every key to resolve(). The records that
+ * have changed are sent to the master in batches. A reconciliation can be interrupted and repeated,
+ * because each record is sent in full and the master refuses writes until the end.
  *
- * The master refuses all other repairs while this one is heard of (larder-protocol(7), 'Restored
- * indexes'). Its name is random, so two repairs never have the same, also on one machine. It goes
- * with everything that the client posts, and by itself every 15 s from a thread with a client of
- * its own: a client is one thread's, and the repair's is busy for as long as a batch takes.
+ * Only one reconciliation may run at a time, so the master grants a lease; see larder-protocol(7),
+ * 'Restored indexes'. The lease is identified by a random ID in the Larder-Repair header of every
+ * POST. A separate thread renews it with its own clients, because a batch can keep the main thread
+ * busy for a long time.
  */
 #include "tools/larder/recovery/reconcile.h"
 
@@ -36,44 +35,47 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    RENEW_MS = 15000, /* the master forgets the name after a minute */
+    RENEW_MS = 15000, /* The lease expires after a minute. */
     TIMEOUT_MS = 10000,
-    BATCH_BYTES = 128 * 1024, /* of records in one request, each of which is one commit */
+    /* The size of a batch of records. The master commits each batch as a whole. */
+    BATCH_BYTES = 128 * 1024,
     POLL_MS = 100,
-    IDLE_TRIES = 600,      /* for writes that are under way */
-    READY_MS = 5000,       /* for the master to claim its disks */
-    POSITIONS_MS = 30000,  /* for shards to hear of each other */
-    QUARANTINED_SHOWN = 20 /* keys of which the last copies are in quarantine */
+    IDLE_TRIES = 600,      /* The number of polls while waiting for writes in progress. */
+    READY_MS = 5000,       /* The longest wait for the master to claim its disks. */
+    POSITIONS_MS = 30000,  /* The longest wait for shards to determine which keys they own. */
+    QUARANTINED_SHOWN = 20 /* The maximum number of quarantined keys to print. */
 };
 
-/* An index that is repaired. */
+/* An index to reconcile. */
 struct target {
-    unsigned shard; /* 0: the store has none */
+    unsigned shard; /* The shard's name, or 0 if the store has no shards. */
     struct client *client;
-    struct client *lease_client; /* the thread's, and after its end reconcile_end()'s */
+    /* Used by the renewal thread, and by reconcile_end() once that has ended. */
+    struct client *lease_client;
 };
 
 struct reconciler {
     struct reconcile_options options;
     struct target targets[SHARDS_MAX];
     size_t count;
-    char header[64]; /* as a header */
+    char header[64]; /* The Larder-Repair header that identifies the lease. */
     struct thread thread;
-    /* While it runs: */
-    struct client *client;       /* of the target at hand, */
-    const struct shard_map *map; /* and its map, or NULL */
+    /* The remaining members are used by reconcile_run(). */
+    struct client *client;       /* The current target's client. */
+    const struct shard_map *map; /* The current target's shard map, or NULL without shards. */
     struct resolver *resolver;
     struct progress *progress;
-    struct keylist *work;  /* x1 */
-    struct info next_work; /* x2 */
-    enum status work_st;   /* x3 */
+    struct keylist
+        *work; /* The list of keys with pending work, which is read alongside the merge. */
+    struct info next_work; /* The current record of `work`. */
+    enum status work_st;   /* The result of the last read from `work`. */
 
-    struct buf batch; /* records as JSON, with commas between */
+    struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_ENDS];
     uint64_t corrupt, conflicts, quarantined;
 };
 
-/* --- what is said to the master, and by it --- */
+/* --- Requests to the master --- */
 
 static enum status fetch_status(struct client *client, struct json **status)
 {
@@ -100,7 +102,9 @@ enum status reconcile_is_needed(struct client *client, struct topology *topology
     return st;
 }
 
-/* 202: the master has done a part of it. */
+/* Sends a POST and expects 204. The request is repeated while the master responds with 202, which
+ * means that it has done part of the work. Prints an error on failure, and returns ST_CONFLICT for
+ * a 409. */
 static enum status post(struct client *client, const char *path, const char *text,
                         const char *doing)
 {
@@ -114,8 +118,8 @@ static enum status post(struct client *client, const char *path, const char *tex
     return st ? st : client_status(client) == 409 ? ST_CONFLICT : ST_PEER;
 }
 
-/* What fails is not said: where the name was forgotten and another has begun, the next that is sent
- * is refused, and that is said. */
+/* Renews or releases the lease on all targets. Errors are ignored. If the lease has expired and
+ * another command has acquired it, the next batch is refused, and that error is printed. */
 static void post_lease(const struct reconciler *reconciler, const char *path)
 {
     const char *const headers[] = {reconciler->header, NULL};
@@ -133,8 +137,9 @@ static void *renew(void *arg)
     return NULL;
 }
 
-/* Of several masters only the one that writes knows of writes that are under way. Once no lock is
- * held nothing writes any more: no new ones are given. */
+/* Waits until the leader has no locked keys and no pending commits. The master accepts no new
+ * writes at this point, so the index and the volumes then stay unchanged. Only the leader's status
+ * shows the writes in progress. */
 static enum status wait_until_idle(struct client *client)
 {
     for (int i = 0; i < IDLE_TRIES && !interrupt_seen(); i++) {
@@ -174,6 +179,7 @@ static void reconciler_free(struct reconciler *reconciler)
     free(reconciler);
 }
 
+/* Creates the lease ID and the list of targets, and starts the renewal thread. */
 static enum status prepare(struct reconciler *reconciler)
 {
     char id[IDENTITY_SIZE + 1];
@@ -196,7 +202,8 @@ static enum status stop_writes(struct client *client)
     return post(client, "/admin/reconcile?begin", NULL, "stop writes");
 }
 
-/* A target that does not know its keys yet, or the first shard's volumes; 0: none. */
+/* Returns the name of a target shard that has not yet recovered its positions or received the first
+ * shard's volume list. Returns 0 if all targets are ready. */
 static unsigned find_unready(const struct reconciler *reconciler)
 {
     const struct topology *topology = reconciler->options.topology;
@@ -210,7 +217,8 @@ static unsigned find_unready(const struct reconciler *reconciler)
     return 0;
 }
 
-/* The second ?begin notes the owners of volumes that a shard has learnt meanwhile. */
+/* Waits until every target shard has determined which keys it owns. It then repeats ?begin, so that
+ * each master records the owners of any volumes that it has added in the meantime. */
 static enum status wait_for_positions(struct reconciler *reconciler)
 {
     const struct reconcile_options *options = &reconciler->options;
@@ -233,7 +241,8 @@ static enum status wait_for_positions(struct reconciler *reconciler)
     return st;
 }
 
-/* All shards seek before any is waited for: a taker's place follows from its givers'. */
+/* Writes are stopped on all targets before waiting for any of them, because a destination shard
+ * derives its positions from those of its source shards. */
 enum status reconcile_begin(struct reconciler **created, const struct reconcile_options *options)
 {
     *created = NULL;
@@ -261,7 +270,7 @@ enum status reconcile_begin(struct reconciler **created, const struct reconcile_
     return st || !options->topology->map ? st : wait_for_positions(reconciler);
 }
 
-/* Where the master is away by now it forgets the name by itself. */
+/* If a master is unreachable, its lease simply expires. */
 void reconcile_end(struct reconciler *reconciler)
 {
     if (!reconciler)
@@ -272,9 +281,10 @@ void reconcile_end(struct reconciler *reconciler)
     reconciler_free(reconciler);
 }
 
-/* --- sending --- */
+/* --- Sending records --- */
 
-/* The batch is emptied also where it failed: a failure ends the run. */
+/* Sends the batch, if it has any records. The batch is cleared even on failure, because a failure
+ * ends the run. */
 static enum status send_batch(struct reconciler *reconciler)
 {
     struct buf text = BUF_INIT;
@@ -290,7 +300,8 @@ static enum status send_batch(struct reconciler *reconciler)
     return st;
 }
 
-/* Frees the text. null: the index is to have nothing there, and drops what it has. */
+/* Appends `text` as the JSON member `name`, and frees it. If `present` is false, the member is
+ * null, which makes the master delete that entry from the index. */
 static void add_text(struct buf *out, const char *name, bool present, struct buf *text)
 {
     buf_addf(out, ",\"%s\":", name);
@@ -302,6 +313,7 @@ static void add_text(struct buf *out, const char *name, bool present, struct buf
     buf_free(text);
 }
 
+/* Adds a record to the batch, and sends the batch if it is full. */
 static enum status add_record(struct reconciler *reconciler, const struct key *key,
                               const struct resolution *resolution)
 {
@@ -319,9 +331,10 @@ static enum status add_record(struct reconciler *reconciler, const struct key *k
     return out->len < BATCH_BYTES && buf_ok(out) ? ST_OK : send_batch(reconciler);
 }
 
-/* --- one key --- */
+/* --- One key --- */
 
-/* The first few by name: they are to be looked after by people. */
+/* Counts a key whose last replicas are in quarantine. The first few are printed, because the
+ * operator must decide what to do with them. */
 static void count_quarantined(struct reconciler *reconciler, const struct scan_group *group)
 {
     struct buf key = BUF_INIT;
@@ -333,15 +346,16 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     buf_free(&key);
 }
 
-/* `known`: what the index says of it. What is as it was, or in doubt, is not sent: most keys are.
- */
+/* Resolves one key, whose current record is `known`, and adds the new record to the batch. Nothing
+ * is sent if the record is unchanged, which is the usual case, or if the result is uncertain. */
 static enum status visit(struct reconciler *reconciler, const struct record *known,
                          struct scan_group *group)
 {
     struct resolution resolution;
     progress_add(reconciler->progress, group->files.count);
     if (reconciler->map && !shard_map_holds(reconciler->map, group->key.bytes, group->key.len))
-        return interrupt_seen() ? ST_CLOSED : ST_OK; /* the master drops it at the end */
+        /* The master drops other shards' keys at the end. */
+        return interrupt_seen() ? ST_CLOSED : ST_OK;
     enum status st = resolve(reconciler->resolver, group, known, &resolution);
     if (!st && (resolution.end != RESOLVE_SAME || resolution.reread) &&
         resolution.end != RESOLVE_KEPT)
@@ -356,7 +370,8 @@ static enum status visit(struct reconciler *reconciler, const struct record *kno
     return interrupt_seen() && !st ? ST_CLOSED : st;
 }
 
-/* A key that the list does not show may have a tombstone in the index, or a write under way. */
+/* Visits one key of the merge. The list of keys omits deleted keys and unfinished writes, so the
+ * record of an unlisted key is looked up in the list of keys with pending work. */
 static enum status visit_merged(void *arg, const struct info *info, struct scan_group *group)
 {
     struct reconciler *reconciler = arg;
@@ -373,9 +388,9 @@ static enum status visit_merged(void *arg, const struct info *info, struct scan_
     return visit(reconciler, order ? &absent : &next->record, group);
 }
 
-/* --- all keys --- */
+/* --- All keys --- */
 
-/* x4 */
+/* Visits every key that is visible in the index or was found by the scan, and sends the changes. */
 static enum status visit_all_keys(struct reconciler *reconciler, const struct scan *scan)
 {
     reconciler->work = keylist_new_restored(reconciler->client, true);
@@ -390,7 +405,9 @@ static enum status visit_all_keys(struct reconciler *reconciler, const struct sc
     return st ? st : send_batch(reconciler);
 }
 
-/* Keys that are neither in the list nor on a volume: work that has nothing to speak of any more. */
+/* Visits the keys that have pending work in the index, but no visible version and no file or
+ * tombstone on any volume. Call it after visit_all_keys() has sent its last batch, so that the keys
+ * that were settled there are no longer listed. */
 static enum status visit_work(struct reconciler *reconciler, const struct scan *scan)
 {
     struct scan_group group = {0};
@@ -413,9 +430,10 @@ static enum status visit_work(struct reconciler *reconciler, const struct scan *
     return st == ST_NOT_FOUND ? send_batch(reconciler) : st;
 }
 
-/* --- all of it --- */
+/* --- Running the reconciliation --- */
 
-/* The master claims the disks with its next health checks. False where it goes on refusing. */
+/* Waits until the master is ready, which requires its next health checks to claim the disks.
+ * Returns false if it is not ready in time. */
 static bool wait_for_writes(struct client *client)
 {
     uint64_t until_ms = loop_now_ms() + READY_MS;
@@ -427,6 +445,7 @@ static bool wait_for_writes(struct client *client)
     return false;
 }
 
+/* Prints the summary. `writes` is set if all masters accept writes again. */
 static void report(const struct reconciler *reconciler, bool writes)
 {
     const uint64_t *counts = reconciler->counts;
@@ -447,7 +466,8 @@ static void report(const struct reconciler *reconciler, bool writes)
     progress_row(12, "conflicts", reconciler->conflicts, "keys whose replicas differ");
 }
 
-/* The master's numbers, not ours: placement has to come out as it does there. */
+/* Creates the resolver for the current target. It uses the master's settings, so that it computes
+ * the same placement as the master. */
 static enum status make_resolver(struct reconciler *reconciler)
 {
     struct json *status;
@@ -462,6 +482,7 @@ static enum status make_resolver(struct reconciler *reconciler)
     return st || reconciler->resolver ? st : ST_NO_MEMORY;
 }
 
+/* Reconciles one index, and lets its master accept writes again. */
 static enum status repair(struct reconciler *reconciler, const struct target *target,
                           const struct scan *scan)
 {

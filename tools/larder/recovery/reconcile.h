@@ -1,8 +1,8 @@
 /*
- * Brings an index that was restored from a backup, and the volumes together: every key that either
- * side has is looked at (resolve.h), and what the index should say is sent to the master, which
- * takes no other writes meanwhile. Of a store with shards: each index that needs it, and the keys
- * that it holds.
+ * Brings an index that was restored from a backup up to date with the volumes. For every key in the
+ * index or on a volume, it computes the correct record (resolve.h) and sends any change to the
+ * master. The master refuses other writes in the meantime. If the store has shards, each outdated
+ * shard is reconciled for the keys that it owns.
  */
 #ifndef LARDER_TOOLS_RECONCILE_H
 #define LARDER_TOOLS_RECONCILE_H
@@ -19,33 +19,37 @@ struct reconciler;
 struct scan;
 struct topology;
 
-/* Asks whether an index of the store counts as restored, and fills the topology for that. Says why
- * where it fails. */
+/* Fills in `topology`, and sets `*needed` if any index of the store is restored or outdated. Prints
+ * an error on failure. */
 enum status reconcile_is_needed(struct client *client, struct topology *topology,
                                 bool *needed) MUST_CHECK;
 
-/* What they point to must outlive the reunion. */
+/* The objects that these options point to must outlive the reconciler. */
 struct reconcile_options {
     struct client *client;
-    const char *masters; /* as for client_new() */
+    const char *masters; /* The masters' addresses, for client_new(). */
     struct topology *topology;
-    const struct inventory *inventory; /* called */
-    bool all;                          /* also shards that are whole */
+    const struct inventory *inventory; /* An inventory that has been probed. */
+    bool all;                          /* Whether to reconcile shards that are up to date too. */
 };
 
-/* Has them count as restored, and waits until writes and deletes that are under way have ended, and
- * shards know their keys. From now on this is the only repair: their masters refuse all others
- * while it is heard of. ST_CONFLICT: another is at it. *begun is there where writes may be refused
- * from now on, also after a failure. */
+/*
+ * Marks the indexes as restored, which stops writes, and acquires the lease that excludes other
+ * reconciliations. It then waits until the writes in progress have finished, and every shard has
+ * determined which keys it owns. Returns ST_CONFLICT if another reconciliation is running.
+ *
+ * `*created` is set whenever writes may have been stopped, even if the function fails. The caller
+ * must pass it to reconcile_end().
+ */
 enum status reconcile_begin(struct reconciler **created,
                             const struct reconcile_options *options) MUST_CHECK;
-/* With what is on the volumes since (`files` of them): looks at all keys, sends what is to change,
- * and ends the restored state. *well: no key has lost all of its copies to quarantine. Shows
- * progress, and says on standard output what was done. Interrupted or failed: the index counts as
- * restored still, and it can be begun again. */
+/* Reconciles the indexes with `scan`, lets the masters accept writes again, and prints a summary.
+ * The scan must have been made after reconcile_begin(), and `files` is its number of files. Sets
+ * `*healthy` to false if the last replicas of some key are in quarantine. After a failure or an
+ * interruption, unfinished indexes stay marked as restored, and the command can be run again. */
 enum status reconcile_run(struct reconciler *reconciler, const struct scan *scan, uint64_t files,
                           bool *healthy) MUST_CHECK;
-/* Another may begin. NULL is fine. */
+/* Releases the lease and frees the reconciler, which may be NULL. */
 void reconcile_end(struct reconciler *reconciler);
 
 #endif

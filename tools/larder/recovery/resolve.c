@@ -1,18 +1,16 @@
 /*
- * The rules stand in the header; here is the order in which they are applied: resolve → the
- * tombstones → (files sorted) → choose_version → take_version (vote) → take_files → what may be
- * where nobody looked → what has become of it.
+ * Computes a key's record from its files, following the rules in resolve.h.
  *
- * After the sort, files of one generation stand together, newest first, and within one the best
- * placed first, copies of one volume side by side; each step is a pass over that row.
+ * resolve() first applies the tombstones. It then sorts the files, with the newest generation first
+ * and each generation in placement order, so that the files of one volume are adjacent. Finally, it
+ * chooses a version and makes each file either a replica or garbage.
  *
- * Invariant: each file of the group ends either as a place of the record or in its garbage; one
- * that was in neither would stay on its disk for good. Only of a key that has no sound copy nothing
- * is given up but what is past.
+ * Every file must end up in the record, or it would never be removed from its disk. The exception
+ * is a key without any intact replica, for which only obsolete files become garbage.
  *
- * Forgetting costs more than remembering: a place too many is mended by the janitor, which looks,
- * one too few is a copy that nobody knows of, and a tombstone too few a deleted value that comes
- * back.
+ * When in doubt, the code keeps information rather than dropping it. The janitor corrects a record
+ * that lists a nonexistent file. By contrast, an omitted location loses a replica, and an omitted
+ * tombstone can bring a deleted object back.
  */
 #include "tools/larder/recovery/resolve.h"
 
@@ -28,14 +26,15 @@ struct resolver {
     struct resolve_options options;
     const char *const *volumes;
     size_t volume_count;
-    /* Of the key at hand: */
-    struct place *ranked;       /* a place on each volume, in the order of placement */
-    size_t *ranks;              /* where each volume stands there */
-    const struct record *known; /* NULL: nothing is */
-    bool recreated;             /* a version 0 came after `known`, of a key that was gone by then */
+    /* The remaining members describe the current key. */
+    struct place *ranked; /* The key's location on each volume, in placement order. */
+    size_t *ranks;        /* Each volume's position in `ranked`. */
+    /* The record in the earlier index, or NULL if there is no such index. */
+    const struct record *known;
+    bool recreated; /* Whether generation 0 was written after the earlier index was saved. */
 };
 
-/* The copies of one generation, in the order of placement; part of a group's row of files. */
+/* The files of one generation, in placement order. They are a slice of the group's files. */
 struct version {
     const struct scan_file *files;
     size_t count;
@@ -65,6 +64,7 @@ void resolver_free(struct resolver *resolver)
     free(resolver);
 }
 
+/* Computes the key's placement order. */
 static enum status rank_volumes(struct resolver *resolver, const struct key *key)
 {
     enum status st = placement_rank(key, resolver->volumes, resolver->volume_count,
@@ -74,8 +74,8 @@ static enum status rank_volumes(struct resolver *resolver, const struct key *key
     return st;
 }
 
-/* Newer generations first, then in the order of placement; of one volume the disk that placement
- * wants, then by name. */
+/* Sorts files by descending generation, and then in placement order. Within one volume, the disk
+ * that placement chooses comes first, and the others follow by name. */
 static int compare_files(const void *a, const void *b, void *arg)
 {
     const struct resolver *resolver = arg;
@@ -94,20 +94,24 @@ static int compare_files(const void *a, const void *b, void *arg)
     return order ? order : (int)x->naming - (int)y->naming;
 }
 
-/* --- which content --- */
+/* --- Choosing the content --- */
 
-/* Whether the file is whole, as far as a listing tells; its bytes are for `verify --deep`. */
+/* Returns whether a file is intact, judging only by its size. `larder verify --deep` checks the
+ * content. */
 static bool is_intact(const struct scan_file *file)
 {
     return file->has_expected ? file->expected == file->size : file->size > 0;
 }
 
-/* How much speaks for what a copy says. */
+/* The evidence for one candidate content. The members are in order of importance. */
 struct votes {
-    bool is_known;   /* what a client was told outweighs any number of copies */
-    bool has_md5;    /* a plain server cannot tell more than the size */
-    size_t replicas; /* that say the same */
-    uint64_t newest; /* of them: a copy that was left behind on a volume which was away is older */
+    /* Whether the earlier index has this MD5, which means that the write was acknowledged. */
+    bool is_known;
+    bool has_md5;    /* Whether there is an MD5. WebDAV volumes report only the size. */
+    size_t replicas; /* The number of replicas with this content. */
+    /* The newest creation time of those replicas. A stale replica on a volume that was offline is
+     * older. */
+    uint64_t newest;
 };
 
 static bool is_better(const struct votes *a, const struct votes *b)
@@ -121,9 +125,9 @@ static bool is_better(const struct votes *a, const struct votes *b)
     return a->newest > b->newest;
 }
 
-/* The copy whose content is taken, of a version that has a sound one. Copies stand in the order of
- * placement, so a full tie goes to that. `known` is the MD5 that an earlier index has of it, or "".
- */
+/* Returns the replica with the winning content. The version must have an intact replica. `known` is
+ * the version's MD5 in the earlier index, or "". In a tie, the first replica in placement order
+ * wins. */
 static const struct scan_file *vote(const struct version *version, const char *known)
 {
     const struct scan_file *best = NULL;
@@ -149,36 +153,40 @@ static const struct scan_file *vote(const struct version *version, const char *k
     return best;
 }
 
-/* A copy without an MD5 is judged by its size alone. */
+/* Returns whether `file` is intact and has the same content as `chosen`. If either has no MD5, only
+ * the sizes are compared. */
 static bool matches(const struct scan_file *file, const struct scan_file *chosen)
 {
     return is_intact(file) && file->size == chosen->size &&
            (!chosen->md5[0] || !file->md5[0] || strcmp(file->md5, chosen->md5) == 0);
 }
 
-/* True for a copy that is whole, and says another thing. */
+/* Returns whether `file` is intact but has different content from `chosen`. A file without an MD5
+ * cannot contradict one that has an MD5. */
 static bool contradicts(const struct scan_file *file, const struct scan_file *chosen)
 {
     return is_intact(file) && !matches(file, chosen) && (file->md5[0] || !chosen->md5[0]);
 }
 
-/* --- generation 0 --- */
+/* --- Reuse of generation 0 --- */
 
-/* Allowance for volumes whose clocks are behind the master's. At worst it brings back what was
- * written so shortly before the backup, and deleted with no volume having taken the tombstone; too
- * small a one loses a value that was acknowledged. Clocks that are kept at all differ by less. */
+/* How far a volume's clock may be behind the master's. If this is too small, an acknowledged object
+ * can be lost. If it is too large, an object can reappear that was written just before the backup
+ * and then deleted without leaving a tombstone. Synchronized clocks differ by much less than
+ * this. */
 enum { CLOCK_SKEW_MS = 10 * 1000 };
 
-/* Generation 0 is given again to a key of which nothing is left in the index. So a record of an
- * earlier index may speak of another version 0 than the one that is on the volumes; only the time
- * at which files were made tells them apart. */
+/* Returns whether the file may have been created after the time `made_ms`. A key that has been
+ * completely removed from the index starts again at generation 0. Only the creation time
+ * distinguishes that new object from a generation 0 in the earlier index. */
 static bool is_newer(const struct scan_file *file, uint64_t made_ms)
 {
     return file->created + CLOCK_SKEW_MS > made_ms;
 }
 
-/* True where a version 0 of the key came after the earlier index. A tombstone on any volume says
- * that something was left of the key. */
+/* Returns whether generation 0 of the key was written after the earlier index was saved. A
+ * tombstone on any volume rules that out, because it shows that the key was never completely
+ * removed. */
 static bool was_recreated(const struct resolver *resolver, const struct scan_group *group)
 {
     uint64_t made_ms = resolver->options.made_ms;
@@ -190,8 +198,9 @@ static bool was_recreated(const struct resolver *resolver, const struct scan_gro
     return false;
 }
 
-/* Whether the earlier index shows this very version, and no other of its number: one copy that is
- * as old as that index says so of all, as the others were made of it. */
+/* Returns whether this is the version in the earlier index, and not a later object with the same
+ * generation. One replica that predates the index is proof enough, because the other replicas were
+ * copied from it. */
 static bool is_known(const struct resolver *resolver, const struct version *version)
 {
     uint64_t generation = version->files[0].generation;
@@ -203,9 +212,9 @@ static bool is_known(const struct resolver *resolver, const struct version *vers
     return !resolver->recreated || generation > 0;
 }
 
-/* --- which version --- */
+/* --- Choosing the version --- */
 
-/* Deleted or replaced, as far as is known. */
+/* Returns whether a generation is known to have been deleted or overwritten. */
 static bool is_obsolete(const struct resolver *resolver, const struct record *record,
                         uint64_t generation)
 {
@@ -216,9 +225,13 @@ static bool is_obsolete(const struct resolver *resolver, const struct record *re
     return info_is_visible(resolver->known) && generation < resolver->known->generation;
 }
 
-/* The version that readers should see, of those that are not past; count 0: none. A PUT is
- * acknowledged when its copies are synced, so a newest version without one sound copy was none yet,
- * or its disks failed. */
+/*
+ * Returns the newest version that is not obsolete and has an intact replica. If there is none,
+ * returns the newest version that is not obsolete. If all are obsolete, the result's count is 0.
+ *
+ * A PUT is acknowledged only after its replicas are synced. A version without an intact replica was
+ * therefore never acknowledged, unless its disks have failed.
+ */
 static struct version choose_version(const struct resolver *resolver, const struct scan_list *files,
                                      struct resolution *resolution)
 {
@@ -243,9 +256,9 @@ static struct version choose_version(const struct resolver *resolver, const stru
     return newest;
 }
 
-/* What the record says of the version; its places are take_files()'. An UNLINK is acknowledged when
- * the index has it; a volume that was down then missed it. So one copy that knows of it is enough.
- * Returns the copy that all good ones are like. */
+/* Sets the record's state, generation, naming scheme and MD5 from the version, and returns the
+ * replica that good replicas must match. One replica that is marked as unlinked is enough, because
+ * a volume that was down during the UNLINK lacks the mark. */
 static const struct scan_file *apply_version(const struct resolver *resolver,
                                              const struct version *version,
                                              struct resolution *resolution)
@@ -269,8 +282,8 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     record->naming = resolution->none_is_sound  ? chosen->naming
                      : mkv_names > larder_names ? NAMING_MKV
                                                 : NAMING_LARDER;
-    /* A key that was deleted and written again can reach the same generation and MD5 with other
-     * metadata. Only a copy that is older than the index rules that out. */
+    /* A key that was deleted and written again can have the same generation and MD5 but different
+     * stored headers. Only a replica that predates the earlier index rules that out. */
     resolution->reread = chosen->md5[0] && info_is_visible(resolver->known);
     for (size_t i = 0; i < version->count; i++)
         resolution->reread &= is_newer(&version->files[i], resolver->options.made_ms);
@@ -279,8 +292,9 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     return chosen;
 }
 
-/* Good copies of the version become places, in their order, all else garbage. Two disks of one
- * volume are lost together: they count as one copy. `chosen` NULL: there is no version. */
+/* Adds the good replicas of the chosen version to the record's locations, and the other files to
+ * its garbage. `chosen` is NULL if there is no version. Replicas on two disks of one volume count
+ * as one, because they can be lost together. */
 static enum status assign_files(const struct resolver *resolver, const struct scan_list *files,
                                 const struct scan_file *chosen, struct resolution *resolution)
 {
@@ -295,7 +309,7 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
         resolution->damaged += is_replica && (none_is_sound || !is_good);
         bool is_place = is_good && file->naming == record->naming;
         if (is_place) {
-            volumes += file->volume != last; /* copies of one volume stand together */
+            volumes += file->volume != last; /* The files of one volume are adjacent. */
             last = file->volume;
         }
         if (is_place && record->place_count < RECORD_COPIES_MAX)
@@ -307,10 +321,10 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
     return st;
 }
 
-/* --- tombstones --- */
+/* --- Tombstones --- */
 
-/* The highest counts; every volume that keeps one is remembered, so that the janitor can have it
- * dropped. */
+/* Gives the record the highest tombstone from the volumes and the earlier index. It also records
+ * each location that holds a tombstone, so that the janitor can remove it later. */
 static enum status apply_tombstones(const struct resolver *resolver, const struct scan_list *list,
                                     struct record *record)
 {
@@ -326,8 +340,9 @@ static enum status apply_tombstones(const struct resolver *resolver, const struc
     return st;
 }
 
-/* No version is to be seen. What is left of older ones than the earlier index shows needs a
- * tombstone until it is gone; a tombstone that speaks of nothing is none. */
+/* Sets the state of a key that has no visible version. If the earlier index had a version and older
+ * files remain, a tombstone covers them until they are removed. A tombstone without garbage or
+ * holders is dropped. */
 static void set_absent(const struct resolver *resolver, struct record *record)
 {
     if (!record->has_tombstone && record->garbage.count && info_is_visible(resolver->known)) {
@@ -339,6 +354,7 @@ static void set_absent(const struct resolver *resolver, struct record *record)
     record->state = record->has_tombstone ? KEY_DELETED : KEY_ABSENT;
 }
 
+/* Returns whether a tombstone on a volume covers this generation. */
 static bool is_deleted(const struct scan_group *group, uint64_t generation)
 {
     for (size_t i = 0; i < group->tombstones.count; i++)
@@ -347,10 +363,9 @@ static bool is_deleted(const struct scan_group *group, uint64_t generation)
     return false;
 }
 
-/* True where a version in quarantine is newer than the one that the record has come to, or where
- * that has none, and nothing tells that it was deleted. What is laid aside stays there for people
- * to look at, also when its key is overwritten or deleted afterwards: so an older version counts
- * for nothing, nor does one that a tombstone covers. */
+/* Returns whether the key's newest version is in quarantine and is not known to have been deleted.
+ * Quarantined files stay on disk even after their key is overwritten or deleted. They are therefore
+ * ignored if a newer version exists or a tombstone covers them. */
 static bool is_quarantined(const struct scan_group *group, const struct record *known,
                            const struct record *record)
 {
@@ -364,15 +379,15 @@ static bool is_quarantined(const struct scan_group *group, const struct record *
     return !info_is_visible(known) || generation >= known->generation;
 }
 
-/* --- where nobody looked --- */
+/* --- Locations excluded by --without --- */
 
 static bool is_excluded(const struct resolver *resolver, const char *place)
 {
     return inventory_excludes(resolver->options.inventory, place);
 }
 
-/* A deleted key may have a copy there. Without this a volume that was left out would bring the
- * deleted value back at the next rebuild. */
+/* If the key has a tombstone, adds its location on each excluded volume to the garbage. A replica
+ * may remain there, and it would bring the deleted object back at the next rebuild. */
 static enum status add_excluded_garbage(const struct resolver *resolver, const struct key *key,
                                         struct record *record)
 {
@@ -382,16 +397,22 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
         if (!is_excluded(resolver, place))
             continue;
         st = record_add_garbage(record, record->tombstone, NAMING_LARDER, place);
-        /* Old namings exist of the first generation only; a place keeps one entry a generation. */
+        /* Only generation 0 can have a minikeyvalue name, and the garbage list has one entry per
+         * location and generation. */
         if (!st && record->tombstone > 0 && !name_same(key))
             st = record_add_garbage(record, 0, NAMING_MKV, place);
     }
     return st;
 }
 
-/* What the earlier index says of such places: copies of the version that is to be seen stay places,
- * all others are garbage. Its garbage of that version is a copy by now, or was one that was being
- * made (resolve.h). Holders become `maybe`: they were that at the time. */
+/*
+ * Copies the earlier record's information about excluded locations, which could not be scanned:
+ *
+ * - A replica of the visible version stays a replica. Other replicas become garbage.
+ * - Garbage stays garbage, unless it has the visible generation. Such a file was being written when
+ *   the index was saved, and may be a replica by now.
+ * - A location that held a tombstone becomes one that may hold a tombstone.
+ */
 static enum status keep_excluded(const struct resolver *resolver, const struct record *known,
                                  struct record *record)
 {
@@ -421,9 +442,10 @@ static enum status keep_excluded(const struct resolver *resolver, const struct r
     return st;
 }
 
-/* --- what has become of it --- */
+/* --- Comparing with the earlier index --- */
 
-/* In any order: that is placement's, and may have changed without any copy moving. */
+/* Returns whether two records have the same replica locations. Their order is ignored, because
+ * placement can change without any replica moving. */
 static bool same_places(const struct record *a, const struct record *b)
 {
     if (a->place_count != b->place_count)
@@ -440,8 +462,8 @@ static bool has_work(const struct record *record)
            record->has_tombstone || record->few_copies || record->suspect;
 }
 
-/* The gravest change names it: a key that has a newer version mostly has its copies elsewhere, too.
- * Both namings of a first version may give the same path: then it does not matter which is said. */
+/* Returns the most significant difference between the earlier record and the new one. The naming
+ * scheme is ignored if both schemes give the same path. */
 static enum resolve_end classify_change(const struct key *key, const struct record *known,
                                         const struct record *record)
 {
@@ -461,10 +483,13 @@ static enum resolve_end classify_change(const struct key *key, const struct reco
                                                                                 : RESOLVE_SAME;
 }
 
-/* The choice was made as if all places had been looked at; now what the earlier index knows of
- * those that were not is put back into it, and only then the two are compared. A key that was
- * there, and of which nothing was found, is not said to be deleted where not everything was looked
- * at: that would be to delete it, should a copy be there. */
+/*
+ * Adds the earlier record's information about excluded locations, and classifies the change.
+ *
+ * If the earlier index has a version but none was found, the key is normally considered deleted.
+ * The result is RESOLVE_KEPT instead if the version is in quarantine or may be at an excluded
+ * location.
+ */
 static enum status merge_known(const struct resolver *resolver, const struct scan_group *group,
                                const struct record *known, struct resolution *resolution)
 {
@@ -476,14 +501,13 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
     if (is_gone && (resolution->laid_aside || in_doubt))
         return ST_OK;
     enum status st = keep_excluded(resolver, known, record);
-    /* An absent record is not stored, and its work would be lost with it. */
+    /* An absent record is not stored, so its pending work would be lost. */
     if (!st && record->state == KEY_ABSENT && has_work(record))
         record_move(record, KEY_PENDING);
     resolution->end = classify_change(&group->key, known, record);
     return st;
 }
 
-/* Tombstones first: they decide which files count. */
 enum status resolve(struct resolver *resolver, struct scan_group *group, const struct record *known,
                     struct resolution *resolution)
 {
@@ -506,7 +530,8 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         chosen = apply_version(resolver, &version, resolution);
     st = assign_files(resolver, &group->files, chosen, resolution);
     if (chosen && chosen->generation == 0)
-        record->has_tombstone = false; /* one of `known`, of which nothing was left since */
+        /* Generation 0 was reused, so the earlier index's tombstone is obsolete. */
+        record->has_tombstone = false;
     if (!st)
         st = add_excluded_garbage(resolver, &group->key, record);
     if (!st && !chosen)

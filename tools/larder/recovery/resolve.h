@@ -1,34 +1,39 @@
 /*
- * From all files and tombstones that were found of a key, and what an index of an earlier time says
- * of it, to the record that the index should have. Pure: no disk, no network.
+ * Computes the record that a key should have, from its files and tombstones on the volumes. This
+ * module does no I/O. It applies these rules:
  *
- *   1. The newest tombstone: versions up to its generation are deleted, their copies garbage.
- *   2. Of the rest, the highest generation of which any copy is sound is the version that readers
- *      see; copies of other generations are garbage. A copy is damaged where its size is not what
- *      its attribute says, or where it is empty and has no such attribute.
- *   3. Where its copies differ, what most of those say decides that have an MD5 (where none has
- *      one, of all); with equal numbers the newer, then the one that placement puts first. The
- *      others count as damaged: garbage. The same for its naming.
- *   4. It is unlinked where any copy of it says so.
- *   5. Its places stand in the order of placement. Fewer volumes than --replicas: few copies.
- *   6. A tombstone with its holders stays in the record; the janitor knows when it may go.
+ * 1. All generations up to that of the newest tombstone are deleted, and their files are garbage.
+ * 2. Of the remaining generations, the highest with an intact replica is the visible version. Files
+ *    of other generations are garbage. A replica is corrupt if its size differs from its size
+ *    attribute, or if it is empty and has no such attribute.
+ * 3. If the version's replicas differ, the majority decides. Replicas without an MD5 count only if
+ *    none has one. A tie goes to the newer content, and then to placement order. The losing
+ *    replicas are corrupt and become garbage. The majority also decides the naming scheme.
+ * 4. The object is unlinked if any of its replicas is marked as unlinked.
+ * 5. Replica locations are listed in placement order. The object is under-replicated if they are on
+ *    fewer volumes than --replicas.
+ * 6. The record keeps the tombstone and the locations that hold it. The janitor removes them later.
  *
- * Where no copy of any version is sound, the newest version stays in the record with its damaged
- * copies: the key is not forgotten, and nothing is removed.
+ * If no version has an intact replica, the record keeps the newest version with its corrupt
+ * replicas, so that nothing recoverable is removed.
  *
- * An index of an earlier time helps: no version older than the one that it shows can come back, nor
- * one that it has deleted; and it has the MD5 and the state of its version where the files cannot
- * tell. But generation 0 is given again to a key that is gone altogether: a file of generation 0
- * that was made after that index, of a key without a tombstone on any volume, is of another version
- * than the one that it knew, and nothing that it says counts for it. Copies that were moved since
- * look the same: an unlinked value of which no copy stayed can be seen again, where plain servers,
- * which keep no such state, have it.
+ * A reconciliation also has the key's record from an earlier index, which is the restored backup.
+ * That adds the following rules:
  *
- * What neither files nor that index have is gone: a key of the index without any file was deleted
- * since, as a deletion that has reached all its volumes leaves nothing behind. But where a volume
- * was not looked at it may be there, and stays; so does one whose last copies are in quarantine:
- * nobody deleted it. What that index takes for garbage is forgotten, and found again from the
- * files: a copy that was being made then stands there as garbage, and may be the only one by now.
+ * - A version that the earlier index had already overwritten or deleted cannot come back.
+ * - The earlier index supplies the MD5 and the unlinked state of its version, if the files lack
+ *   them.
+ * - A key that is in the earlier index but has no files was deleted, because a completed deletion
+ *   leaves nothing behind. The key is kept, however, if a volume was excluded from the scan, or if
+ *   its last replicas are in quarantine.
+ * - The earlier garbage list is discarded and recomputed from the files. A file that was being
+ *   written at the time of the backup is on that list, but may be the only replica by now.
+ * - A key that was completely removed starts again at generation 0. If the key has no tombstone on
+ *   any volume, a generation 0 file that is newer than the earlier index is therefore a new object,
+ *   and the earlier record does not apply to it.
+ *
+ * A replica that was moved after the backup also looks new. WebDAV volumes do not record unlinks,
+ * so an unlinked object on them becomes live again if all its replicas have moved.
  */
 #ifndef LARDER_TOOLS_RESOLVE_H
 #define LARDER_TOOLS_RESOLVE_H
@@ -45,45 +50,50 @@ struct resolver;
 struct scan_group;
 
 struct resolve_options {
-    const struct inventory *inventory; /* must outlive the resolver */
+    const struct inventory *inventory; /* The inventory, which must outlive the resolver. */
     unsigned subvolumes;
-    unsigned replicas; /* that each value should have */
-    uint64_t made_ms; /* when the earlier index was: unix ms; 0: not known, no file came after it */
+    unsigned replicas; /* The number of replicas that each object should have. */
+    /* The Unix time at which the earlier index was saved. If it is 0, generation 0 is never treated
+     * as reused. */
+    uint64_t made_ms;
 };
 
-/* What has become of a key that the earlier index knows, or does not. */
+/* How a key has changed since the earlier index. */
 enum resolve_end {
     RESOLVE_SAME,
-    RESOLVE_NEW,     /* it was not there then */
-    RESOLVE_VERSION, /* it has a newer version */
-    RESOLVE_HIDDEN,  /* it was unlinked */
+    RESOLVE_NEW,     /* The earlier index had no visible version. */
+    RESOLVE_VERSION, /* The key has a newer version. */
+    RESOLVE_HIDDEN,  /* The key was unlinked. */
     RESOLVE_DELETED,
-    RESOLVE_MOVED, /* its copies stand elsewhere, or there are fewer */
-    RESOLVE_WORK,  /* the same for clients; the janitor's work is another */
-    RESOLVE_KEPT,  /* it cannot be told, since volumes were left out, or its last copies are in
-                      quarantine (laid_aside): as it was; the record is not to be used */
+    RESOLVE_MOVED, /* The generation is the same, but the replicas have changed. */
+    RESOLVE_WORK,  /* Only the janitor's pending work may differ. */
+    /* The result is uncertain, because volumes were excluded or the last replicas are in
+     * quarantine. Keep the earlier record, and ignore the new one. */
+    RESOLVE_KEPT,
     RESOLVE_ENDS
 };
 
 struct resolution {
-    struct record record; /* the caller's */
-    enum resolve_end end; /* valid with an earlier index */
-    unsigned damaged;     /* copies of the chosen version that are not as they should be */
-    bool conflict;        /* its copies differ in MD5 or size, and none of them is merely damaged */
-    bool reread;          /* the earlier index may have the metadata of another object */
-    bool fell_back;       /* a newer version has damaged copies only */
-    bool none_is_sound;   /* not even this one has a sound copy */
-    bool laid_aside;      /* a newer one, or all that was left, is in quarantine; or it was deleted
-                             after that, and nothing tells so */
+    struct record record; /* The new record, which the caller must free. */
+    enum resolve_end end; /* The change. It is set only if there is an earlier index. */
+    unsigned damaged;     /* The number of corrupt replicas of the chosen version. */
+    bool conflict;        /* Whether replicas that appear intact differ in MD5 or size. */
+    bool reread; /* Whether the earlier index may have the stored headers of a different object. */
+    bool fell_back; /* Whether a newer version was skipped because all its replicas are corrupt. */
+    bool none_is_sound; /* Whether even the chosen version has no intact replica. */
+    /* Whether the key's newest version is in quarantine. The key may have been deleted since, but
+     * there is no evidence of that. */
+    bool laid_aside;
 };
 
-/* One thread's. NULL: no memory. */
+/* Creates a resolver for use by one thread. Returns NULL if memory runs out. */
 struct resolver *resolver_new(const struct resolve_options *options) MUST_CHECK;
 void resolver_free(struct resolver *resolver);
 
-/* Fills *resolution, whose record record_free() clears afterwards, whatever this returns. `known`
- * is the record of the earlier index, an absent one where that has none; NULL: there is no such
- * index. ST_NO_MEMORY or ST_INTERNAL. The group's files are put into another order. */
+/* Computes the record for `group`, and reorders the group's files. `known` is the key's record in
+ * the earlier index. Pass an absent record if that index lacks the key, or NULL if there is no
+ * earlier index. Fails with ST_NO_MEMORY or ST_INTERNAL. The caller must call record_free() on
+ * `resolution->record`, even after a failure. */
 enum status resolve(struct resolver *resolver, struct scan_group *group, const struct record *known,
                     struct resolution *resolution) MUST_CHECK;
 

@@ -1,10 +1,12 @@
 /*
- * The format stands in the header. Why a LevelDB: a store has more files than memory has room for,
- * they are found in the order of directories (which are digests of keys) and are wanted in the
- * order of keys; LevelDB sorts them as they come.
+ * Implements the scratch database that scan.h describes.
  *
- * An entry's KEY ends at the first NUL, which no key has; what follows has a fixed length, so NULs
- * in the numbers do no harm.
+ * A store may have more files than fit in memory. The walk finds them in the order of their
+ * directories, which are hashes of the keys, but the commands need them in key order. LevelDB does
+ * that sorting on disk.
+ *
+ * Keys cannot contain a NUL, so the KEY part of an entry ends at the first NUL. The rest has a
+ * fixed length, and may contain more NULs.
  */
 #include "tools/larder/recovery/scan.h"
 
@@ -22,13 +24,14 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    BATCH_ENTRIES = 1000, /* of a write; some hundred KiB */
+    BATCH_ENTRIES = 1000, /* The number of entries in one write, which is a few hundred KiB. */
     BUFFER_BYTES =
-        32 * 1024 * 1024,    /* LevelDB's memtable: large, so there are fewer tables to merge */
-    TAIL = 1 + 1 + 8 + 4 + 1 /* what follows KEY in the key of an entry */
+        /* The size of LevelDB's memtable. A large one leaves fewer tables to merge. */
+    32 * 1024 * 1024,
+    TAIL = 1 + 1 + 8 + 4 + 1 /* The number of bytes that follow KEY in an entry's key. */
 };
 
-/* Before every key, since keys begin with '/'. */
+/* The prefix of suspect entries. It sorts before all keys, which start with '/'. */
 static const unsigned char suspect_prefix[2] = {0, 's'};
 
 struct scan {
@@ -36,19 +39,19 @@ struct scan {
     char *path;
     const struct place *places;
     size_t place_count;
-    pthread_mutex_t lock; /* over all below */
+    pthread_mutex_t lock; /* Protects the members below. */
     struct ldb_batch *batch;
-    size_t entries; /* in the batch */
-    bool failed;    /* a write did; the others that fail with it say nothing more */
+    size_t entries; /* The number of entries in `batch`. */
+    bool failed;    /* Set after a write has failed, so that the error is printed only once. */
 };
 
 struct scan_reader {
     const struct scan *scan;
     struct ldb_iter *iter;
-    bool started; /* the iterator stands somewhere */
+    bool started; /* Whether the iterator has been positioned. */
 };
 
-/* --- groups --- */
+/* --- Groups --- */
 
 void scan_group_clear(struct scan_group *group)
 {
@@ -63,7 +66,6 @@ void scan_group_free(struct scan_group *group)
     memset(group, 0, sizeof *group);
 }
 
-/* A key has a few files mostly, and one that was overwritten all day thousands. */
 enum status scan_list_add(struct scan_list *list, const struct scan_file *file)
 {
     struct scan_file *items = grow_list(list->items, list->count, &list->capacity, sizeof *items);
@@ -74,9 +76,9 @@ enum status scan_list_add(struct scan_list *list, const struct scan_file *file)
     return ST_OK;
 }
 
-/* --- opening and removing --- */
+/* --- Creating and removing a scan --- */
 
-/* Takes `why` over, and returns `st` for the caller to hand on. */
+/* Prints an error, frees `why`, which may be NULL, and returns `st`. */
 static enum status report_error(const char *doing, const char *path, enum status st, char *why)
 {
     if (st == ST_LOCKED)
@@ -88,7 +90,7 @@ static enum status report_error(const char *doing, const char *path, enum status
     return st;
 }
 
-/* Takes `path` over. */
+/* Creates a scan in the directory `path`. It takes ownership of `path`, even on failure. */
 static enum status create(struct scan **created, char *path, const struct place *places,
                           size_t count)
 {
@@ -113,7 +115,7 @@ static enum status create(struct scan **created, char *path, const struct place 
     return ST_OK;
 }
 
-/* LevelDB's own lock keeps two runs at once apart. */
+/* LevelDB's lock keeps this from removing a database that another command is using. */
 enum status scan_open(struct scan **created, const char *path, const struct place *places,
                       size_t count)
 {
@@ -126,7 +128,7 @@ enum status scan_open(struct scan **created, const char *path, const struct plac
     return copy ? create(created, copy, places, count) : ST_NO_MEMORY;
 }
 
-/* A directory that nobody else can have prepared: /tmp belongs to everyone. */
+/* The directory gets a random name, because other users can write to /tmp. */
 enum status scan_open_temporary(struct scan **created, const char *dir, const struct place *places,
                                 size_t count)
 {
@@ -161,9 +163,10 @@ void scan_discard(struct scan *scan)
     free(scan);
 }
 
-/* --- writing --- */
+/* --- Writing --- */
 
-/* With the lock. The batch is emptied also where it failed: a failure ends the run. */
+/* Writes the batch. The caller must hold the lock. The batch is cleared even on failure, because a
+ * failure ends the run. */
 static enum status write_batch(struct scan *scan)
 {
     char *why = NULL;
@@ -196,8 +199,8 @@ enum status scan_flush(struct scan *scan)
     return st;
 }
 
-/* Two files of one key, generation, place and naming cannot be: it would be one path. Numbers are
- * big-endian, so that the order of bytes is theirs. */
+/* Key, generation, location and naming scheme determine a file's path, so different files always
+ * get different entries. Numbers are big-endian so that they sort correctly. */
 enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key, uint32_t place,
                      const struct scan_file *file)
 {
@@ -222,7 +225,7 @@ enum status scan_add_suspect(struct scan *scan, const struct key *key)
     return put(scan, entry, sizeof suspect_prefix + key->len, "", 0);
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
 struct scan_reader *scan_reader_new(const struct scan *scan)
 {
@@ -244,6 +247,7 @@ void scan_reader_free(struct scan_reader *reader)
     free(reader);
 }
 
+/* Returns `st`, after printing an error unless it is ST_OK or ST_NOT_FOUND. */
 static enum status check_read(enum status st)
 {
     if (st && st != ST_NOT_FOUND)
@@ -252,7 +256,8 @@ static enum status check_read(enum status st)
     return st;
 }
 
-/* The entry under the iterator; ST_NOT_FOUND behind the last. */
+/* Returns the key of the entry at the iterator in `*entry`, or ST_NOT_FOUND after the last
+ * entry. */
 static enum status current_entry(const struct scan_reader *reader, const char **entry, size_t *len)
 {
     if (ldb_iter_valid(reader->iter)) {
@@ -263,8 +268,8 @@ static enum status current_entry(const struct scan_reader *reader, const char **
     return st ? st : ST_NOT_FOUND;
 }
 
-/* Adds the entry under the iterator to the group, whose key it has. Anything that this program did
- * not write is damage. */
+/* Adds the entry at the iterator to `group`. `tail` is the part of the entry's key that follows
+ * KEY. Returns ST_CORRUPT if the entry is malformed. */
 static enum status read_entry(const struct scan_reader *reader, const char *tail, size_t tail_len,
                               struct scan_group *group)
 {
@@ -287,8 +292,8 @@ static enum status read_entry(const struct scan_reader *reader, const char *tail
                          &file);
 }
 
-/* Takes all entries from the iterator's on that are of group->key, and leaves it at the first that
- * is not: there the next call goes on. */
+/* Fills `group` with the entries of `group->key`, starting at the iterator. Leaves the iterator at
+ * the first entry of the next key. */
 static enum status read_group(const struct scan_reader *reader, struct scan_group *group)
 {
     const char *entry;
@@ -319,16 +324,16 @@ enum status scan_next(struct scan_reader *reader, struct scan_group *group)
     return check_read(st ? st : read_group(reader, group));
 }
 
-/* Leaves the iterator behind the key; scan_next() on the same reader would go on there. */
+/* This moves the iterator, so a later scan_next() on the same reader continues after `key`. */
 enum status scan_lookup(struct scan_reader *reader, const struct key *key, struct scan_group *group)
 {
     group->key = *key;
-    /* The NUL behind the bytes of a key is the one that ends KEY in an entry. */
+    /* Including the key's terminating NUL matches the NUL that follows KEY in an entry. */
     ldb_iter_seek(reader->iter, key->bytes, key->len + 1);
     return check_read(read_group(reader, group));
 }
 
-/* The first entry that is no suspect is that of a key: the end. */
+/* Suspects sort first, so the first entry without their prefix ends the list. */
 enum status scan_next_suspect(struct scan_reader *reader, struct key *key)
 {
     const char *entry;

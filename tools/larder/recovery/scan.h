@@ -1,14 +1,17 @@
 /*
- * A scan: everything that a walk found on the volumes, in a scratch LevelDB, so that afterwards all
- * that belongs to one key can be read together, in the order of keys. Never synced: it is thrown
- * away at the end, and begun anew after an interruption; so a value is a struct scan_file as it
- * stands in memory. Its format (numbers big-endian):
+ * A scan stores everything that a walk (walk.h) found on the volumes, so that it can be read back
+ * grouped by key and in key order. It also stores suspects, which are the keys that `larder verify`
+ * must check a second time. Any thread may add entries.
+ *
+ * The scan is a scratch LevelDB database. It is never synced or reused by another run, so its
+ * values are simply the bytes of a struct scan_file. The entries have the following format, with
+ * big-endian numbers:
  *
  *   file, tombstone, quarantine   KEY 00 'f'|'t'|'q' GENERATION(8) PLACE(4) NAMING(1) -> scan_file
  *   suspect                       00 's' KEY                                          -> (empty)
  *
- * Keys begin with '/' and have no NUL, so the entries of a key stand together, keys in their own
- * order, and suspects before all of them. Any thread may add.
+ * Keys start with '/' and contain no NUL. The entries of one key are therefore adjacent, and
+ * suspects sort before all other entries.
  */
 #ifndef LARDER_TOOLS_SCAN_H
 #define LARDER_TOOLS_SCAN_H
@@ -29,22 +32,22 @@ struct scan_reader;
 
 enum scan_kind {
     SCAN_FILE = 'f',
-    SCAN_TOMBSTONE = 't',  /* versions up to its generation are deleted */
-    SCAN_QUARANTINED = 'q' /* a value that its volume has laid aside as damaged */
+    SCAN_TOMBSTONE = 't',  /* A record that all versions up to a generation are deleted. */
+    SCAN_QUARANTINED = 'q' /* A corrupt replica that its volume server has quarantined. */
 };
 
-/* What a volume has of a key; of tombstones and what is in quarantine only the first three. */
+/* A file on a volume. Tombstones and quarantined files use only the first three members. */
 struct scan_file {
-    const char *place; /* its name; whoever gave it owns it */
-    size_t volume;     /* that it is on, by its position in the inventory */
+    const char *place; /* The name of the file's location. The struct does not own it. */
+    size_t volume;     /* The position of the file's volume in the inventory. */
     uint64_t generation;
     uint64_t size;
-    uint64_t expected; /* what its attribute says of its size; valid where has_expected */
-    uint64_t created;  /* unix milliseconds; 0: not known */
+    uint64_t expected; /* The size according to the file's attribute, if `has_expected` is set. */
+    uint64_t created;  /* The creation time in Unix milliseconds, or 0 if it is not known. */
     enum naming naming;
     bool has_expected;
     bool unlinked;
-    char md5[MD5_HEX + 1]; /* what its attribute says; "": none */
+    char md5[MD5_HEX + 1]; /* The MD5 according to the file's attribute, or "". */
 };
 
 /* Returns whether two files have the same size and the same recorded MD5. */
@@ -58,47 +61,52 @@ struct scan_list {
     size_t count, capacity;
 };
 
-/* All that was found of one key, each list by generation, then place. Zero it to make an empty one.
- * What is in quarantine counts for nothing but that its key must not be dropped silently. */
+/* Everything that was found for one key. Each list is sorted by generation, and then by location. A
+ * zeroed struct is empty. Quarantined files are not replicas; they are listed only so that their
+ * key is not dropped silently. */
 struct scan_group {
     struct key key;
     struct scan_list files, tombstones, quarantined;
 };
 
-/* Keeps the memory, for the next key. */
+/* Empties a group, but keeps its memory for the next key. */
 void scan_group_clear(struct scan_group *group);
 void scan_group_free(struct scan_group *group);
 enum status scan_list_add(struct scan_list *list, const struct scan_file *file) MUST_CHECK;
 
-/* Makes an empty scan in the directory `path`; what an interrupted run left there is removed first.
- * `places` are those that files will be on, and must outlive it. Where it fails, it has said why
- * (ST_LOCKED: another run is at work on it). */
+/* Creates an empty scan in the directory `path`, after removing any scan that an interrupted run
+ * left there. `places` lists the locations of all files, and must outlive the scan. Prints an error
+ * on failure. Returns ST_LOCKED if another command is using the directory. */
 enum status scan_open(struct scan **created, const char *path, const struct place *places,
                       size_t count) MUST_CHECK;
-/* The same in a new directory below `dir` (NULL: TMPDIR, or /tmp). */
+/* Like scan_open(), but uses a new subdirectory of `dir`. If `dir` is NULL, it uses TMPDIR or
+ * /tmp. */
 enum status scan_open_temporary(struct scan **created, const char *dir, const struct place *places,
                                 size_t count) MUST_CHECK;
-/* Closes it and removes its directory; after all readers have been freed. NULL is fine. */
+/* Closes the scan, which may be NULL, and removes its directory. Free all readers first. */
 void scan_discard(struct scan *scan);
 
-/* Adds what was found at a place, by the place's number. Kept in memory until there is a batch of
- * it, or scan_flush(). A failure was said, and ends the run. */
+/* These functions add entries. `place` is a position in the `places` that were passed to
+ * scan_open(). Entries are buffered until a batch is full or scan_flush() is called. On failure, an
+ * error is printed and the scan must not be used further. */
 enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key, uint32_t place,
                      const struct scan_file *file) MUST_CHECK;
 enum status scan_add_suspect(struct scan *scan, const struct key *key) MUST_CHECK;
 enum status scan_flush(struct scan *scan) MUST_CHECK;
 
-/* Reads what was flushed before the reader was made. One thread's. */
+/* Creates a reader for use by one thread, or returns NULL if memory runs out. The reader sees only
+ * the entries that have already been flushed. */
 struct scan_reader *scan_reader_new(const struct scan *scan) MUST_CHECK;
 void scan_reader_free(struct scan_reader *reader);
 
-/* The next key and all that was found of it. ST_NOT_FOUND at the end; for all else but ST_OK these
- * three have said why. */
+/* Reads the group of the next key. Returns ST_NOT_FOUND at the end. This function and the next two
+ * print an error for any other failure. */
 enum status scan_next(struct scan_reader *reader, struct scan_group *group) MUST_CHECK;
-/* What was found of just this key; maybe nothing, which is no error. */
+/* Reads the group of one key. The group is empty if the scan does not have the key. */
 enum status scan_lookup(struct scan_reader *reader, const struct key *key,
                         struct scan_group *group) MUST_CHECK;
-/* The next suspect. ST_NOT_FOUND at the end. Do not mix with scan_next() on one reader. */
+/* Reads the next suspect. Returns ST_NOT_FOUND at the end. Do not use the same reader for
+ * scan_next(). */
 enum status scan_next_suspect(struct scan_reader *reader, struct key *key) MUST_CHECK;
 
 #endif

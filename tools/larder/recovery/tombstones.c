@@ -1,7 +1,9 @@
 /*
- * The answer is {"tombstones": [{"path": …, "generation": …}, …]}, of any length. Only braces and
- * strings are looked at, to find where an item ends; what is between is the JSON parser's, an item
- * at a time.
+ * Parses a volume server's list of tombstones while it is being downloaded.
+ *
+ * The response has the form {"tombstones": [{"path": ..., "generation": ...}, ...]}, and may be too
+ * large for memory. This parser tracks only braces and strings, to find the end of each item. It
+ * then passes the item to the JSON parser.
  */
 #include "tools/larder/recovery/tombstones.h"
 
@@ -18,22 +20,22 @@
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
 
-enum { ITEM_MAX = 64 * 1024 }; /* an item with more bytes is none of ours */
+enum { ITEM_MAX = 64 * 1024 }; /* The maximum size of a valid item, in bytes. */
 
-/* The list while it arrives. */
+/* The state of the parser between chunks of the response. */
 struct parser {
     struct http_fetcher *fetcher;
     tombstone_visit *visit;
     void *arg;
-    enum status st;          /* of take() */
-    struct buf item;         /* that is arriving */
-    unsigned depth;          /* of braces */
-    bool in_string, escaped; /* a brace means nothing there */
-    bool complete;           /* the list has come to its end */
-    bool bad;                /* it is no such list */
+    enum status st;          /* The first error from parsing a path or from visit(). */
+    struct buf item;         /* The bytes of the current item. */
+    unsigned depth;          /* The number of open braces. */
+    bool in_string, escaped; /* Whether the parser is in a string, and after a backslash. */
+    bool complete;           /* Whether the outer object has ended. */
+    bool bad;                /* Whether the response is malformed. */
 };
 
-/* Counts braces; what is in a string is none. */
+/* Updates the depth for one character. Braces inside strings do not count. */
 static void count_braces(struct parser *parser, char c)
 {
     if (parser->escaped)
@@ -48,8 +50,8 @@ static void count_braces(struct parser *parser, char c)
         parser->depth--;
 }
 
-/* A tombstone's path is that of generation 0; the generation that it covers is in its text. What is
- * no key's has nothing to say. */
+/* Parses a complete item and passes it to visit(). The path supplies only the key, because a
+ * tombstone always has the name of generation 0. Items that do not belong to a key are skipped. */
 static void parse_item(struct parser *parser)
 {
     struct json *item =
@@ -69,7 +71,8 @@ static void parse_item(struct parser *parser)
     buf_clear(&parser->item);
 }
 
-/* What begins otherwise, or goes on behind the end, may be anybody's page. */
+/* Processes a chunk of the response, and returns false to abort the download. Text outside the
+ * outer object is an error, because it suggests a page from some other server. */
 static bool parse_bytes(void *arg, const char *data, size_t len)
 {
     struct parser *parser = arg;
@@ -90,6 +93,7 @@ static bool parse_bytes(void *arg, const char *data, size_t len)
     return !parser->bad && !parser->st;
 }
 
+/* Resets the parser before each attempt to download the list. */
 static void reset_parser(void *arg)
 {
     struct parser *parser = arg;
@@ -111,7 +115,7 @@ enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory
     enum status st = volume_stream(fetcher, volume->address, path, &sink, why);
     if (parser.st) {
         st = parser.st;
-        why[0] = 0; /* take() speaks for itself */
+        why[0] = 0; /* visit() prints its own errors. */
     } else if (parser.bad || (!st && !parser.complete)) {
         st = ST_PEER;
         (void)snprintf(why, VOLUME_WHY, "GET %s%s/admin/%s: the response is not a list",

@@ -1,6 +1,6 @@
 /*
- * The tombstones that a volume keeps at one of its places. There may be as many as keys were ever
- * deleted, so they are taken one by one while the answer arrives.
+ * Reads the tombstones on one disk of a volume. A disk may have a tombstone for every key that was
+ * ever deleted, so they are processed one at a time as the response arrives.
  */
 #ifndef LARDER_TOOLS_TOMBSTONES_H
 #define LARDER_TOOLS_TOMBSTONES_H
@@ -14,12 +14,13 @@ struct http_fetcher;
 struct inventory_volume;
 struct key;
 
-/* Versions of the key up to `generation` are deleted. A failure ends the list. */
+/* Processes one tombstone, which marks the key's versions up to `generation` as deleted. Returning
+ * an error stops the download. */
 typedef enum status tombstone_visit(void *arg, const struct key *key, uint64_t generation);
 
-/* Gives all tombstones of a disk ("svXX", or "": the volume's own directory) to take(), some of
- * them twice where the connection broke off. Plain servers have none. Blocks. Where it fails `why`
- * (VOLUME_WHY bytes) is a text for people, or "" where take() did. */
+/* Calls `visit` for each tombstone on a disk, which is "svXX", or "" for the volume's top
+ * directory. If the connection breaks, some tombstones may be visited twice. WebDAV volumes have
+ * none. Blocks. On failure, `why` (VOLUME_WHY bytes) holds the reason, or "" if `visit` failed. */
 enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory_volume *volume,
                             const char *disk, tombstone_visit *visit, void *arg,
                             char *why) MUST_CHECK;

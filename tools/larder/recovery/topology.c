@@ -1,3 +1,8 @@
+/*
+ * Collects the reports of a store's shards from /admin/shards. For `larder rebuild --join`, it also
+ * acts as the lost shard, and sends heartbeats in its name to find out which keys that shard owns.
+ * See larder-shard-protocol(7).
+ */
 #include "tools/larder/recovery/topology.h"
 
 #include <stdio.h>
@@ -18,7 +23,7 @@
 
 enum {
     TIMEOUT_MS = 5000,
-    FIND_MS = 5000, /* for shards that have just started to find each other */
+    FIND_MS = 5000, /* The longest wait for newly started shards to find each other. */
     ANNOUNCE_MS = 30000,
     RETRY_MS = 200
 };
@@ -39,7 +44,9 @@ void topology_free(struct topology *topology)
     *topology = (struct topology){.map = NULL};
 }
 
-/* NULL, or why there is no report. Without a `greeting` the master learns nothing. */
+/* Fetches the report of the shard at position `i` from the master at `address`. Sends `heartbeat`
+ * with the request, unless it is NULL. Returns NULL on success, or otherwise a reason that is valid
+ * until the fetcher's next request. */
 static const char *fetch_report(struct topology *topology, struct http_fetcher *fetcher, size_t i,
                                 const char *address, const struct buf *heartbeat)
 {
@@ -77,7 +84,9 @@ static const char *fetch_report(struct topology *topology, struct http_fetcher *
                        : "the master there does not have this shard's index";
 }
 
-/* From the beginning whenever one has a later list. */
+/* Fetches the reports of all shards, trying each shard's masters in turn. If a report has a newer
+ * shard list, it adopts that list and starts over. With a `heartbeat`, it skips the shard that this
+ * command is acting as. */
 static enum status fetch_reports(struct topology *topology, const struct buf *heartbeat)
 {
     struct shard_map *map = topology->map;
@@ -115,7 +124,8 @@ static enum status fetch_reports(struct topology *topology, const struct buf *he
     return interrupt_seen() ? ST_CLOSED : ST_OK;
 }
 
-/* Each answer of a shard tells that it is one, also that to client_new(). */
+/* Every response from a shard has a Larder-Shard header, including the response that client_new()
+ * received. A store without shards therefore needs no request here. */
 enum status topology_fetch(struct topology *topology, struct client *client)
 {
     struct shard_report report;
@@ -160,8 +170,10 @@ enum status topology_require_all(struct topology *topology, struct client *clien
     return ST_SHARD_UNAVAILABLE;
 }
 
-/* Shards that all have an old list would share out the keys of one that came later. A step that
- * has changed no names is made once more, and a first shard that is alone again needs no list. */
+/* If all masters had an outdated shard list, they would divide the keys of a newer shard among
+ * themselves. Two differences are harmless. The volumes may be one version ahead with the same
+ * number of shards, because the masters repeat that step. And a master needs no map if shard 1 is
+ * the only shard left. */
 enum status topology_check(const struct topology *topology, const struct owner_list *list)
 {
     const struct shard_map *map = topology->map;
@@ -195,7 +207,7 @@ const struct shard_report *topology_best_source(const struct topology *topology)
     return best;
 }
 
-/* --- in the place of a shard --- */
+/* --- Acting as a lost shard --- */
 
 void topology_act_as(struct topology *topology, unsigned shard, const char *id)
 {
@@ -206,6 +218,7 @@ void topology_act_as(struct topology *topology, unsigned shard, const char *id)
     memcpy(shard_map_find(map, shard)->id, id, IDENTITY_SIZE + 1);
 }
 
+/* Sends a heartbeat in the name of `self` to all other shards, and collects their reports. */
 static enum status send_heartbeats(struct topology *topology, const struct shard *self)
 {
     struct buf text = BUF_INIT;
@@ -220,7 +233,8 @@ static enum status send_heartbeats(struct topology *topology, const struct shard
     return st;
 }
 
-/* Beyond any life that the shard is known to have had, whatever the clock says. */
+/* Returns a new incarnation for this shard. It is the current time, unless a report shows that the
+ * shard has already used that number or a higher one. */
 static uint64_t next_incarnation(const struct topology *topology)
 {
     uint64_t incarnation = loop_wall_ms();

@@ -1,4 +1,6 @@
-/* The shards of a store, and what each of them says of itself at /admin/shards. All of it blocks.
+/*
+ * A topology is the list of a store's shards, together with the report that each shard gives about
+ * itself. The functions that send requests block.
  */
 #ifndef LARDER_TOOLS_TOPOLOGY_H
 #define LARDER_TOOLS_TOPOLOGY_H
@@ -9,44 +11,50 @@
 struct client;
 struct owner_list;
 
-/* Zero it to make an empty one. */
+/* A zeroed struct is an empty topology. */
 struct topology {
-    struct shard_map *map; /* the latest list; NULL: the store has no shards */
+    struct shard_map *map; /* The newest shard list, or NULL if the store has no shards. */
     struct shard_report
-        *reports; /* of their writers, as map->shards; without a map: it is silent */
+        /* Each leader's report, in the order of map->shards. A report's map is NULL if the shard
+         * did not respond. */
+        *reports;
     char store[IDENTITY_SIZE + 1];
-    struct json *volume_list; /* the last answer that had "volumes" */
-    char why[300];            /* the first silent one is so */
+    struct json *volume_list; /* The last report that included the volume list, or NULL. */
+    char why[300]; /* The reason why the first unresponsive shard has no report, or "". */
 };
 
-/* Asks the client's master, then all shards. Says why where it fails; silent shards are no failure.
- */
+/* Gets the shard list from the client's master, and then a report from each shard. Prints an error
+ * on failure. An unresponsive shard is not a failure. */
 enum status topology_fetch(struct topology *topology, struct client *client) MUST_CHECK;
-/* The same until all have answered, for some seconds: else ST_SHARD_UNAVAILABLE. `doing` is for the
- * message. */
+/* Repeats topology_fetch() until all shards have responded. After a few seconds, it prints "could
+ * not DOING" with the reason, and returns ST_SHARD_UNAVAILABLE. */
 enum status topology_require_all(struct topology *topology, struct client *client,
                                  const char *doing) MUST_CHECK;
 void topology_free(struct topology *topology);
 
-/* ST_CONFLICT (said) where the volumes' list is ahead of all these masters. */
+/* Prints an error and returns ST_CONFLICT if `list`, the shard list on the volumes, is newer than
+ * that of all masters. */
 enum status topology_check(const struct topology *topology,
                            const struct owner_list *list) MUST_CHECK;
 
-/* NULL: it is silent, or no shard. */
+/* Returns a shard's report, or NULL if the shard does not exist or did not respond. */
 const struct shard_report *topology_report(const struct topology *topology, unsigned shard);
-/* A master that knows the volumes best; NULL: none has answered. */
+/* Returns the report of the best shard to get the volume list from. It prefers shards that are up
+ * to date, and among those the first shard. Returns NULL if no shard responded. */
 const struct shard_report *topology_best_source(const struct topology *topology);
 
-/* Its index is not out of date. */
+/* Returns whether the shard responded and its index is up to date. */
 static inline bool topology_is_current(const struct shard_report *report)
 {
     return report->map && !report->astray && report->map->standing == SHARD_WHOLE;
 }
 
-/* Makes topology->map that of a new index `id` of this shard, astray. */
+/* Turns topology->map into the map of `shard`, whose new index has the ID `id`. The map is
+ * SHARD_STALE until topology_announce() succeeds. */
 void topology_act_as(struct topology *topology, unsigned shard, const char *id);
-/* After that: all others learn its new life, and refuse its old index from then on; the map has its
- * positions, and is whole. Says why where it fails. */
+/* Announces the shard's new incarnation to all other shards, which reject its old index from then
+ * on. It recovers the shard's positions from their responses, and makes the map SHARD_WHOLE. Call
+ * topology_act_as() first. Prints an error on failure. */
 enum status topology_announce(struct topology *topology) MUST_CHECK;
 
 #endif

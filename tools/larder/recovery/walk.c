@@ -1,15 +1,17 @@
 /*
- * All files of all volumes. First, by the caller's thread, what no file tells (tombstones,
- * quarantines), and the directories aa of each place. Those are then given to threads, which list
- * them and all that is below; in the order of their names, so that all disks are at work at any
- * time.
+ * Lists all files on the volumes, and adds them to a scan.
  *
- * Most directories of values have a few files, so each request for one costs more than what it
- * tells. Volumes of larder's send them along with the directory above (aa), as far as that is
- * cheap; what did not come along is listed by itself.
+ * A replica's path within its location is aa/bb/NAME, in which aa and bb are pairs of hex digits.
+ * The calling thread first reads each location's tombstones, quarantine list and top directory.
+ * Worker threads then walk the aa directories. These are sorted by name rather than by location,
+ * which keeps all disks busy at the same time.
  *
- * A directory that vanishes between its parent's listing and its own is no failure (clients
- * delete), but at the root of a place, where it would be a disk that went away.
+ * Most bb directories hold only a few files, so a request for each would be slow. A larder volume
+ * server includes their listings in that of aa, as long as that is cheap. The remaining directories
+ * are listed individually.
+ *
+ * A directory may disappear during the walk, because clients keep deleting. That is an error only
+ * for the top directory of a location, because it means that a disk has gone.
  */
 #include "tools/larder/recovery/walk.h"
 
@@ -35,17 +37,19 @@
 
 enum {
     UNREADABLE_SHOWN = 20,
-    DIRECTORY_MAX = 4096 /* bytes; far longer than that of any key, so a loop of links ends */
+    /* The maximum length of a directory path. No key needs this much, and it ends a loop of
+     * symbolic links. */
+    DIRECTORY_MAX = 4096
 };
 
-/* Where the parts of a directory's name end, below a place: "" has directories aa, "aa/" has
- * directories bb; from "aa/bb/" on there are names, and directories that names are cut into. */
+/* The path lengths of a location's top directory ("") and of an "aa/" directory. Longer paths hold
+ * replicas, and the subdirectories into which long names are split. */
 enum { AT_PLACE = 0, AT_AA = 3 };
 
-/* A directory aa of a place, which one thread goes through. */
+/* An aa directory, which is the unit of work for a thread. */
 struct start {
     uint32_t place;
-    char directory[4]; /* "aa/" */
+    char directory[4]; /* The directory's path, such as "3f/". */
 };
 
 struct walk {
@@ -54,38 +58,40 @@ struct walk {
     size_t place_count;
     struct scan *scan;
     struct progress *progress;
-    struct start *starts; /* the caller's thread adds them, before the others begin */
+    struct start *starts; /* The aa directories. The array is complete before the workers start. */
     size_t start_count, start_capacity;
-    atomic_int failed; /* the first failure; ends all threads */
+    atomic_int failed; /* The first failure, which stops all threads. */
     struct walk_result *result;
 };
 
-/* A thread's. */
+/* The state of one thread. */
 struct walker {
     struct walk *walk;
     struct http_fetcher *fetcher;
-    uint32_t place; /* at which it is */
+    uint32_t place; /* The current location, as a position in walk->places. */
 };
 
 static enum status walk_directory(struct walker *walker, const char *directory);
 
-/* --- failures --- */
+/* --- Failures --- */
 
-/* Keeps the first one, and is true for it. */
+/* Records `st` and returns true if it is the first failure of the walk. */
 static bool fail(struct walk *walk, enum status st)
 {
     int none = ST_OK;
     return st && atomic_compare_exchange_strong(&walk->failed, &none, (int)st);
 }
 
-/* Asked by every thread before each directory: an interruption is a failure as well. */
+/* Returns the first failure, or ST_OK. An interruption counts as ST_CLOSED. Every thread checks
+ * this before it lists a directory. */
 static enum status walk_status(struct walk *walk)
 {
     (void)fail(walk, interrupt_seen() ? ST_CLOSED : ST_OK);
     return (enum status)atomic_load(&walk->failed);
 }
 
-/* Of many threads that fail together only the first one says so. Without `why` it was said. */
+/* Records `st` if it is a failure, and returns it. Only the first failure of the walk is printed.
+ * An empty `why` means that the error has already been printed. */
 static enum status report_failure(struct walker *walker, enum status st, const char *why)
 {
     const char *name = walker->walk->places[walker->place].name;
@@ -96,9 +102,10 @@ static enum status report_failure(struct walker *walker, enum status st, const c
     return st;
 }
 
-/* --- files --- */
+/* --- Files --- */
 
-/* An URL of what is there, for people. NULL: no memory. */
+/* Returns the URL of a file for use in messages, or NULL if memory runs out. The caller must free
+ * it. */
 static char *url_of(const struct walker *walker, const char *directory, const char *name)
 {
     char address[INVENTORY_PLACE];
@@ -107,7 +114,7 @@ static char *url_of(const struct walker *walker, const char *directory, const ch
     return asprintf(&url, "%s%s/%s%s", url_scheme(), address, directory, name) < 0 ? NULL : url;
 }
 
-/* The first ones are kept by name, so that an operator can look at them. */
+/* Counts a stray file. The URLs of the first few are kept for the summary. */
 static void count_stray(struct walker *walker, const char *directory, const char *name)
 {
     struct walk_result *result = walker->walk->result;
@@ -116,7 +123,8 @@ static void count_stray(struct walker *walker, const char *directory, const char
         result->stray[index] = url_of(walker, directory, name);
 }
 
-/* Told at once, as a stray may be somebody's own file, and this is a value that no reader gets. */
+/* Counts a replica that its volume server cannot read. The first few are printed immediately,
+ * because an unreadable replica is more urgent than a stray file. */
 static void count_unreadable(struct walker *walker, const char *directory, const char *name)
 {
     uint64_t count = ++walker->walk->result->unreadable;
@@ -126,7 +134,8 @@ static void count_unreadable(struct walker *walker, const char *directory, const
     free(url);
 }
 
-/* False where the name tells no key. `item` is gone with its listing; the scan copies it. */
+/* Adds a file to the scan, and stores the result in `*st`. Returns false if the file's name does
+ * not encode a key. */
 static bool add_file(struct walker *walker, const char *directory, const struct listing_item *item,
                      enum status *st)
 {
@@ -154,8 +163,9 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
     return true;
 }
 
-/* --- directories --- */
+/* --- Directories --- */
 
+/* Queues the aa directory `name`, which has two characters. */
 static enum status add_start(struct walk *walk, uint32_t place, const char *name)
 {
     struct start *starts =
@@ -167,7 +177,7 @@ static enum status add_start(struct walk *walk, uint32_t place, const char *name
     return ST_OK;
 }
 
-/* True for a directory that may hold values. */
+/* Returns whether `item`, an entry of `directory`, is a subdirectory that may contain replicas. */
 static bool is_object_directory(const char *directory, const struct listing_item *item)
 {
     size_t len = strlen(directory);
@@ -177,8 +187,9 @@ static bool is_object_directory(const char *directory, const struct listing_item
                        : strlen(item->name) == 2 && strspn(item->name, "0123456789abcdef") == 2;
 }
 
-/* Files become entries, and directories are gone through. The listing of one is at hand where it
- * came along; that counts below aa only, so that no server can make this go deeper and deeper. */
+/* Adds the files of a listing to the scan, and descends into its subdirectories. An aa directory is
+ * only queued for the workers. Nested listings are used only directly below aa, so that a server
+ * cannot cause unbounded recursion. */
 static enum status add_listing(struct walker *walker, const char *directory,
                                const struct listing *listing)
 {
@@ -205,7 +216,8 @@ static enum status add_listing(struct walker *walker, const char *directory,
         } else if (level != AT_PLACE ||
                    (!inventory_is_disk_name(item.name) && item.name[0] != '.' &&
                     strcmp(item.name, "lost+found") != 0)) {
-            /* Subvolumes are places of their own; what begins with a dot is the volume's. */
+            /* In the top directory, disks, hidden files and lost+found are expected. Anything else
+             * is a stray. */
             count_stray(walker, directory, item.name);
         }
     }
@@ -215,7 +227,7 @@ static enum status add_listing(struct walker *walker, const char *directory,
     return st;
 }
 
-/* It was in a listing, but clients may delete meanwhile. */
+/* Lists one directory of the current location, and processes the listing. */
 static enum status walk_directory(struct walker *walker, const char *directory)
 {
     struct walk *walk = walker->walk;
@@ -235,9 +247,10 @@ static enum status walk_directory(struct walker *walker, const char *directory)
     return st;
 }
 
-/* --- what no file tells --- */
+/* --- Tombstones and quarantined files --- */
 
-/* A second try brings the same again: it is the same entry in the scan. */
+/* Adds a tombstone to the scan. A duplicate after a retry is harmless, because it overwrites the
+ * same entry. */
 static enum status add_tombstone(void *arg, const struct key *key, uint64_t generation)
 {
     const struct walker *walker = arg;
@@ -245,7 +258,8 @@ static enum status add_tombstone(void *arg, const struct key *key, uint64_t gene
                     &(struct scan_file){.generation = generation});
 }
 
-/* What stood there tells key and generation, as a file does. */
+/* Adds quarantined files to the scan. The original path of each file gives its key and
+ * generation. */
 static enum status add_quarantined(const struct walker *walker, const struct json *list)
 {
     enum status st = ST_OK;
@@ -282,7 +296,7 @@ static enum status walk_metadata(struct walker *walker)
     return st;
 }
 
-/* --- threads --- */
+/* --- Threads --- */
 
 static void walker_end(void *state)
 {
@@ -302,7 +316,8 @@ static void *walker_begin(void *arg)
     return NULL;
 }
 
-/* Each start counts as an equal part of the whole: how many files it has is not known yet. */
+/* Walks one aa directory. Each counts as an equal share of the progress, because the number of
+ * files is not known in advance. */
 static void walker_work(void *state, void *item)
 {
     struct walker *walker = state;
@@ -312,6 +327,8 @@ static void walker_work(void *state, void *item)
     progress_advance(walker->walk->progress, 1.0 / (double)walker->walk->start_count);
 }
 
+/* Reads each location's tombstones, quarantine list and top directory, and collects the aa
+ * directories. */
 static enum status find_starts(struct walk *walk)
 {
     struct walker walker = {.walk = walk, .fetcher = http_fetcher_new()};

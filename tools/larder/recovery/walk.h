@@ -1,9 +1,11 @@
 /*
- * A walk over all places of the volumes, by many threads at once: every file that tells a key
- * becomes an entry of the scan, and so does every tombstone. A file that its volume may not open
- * has its key in its name, and is an entry without an MD5: were it left out, its key could be gone,
- * and the file be removed as an orphan. What tells no key is a stray: counted, and the first of
- * them remembered, never touched.
+ * A walk lists all files on the volumes, using many threads, and adds the replicas, tombstones and
+ * quarantined files to a scan.
+ *
+ * A replica that its volume server cannot open is added without an MD5. Omitting it could drop its
+ * key from a rebuilt index, and the file would later be removed as an orphan.
+ *
+ * A stray is a file whose name does not encode a key. Strays are counted, but never changed.
  */
 #ifndef LARDER_TOOLS_WALK_H
 #define LARDER_TOOLS_WALK_H
@@ -19,18 +21,17 @@ struct scan;
 enum { WALK_STRAYS_SHOWN = 20, WALK_THREADS_MAX = 256 };
 
 struct walk_result {
-    _Atomic uint64_t files;      /* that tell a key */
-    _Atomic uint64_t bytes;      /* in them */
-    _Atomic uint64_t unreadable; /* of the files, those that their volumes may not open; said */
+    _Atomic uint64_t files; /* The number of files whose names encode a key. */
+    _Atomic uint64_t bytes; /* The total size of those files. */
+    /* The number of those files that their volume servers cannot open. */
+    _Atomic uint64_t unreadable;
     _Atomic uint64_t strays;
-    char *stray[WALK_STRAYS_SHOWN]; /* URLs of the first ones, NULL where there are fewer */
+    char *stray[WALK_STRAYS_SHOWN]; /* The URLs of the first strays. Unused elements are NULL. */
 };
 
-/*
- * Walks the places of an inventory that inventory_call() has filled. Blocks; shows progress.
- * ST_CLOSED where it was interrupted; where it fails it has said why. Free the result with
- * walk_result_free(), whatever it returned.
- */
+/* Walks all locations of an inventory, which must have been probed. Blocks, and shows its progress.
+ * Returns ST_CLOSED if it is interrupted, and prints an error if a volume cannot be read. Call
+ * walk_result_free() even after a failure. */
 enum status walk_run(const struct inventory *inventory, unsigned threads, struct scan *scan,
                      struct walk_result *result) MUST_CHECK;
 void walk_result_free(struct walk_result *result);
