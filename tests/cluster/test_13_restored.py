@@ -59,7 +59,7 @@ class WholeTest(BackupTest):
             self.expect(answer, 503)
         self.expect(fetch("GET", c.url + "/admin/ready"), 503)
         told = self.repair(c)
-        self.assertIn("together again", told)
+        self.assertIn("is reconciled with the volumes", told)
         self.assertFalse(c.admin("/admin/status")["restored"])
         self.assertEqual(c.all_files(), before)
         self.check_all(c, values, gone)
@@ -166,7 +166,7 @@ class WholeTest(BackupTest):
             os.remove(os.path.join(volume.dir, ".larder", "members"))
         self.start_restored(c, path)
         told = self.repair(c)
-        self.assertIn("of which no volume has a file", told)
+        self.assertIn("no longer have a file on any volume", told)
         self.run_tool(c, 0, "add-volume", new.address)
         poll("it is up", 20 * SLOW, lambda: all(
             v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
@@ -241,8 +241,8 @@ class WholeTest(BackupTest):
         self.start_restored(c, path)
         done = self.run_tool(c, 1, "verify", "--repair")
         for key in (b"/d/1", b"/d/new", b"/d/3", b"/d/gone"):
-            self.assertIn(key + b": its last copies are damaged", done.stderr)
-        self.assertEqual(done.stderr.count(b"damaged"), 4, done.stderr)
+            self.assertIn(key + b": its last replicas are corrupt", done.stderr)
+        self.assertEqual(done.stderr.count(b"corrupt"), 4, done.stderr)
         self.assertFalse(c.admin("/admin/status")["restored"])
         self.assertEqual(c.list()["keys"], ["/d/0", "/d/1", "/d/3", "/d/gone"])
         # One that was deleted looks the same: it is not read, and can be deleted once more.
@@ -290,7 +290,7 @@ class WholeTest(BackupTest):
         record = c.record("/n/2")
         os.remove(self.path_at(c, record["volumes"][1], "/n/2"))
         self.run_tool(c, 1, "verify")
-        self.assertIn("1 keys were repaired; all is well", self.repair(c))
+        self.assertIn("1 key repaired; all is well", self.repair(c))
         self.assertEqual(len(c.places_with("/n/2")), 3)
         self.expect(fetch("POST", c.url + "/admin/reconcile", b'{"records":[]}'), 409)
 

@@ -209,9 +209,9 @@ class ToolTest(ClusterTest):
             with self.subTest(command[0]):
                 self.assertIn("LARDER_ACCESS_KEY", tool(c, None, *command, status=1))
         self.assertIn("may not read", tool(c, "app", "ls", status=1))
-        self.assertIn("secret is wrong", tool(c, "root", "ls", password="x", status=1))
+        self.assertIn("secret key is wrong", tool(c, "root", "ls", password="x", status=1))
         self.assertIn("LARDER_SECRET_KEY is not set", tool(c, "root", "ls", password="", status=2))
-        self.assertIn("another secret", tool(c, None, "ls", *Secret().options, status=1))
+        self.assertIn("different cluster secret", tool(c, None, "ls", *Secret().options, status=1))
 
     def test_files(self):
         c = self.cluster
@@ -249,7 +249,7 @@ class SetUpTest(ClusterTest):
 
     def test_lines_that_would_mean_something_else(self):
         c = self.new_cluster(volumes=1, start=False)
-        for line, why in (("me pw read /my files/", b"%20"), ("me pw read /a/,/b/", b"blanks between"),
+        for line, why in (("me pw read /my files/", b"%20"), ("me pw read /a/,/b/", b"separated by spaces"),
                           ("me pw read s3://a/", b"no s3://"), ("me pw read /a/*.jpg", b"'*'"),
                           ('me "pw" read', b"without quotes")):
             done = subprocess.run([*c.master.argv, "--credentials", file_with(line)],
@@ -257,8 +257,8 @@ class SetUpTest(ClusterTest):
             self.assertIn(why, done.stderr)
 
     def test_other_and_missing_secrets_are_named(self):
-        for master, volume, text in (([], SECRET.options, "signed requests only"),
-                                     (SECRET.options, Secret().options, "another secret"),
+        for master, volume, text in (([], SECRET.options, "only signed requests"),
+                                     (SECRET.options, Secret().options, "different cluster secret"),
                                      (SECRET.options, [], "open to anyone")):
             c = self.new_cluster(volumes=1, master_options=master, volume_options=volume, start=False)
             c.volumes[0].start()

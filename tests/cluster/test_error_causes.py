@@ -152,7 +152,7 @@ class CommandTest(CauseTest):
         self.c.master = self.c.new_master([*Secret().options, "--credentials",
                                            file_with("me pw admin")]).start()
         for args, cause in ((["-m", "https://" + self.c.master.address], "without TLS"),
-                            (["-m", self.c.url, *Secret().options], "another secret"),
+                            (["-m", self.c.url, *Secret().options], "different cluster secret"),
                             (["-m", self.c.url, "--credentials", file_with("me no")], "secret")):
             said = self.fails("larder", "ls", *args)
             self.assertIn(cause, said)

@@ -182,7 +182,7 @@ class Backups(Recovery):
             store.lose_index(server)
         for name in 1, 2:
             self.restore(store.shards[name - 1], name)
-        self.assertIn("shards have come or gone", self.repair(status=2))
+        self.assertIn("shards have joined or left", self.repair(status=2))
 
     def test_made_and_restored_during_a_join(self):
         for names in [1], [2], [1, 2]:
@@ -254,7 +254,7 @@ class Rebuild(Recovery):
         for old, args in (store.shards[1], []), (store.master, ["--shard", store.url]):
             old.kill()
             new = store.new_shard([], via=self.any())
-            self.assertNotIn("few copies", self.rebuild(new, *args))
+            self.assertNotIn("under-replicated", self.rebuild(new, *args))
             self.assertEqual(store.report(new.start())["settings"], settings)
             self.assert_well()
             self.assertIn(b"draining", fetch("GET", new.url + "/admin/checkpoint?own").body)
@@ -311,7 +311,7 @@ class Rebuild(Recovery):
         fetch("POST", store.url + "/admin/shards", json.dumps(store.report(bygone)).encode())
         self.assertFalse(store.report(store.master)["astray"])
         store.master.stop()
-        self.assertIn("shards have come or gone", self.rebuild(store.master, status=1))
+        self.assertIn("shards have joined or left", self.rebuild(store.master, status=1))
         bygone.stop()
         store.start_master()
         store.join()
