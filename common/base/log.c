@@ -200,8 +200,8 @@ static void reopen_file(void)
     if (fd < 0) {
         (void)log_directly(
             LOG_ERROR,
-            "doing=\"open %s again\" error=\"%s\" advice=\"the log goes on in the old file; "
-            "see to the directory's owner and mode, and send SIGHUP again\"",
+            "doing=\"open %s again\" error=\"%s\" advice=\"logging continues in the old file; "
+            "check the directory's owner and mode, and send SIGHUP again\"",
             log_path, strerror(errno));
         return;
     }
@@ -248,8 +248,10 @@ static void *write_log(UNUSED void *arg)
             reopen_file();
         unreported += write_lines(text, used) + dropped;
         if (unreported &&
-            log_directly(LOG_WARN, "lines_lost=%u because=\"standard error took no more\"",
-                         unreported))
+            log_directly(
+                LOG_WARN,
+                "lines_lost=%u because=\"standard error was blocked or could not be written\"",
+                unreported))
             unreported = 0;
     }
     return NULL;

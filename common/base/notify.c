@@ -42,6 +42,6 @@ void notify_manager(const char *state)
     if (error)
         log_event(LOG_WARN, "notify",
                   "state=\"%s\" socket=\"%s\" error=\"%s\" advice=\"the service manager was not "
-                  "told; where there is none, unset NOTIFY_SOCKET\"",
+                  "notified; if there is no service manager, unset NOTIFY_SOCKET\"",
                   state, name, strerror(error));
 }

@@ -70,7 +70,7 @@ static bool fail(const struct option_program *program, const char *where, const 
 static bool bad_value(const struct option_program *program, const char *where, const char *value,
                       const char *problem)
 {
-    (void)fprintf(stderr, "%s: %s: '%s' is not %s\n", program->name, where, options_redact(value),
+    (void)fprintf(stderr, "%s: %s: '%s' %s\n", program->name, where, options_redact(value),
                   problem);
     return false;
 }
@@ -96,13 +96,13 @@ static bool set_number(const struct option_program *program, const struct option
     else if (decimal_parse(value, &whole))
         number = whole;
     else
-        problem = "a whole number";
+        problem = "is not a whole number";
     if (problem)
         return bad_value(program, where, value, problem);
     bool fits = in_limits(option, number) && (option->kind == OPTION_SIZE || number <= UINT32_MAX);
     if (!fits) {
         char limits[80];
-        (void)snprintf(limits, sizeof limits, "between %llu and %llu%s", option->min,
+        (void)snprintf(limits, sizeof limits, "is not between %llu and %llu%s", option->min,
                        option->max ? option->max : UINT32_MAX,
                        option->kind == OPTION_DURATION ? " milliseconds" : "");
         return bad_value(program, where, value, limits);
@@ -121,11 +121,24 @@ static bool set_flag(const struct option_program *program, const struct option_s
     static const char words[] = "false|no|off|0|true|yes|on|1";
     int choice = value ? text_choice(words, value, strlen(value)) : 4;
     if (choice < 0)
-        return bad_value(program, where, value, "true or false");
+        return bad_value(program, where, value, "is not true or false");
     if (option->kind == OPTION_SWITCH)
         *(enum option_switch *)option->target = choice >= 4 ? OPTION_ON : OPTION_OFF;
     else
         *(bool *)option->target = choice >= 4;
+    return true;
+}
+
+static bool set_choice(const struct option_program *program, const struct option_spec *option,
+                       const char *where, const char *value)
+{
+    char problem[200];
+    int choice = text_choice(option->choices, value, strlen(value));
+    if (choice < 0) {
+        (void)snprintf(problem, sizeof problem, "is not one of %s", option->choices);
+        return bad_value(program, where, value, problem);
+    }
+    *(unsigned *)option->target = (unsigned)choice;
     return true;
 }
 
@@ -182,18 +195,13 @@ static bool add_items(struct option_list *list, const char *value)
 static bool set_option(const struct option_program *program, const struct option_spec *option,
                        const char *where, const char *value)
 {
-    int choice;
     was_set[option - program->options] = true;
     switch (option->kind) {
     case OPTION_FLAG:
     case OPTION_SWITCH:
         return set_flag(program, option, where, value);
     case OPTION_CHOICE:
-        choice = text_choice(option->choices, value, strlen(value));
-        if (choice < 0)
-            return bad_value(program, where, value, option->choices);
-        *(unsigned *)option->target = (unsigned)choice;
-        return true;
+        return set_choice(program, option, where, value);
     case OPTION_TEXT:
         return set_text(option->target, value) || fail(program, where, "out of memory");
     case OPTION_LIST:
@@ -247,10 +255,10 @@ static bool check_directory(const struct option_program *program, const char *wh
 {
     const char *problem = NULL;
     if (find_comment(value))
-        problem = "clear: is there a comment in it? Put the comment into a line of its own, or the "
-                  "directory into quotes";
+        problem = "may include a comment; put the comment on a line of its own, or put the "
+                  "directory in quotes";
     else if (!is_utf8(value))
-        problem = "UTF-8: save the file as UTF-8";
+        problem = "is not valid UTF-8; save the file as UTF-8";
     return !problem || access(value, F_OK) == 0 || bad_value(program, where, value, problem);
 }
 
@@ -301,9 +309,9 @@ static bool config_line(const struct option_program *program, char *line, const 
         option = NULL;
     }
     if (!option)
-        return fail(program, where, "there is no such option (see --help); a line is NAME = VALUE");
+        return fail(program, where, "unknown option (see --help); write each line as NAME = VALUE");
     if (!value && !is_flag(option))
-        return fail(program, where, "a value is missing: NAME = VALUE");
+        return fail(program, where, "the value is missing; write NAME = VALUE");
     if (value && !(value = clean_value(program, option, where, value)))
         return false;
     return set_option(program, option, where, value);
@@ -321,7 +329,7 @@ bool options_config(const struct option_program *program, const char *text, size
     for (unsigned number = 1; ok && line < end; number++) {
         char *stop = line + strcspn(line, "\r\n");
         if (!*stop && stop < end) {
-            (void)fprintf(stderr, "%s: %s:%u: there is a NUL in this line: is it a text file?\n",
+            (void)fprintf(stderr, "%s: %s:%u: the line contains a NUL byte; use a text file\n",
                           program->name, origin, number);
             ok = false;
             break;
@@ -375,10 +383,12 @@ static void print_help(const struct option_program *program)
                  program->summary);
     for (size_t i = 0; i < program->count; i++)
         print_option(&program->options[i]);
-    (void)printf("      --config FILE            options as 'name = value' lines; the command line "
-                 "wins\n      --help                   this text\n      --version                "
-                 "the version\n\nLong options may begin with one dash. Sizes: 64k, 512MiB, 1G. "
-                 "Durations: 500ms, 1s, 10m.\n");
+    (void)printf("      --config FILE            read 'name = value' lines; the command line "
+                 "overrides them\n"
+                 "      --help                   print this help\n"
+                 "      --version                print the version\n\n"
+                 "Long options also work with one dash. Sizes: 64k, 512MiB, 1G. Durations: 500ms, "
+                 "1s, 10m.\n");
 }
 
 /* --- command line --- */

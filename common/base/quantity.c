@@ -27,12 +27,13 @@ static const struct {
     unsigned long long default_scale; /* the scale of a number alone */
     const char *malformed;
 } kinds[] = {
-    {durations, 1000, "a duration such as 500ms, 90s, 1m30s, 1.5h, 2 days"},
-    {sizes, 1, "a size such as 4096, 64k, 512 MiB, 1.5G"},
+    {durations, 1000, "is not a duration such as 500ms, 90s, 1m30s, 1.5h or 2 days"},
+    {sizes, 1, "is not a size such as 4096, 64k, 512 MiB or 1.5G"},
 };
 
-static const char ambiguous[] = "clear: its '.' or ',' may stand for thousands; write 1500 or 1.5";
-static const char too_large[] = "possible: it is too large";
+static const char ambiguous[] =
+    "is ambiguous: '.' or ',' could be a thousands separator; write 1500 or 1.5";
+static const char too_large[] = "is too large";
 
 /* The unit at `word`, from *next on. A capital M alone may be months to some, and not minutes. */
 static const struct unit *find_unit(const struct unit *next, const char *word, size_t len)

@@ -14,74 +14,78 @@
     X(ST_OK, 200, "ok")                                                                            \
     X(ST_BAD_REQUEST, 400, "the request is malformed")                                             \
     X(ST_AUTHORIZATION, 400,                                                                       \
-      "the Authorization header, or the signature in the query, is malformed or incomplete")       \
+      "the Authorization header or the signature in the query is malformed or incomplete")         \
     X(ST_CHECKSUM, 400,                                                                            \
-      "the body does not match its x-amz-checksum, or that is not one checksum in base64")         \
+      "the body does not match its x-amz-checksum, or the checksum is not a single base64 value")  \
     X(ST_PAYLOAD_HASH, 400,                                                                        \
       "x-amz-content-sha256 is neither the SHA-256 of the body nor UNSIGNED-PAYLOAD")              \
     X(ST_INCOMPLETE, 400,                                                                          \
-      "the chunks of the body are malformed, or it has not the announced length")                  \
+      "the body has malformed chunks, or its length differs from the declared length")             \
     X(ST_UNSIGNED, 401,                                                                            \
-      "this store wants credentials: set LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or give curl "   \
-      "--aws-sigv4 aws:amz:us-east-1:s3 -u KEY:SECRET")                                            \
+      "this store requires credentials: set LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or run curl " \
+      "with --aws-sigv4 aws:amz:us-east-1:s3 -u KEY:SECRET")                                       \
     X(ST_BASIC_EXPOSED, 403,                                                                       \
-      "a plain secret is taken only over TLS or loopback; give curl --aws-sigv4 "                  \
-      "aws:amz:us-east-1:s3 as well")                                                              \
+      "Basic authentication is accepted only over TLS or loopback; to sign the request instead, "  \
+      "run curl with --aws-sigv4 aws:amz:us-east-1:s3")                                            \
     X(ST_DENIED, 403,                                                                              \
-      "the rights or prefixes of this access key do not allow that (--credentials)")               \
-    X(ST_NO_ACCOUNT, 403, "the access key is not known here (--credentials)")                      \
+      "the permissions or prefixes of this access key do not allow the request (see "              \
+      "--credentials)")                                                                            \
+    X(ST_NO_ACCOUNT, 403, "the access key is not known to this server (see --credentials)")        \
     X(ST_SIGNATURE, 403,                                                                           \
-      "the signature does not match: the secret is wrong, or the request was changed on its way")  \
+      "the signature does not match: the secret key is wrong, or the request was modified in "     \
+      "transit")                                                                                   \
     X(ST_BODY_SIGNED, 403,                                                                         \
-      "the signature does not match: the secret is wrong, or the body was signed, as by curl "     \
-      "--data; then add the header 'x-amz-content-sha256: UNSIGNED-PAYLOAD'")                      \
-    X(ST_HEADER_UNSIGNED, 403, "Host and all x-amz- headers of the request must be signed")        \
+      "the signature does not match: the secret key is wrong, or the client signed the body, as "  \
+      "curl --data does; in that case, add the header 'x-amz-content-sha256: UNSIGNED-PAYLOAD'")   \
+    X(ST_HEADER_UNSIGNED, 403, "the Host header and all x-amz- headers must be signed")            \
     X(ST_UNDATED, 403, "a signed request needs a valid X-Amz-Date or Date header")                 \
     X(ST_SKEWED, 403,                                                                              \
-      "the time of the request is more than 15 minutes from the server's; check both clocks")      \
+      "the request's time differs from the server's by more than 15 minutes; check both clocks")   \
     X(ST_EXPIRED, 403,                                                                             \
-      "the signed URL has expired, or its X-Amz-Expires is not 1 to 604800 seconds")               \
+      "the signed URL has expired, or its X-Amz-Expires is not between 1 and 604800 seconds")      \
     X(ST_EXISTS, 403, "the key exists, and this master runs without --overwrite")                  \
     X(ST_PROTECTED, 403, "the key must be unlinked before it can be deleted (--protect)")          \
-    X(ST_FORBIDDEN, 403, "only a master of this volume may ask for that")                          \
+    X(ST_FORBIDDEN, 403, "only a master of this volume may make this request")                     \
     X(ST_NOT_FOUND, 404, "not found")                                                              \
-    X(ST_METHOD, 405, "the method is not known here")                                              \
-    X(ST_TIMEOUT, 408, "the client took too long")                                                 \
-    X(ST_CONFLICT, 409, "another write or delete of the key is under way; try again")              \
-    X(ST_GONE, 410, "it is not kept any more; begin anew")                                         \
+    X(ST_METHOD, 405, "the request method is not supported here")                                  \
+    X(ST_TIMEOUT, 408, "timed out waiting for the client")                                         \
+    X(ST_CONFLICT, 409, "another write or delete of the key is in progress; try again")            \
+    X(ST_GONE, 410, "the requested data is no longer available; start over")                       \
     X(ST_LENGTH_REQUIRED, 411,                                                                     \
       "the request has no body. To store an empty object, send the header Larder-Empty: 1")        \
-    X(ST_CONDITION, 412, "the condition that came with the request does not hold")                 \
-    X(ST_TOO_LARGE, 413, "the value is larger than this server accepts")                           \
+    X(ST_CONDITION, 412, "a precondition of the request is not met")                               \
+    X(ST_TOO_LARGE, 413, "the object is larger than this server accepts")                          \
     X(ST_URI_TOO_LONG, 414, "the key or the URI is too long")                                      \
-    X(ST_RANGE, 416, "the range is outside of the value")                                          \
-    X(ST_DIGEST, 422, "the value does not match the Content-MD5 that came with it")                \
-    X(ST_HEAD_TOO_LARGE, 431, "the request head is too large")                                     \
+    X(ST_RANGE, 416, "the requested range is outside the object")                                  \
+    X(ST_DIGEST, 422, "the body does not match its Content-MD5 header")                            \
+    X(ST_HEAD_TOO_LARGE, 431, "the request headers are too large")                                 \
     X(ST_METADATA_TOO_LARGE, 431,                                                                  \
-      "the fields that are kept with a value (Cache-Control, Content-Disposition, "                \
-      "Content-Encoding, Content-Language, Expires) may have 2048 bytes together")                 \
+      "the stored headers (Cache-Control, Content-Disposition, Content-Encoding, "                 \
+      "Content-Language, Expires) may not exceed 2048 bytes in total")                             \
     X(ST_INTERNAL, 500, "internal error")                                                          \
     X(ST_NO_MEMORY, 500, "out of memory")                                                          \
     X(ST_IO, 500, "input/output error")                                                            \
-    X(ST_CORRUPT, 500, "stored data is damaged; see larder-recovery(7)")                           \
+    X(ST_CORRUPT, 500, "stored data is corrupt; see larder-recovery(7)")                           \
     X(ST_NOT_IMPLEMENTED, 501, "not implemented")                                                  \
-    X(ST_PEER, 502, "a volume gave an answer that was not expected")                               \
+    X(ST_PEER, 502, "a volume sent an unexpected response")                                        \
     X(ST_UNAVAILABLE, 503, "not enough volumes are up; try again later")                           \
-    X(ST_NOT_LEADER, 503, "this master does not take changes at the moment; try again")            \
-    X(ST_OUTCOME_UNKNOWN, 503, "the change may have been made or not; look before trying again")   \
-    X(ST_LAGGING, 503, "this master is not up to date; try again, or another, or with ?stale")     \
+    X(ST_NOT_LEADER, 503, "this master is not accepting writes at the moment; try again")          \
+    X(ST_OUTCOME_UNKNOWN, 503,                                                                     \
+      "the change may or may not have been made; check before trying again")                       \
+    X(ST_LAGGING, 503,                                                                             \
+      "this master is not up to date; try again, use another master, or add ?stale")               \
     X(ST_SHARD_UNAVAILABLE, 503,                                                                   \
       "a shard is down, or keys are moving; try again, or see 'larder status'")                    \
     X(ST_WRONG_SHARD, 503, "the key belongs to another shard, or is moving to one; try again")     \
     X(ST_NO_METADATA, 503, "the index has no metadata for the object; try again")                  \
-    X(ST_BUSY, 503, "too many requests at once; try again later")                                  \
-    X(ST_READ_ONLY, 503, "read-only after an error of its disk; writes are refused")               \
-    X(ST_PEER_TIMEOUT, 504, "a volume did not answer in time")                                     \
-    X(ST_HTTP_VERSION, 505, "only HTTP/1.0 and HTTP/1.1 are spoken")                               \
+    X(ST_BUSY, 503, "too many concurrent requests; try again later")                               \
+    X(ST_READ_ONLY, 503, "writes are refused because the disk is read-only after an error")        \
+    X(ST_PEER_TIMEOUT, 504, "a volume did not respond in time")                                    \
+    X(ST_HTTP_VERSION, 505, "only HTTP/1.0 and HTTP/1.1 are supported")                            \
     X(ST_NO_SPACE, 507, "no space left")                                                           \
     X(ST_CLOSED, 400, "the connection was closed")                                                 \
     X(ST_LOCKED, 500, "in use by another process")                                                 \
-    X(ST_FOREIGN, 500, "the directory is not the one it was")
+    X(ST_FOREIGN, 500, "the directory does not have the expected identity")
 
 enum status {
 #define STATUS_ENUM(name, http, text) name,

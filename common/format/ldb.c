@@ -186,7 +186,7 @@ static enum status lock(struct ldb *db, const char *path, char **error)
     db->lock = exists ? open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0644) : -1;
     enum status st = db->lock < 0 ? status_of_errno(errno) : ldb_lock(db->lock);
     const char *why =
-        st == ST_LOCKED ? "another process has it, larder's or minikeyvalue's" : strerror(errno);
+        st == ST_LOCKED ? "another larder or minikeyvalue process holds the lock" : strerror(errno);
     if (st && error && asprintf(error, "IO error: lock %s: %s", name, why) < 0)
         *error = NULL;
     free(name);
