@@ -1,14 +1,15 @@
-/* Compiler attributes, under names that say what they are for. */
+/* This file gives readable names to the compiler attributes that larder uses. */
 #ifndef LARDER_COMMON_ATTR_H
 #define LARDER_COMMON_ATTR_H
 
-/* The result says whether it worked: a caller that drops it is a bug. */
+/* Makes the compiler warn if a caller ignores the function's result. */
 #define MUST_CHECK __attribute__((warn_unused_result))
 
-/* Checked like printf: the format is argument f, its values begin at argument a. */
+/* Makes the compiler check the arguments as for printf(). `f` is the position of the format, and
+ * `a` is that of the first argument to be formatted. */
 #define PRINTF_LIKE(f, a) __attribute__((format(printf, f, a)))
 
-/* A parameter that the type of a callback demands and this one has no use for. */
+/* Marks a parameter that a callback's type requires but the function does not use. */
 #define UNUSED __attribute__((unused))
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * The one growing array of the project. Invariant: where `data` is not NULL, cap > len and
- * data[len] is 0, so buf_text() can be handed to whatever wants a C string.
+ * This file implements the growable byte buffer of buf.h. If `data` is not NULL, then cap > len and
+ * data[len] is 0, so the content can always be used as a C string.
  */
 #include "common/base/buf.h"
 
@@ -10,9 +10,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Room for `more` bytes and a NUL. It doubles, so that a text built byte by byte costs a number of
- * reallocations that is logarithmic in its length. The limit of half the address space keeps both
- * the sum and the doubling from overflowing. On failure what is there stays valid. */
+/*
+ * Ensures that there is space for `more` bytes and a NUL. Returns false, and keeps the content, if
+ * there is not enough memory.
+ *
+ * The capacity doubles, so that appending byte by byte needs few reallocations. The size is limited
+ * to half of the address space, so that neither the sum nor the doubling can overflow.
+ */
 static bool reserve(struct buf *b, size_t more)
 {
     if (b->failed || more >= SIZE_MAX / 2 - b->len) {
@@ -78,8 +82,9 @@ void buf_add_number(struct buf *b, uint64_t number)
     buf_add(b, at, (size_t)(digits + sizeof digits - at));
 }
 
-/* Into what room there is, mostly enough. Where it is not, that tells the length, and it is
- * formatted again: va_copy, because the first vsnprintf uses the list up. */
+/* Formats directly into the unused space, which is usually large enough. Otherwise, the first
+ * vsnprintf() has returned the required length, and the text is formatted again after growing the
+ * buffer. */
 void buf_addf(struct buf *b, const char *format, ...)
 {
     va_list args;
@@ -96,7 +101,7 @@ void buf_addf(struct buf *b, const char *format, ...)
     if (!b->failed)
         b->len += (size_t)len;
     else if (space)
-        b->data[b->len] = 0; /* what was cut */
+        b->data[b->len] = 0; /* Discard the truncated output. */
     va_end(args_copy);
     va_end(args);
 }
@@ -107,8 +112,6 @@ void buf_clear(struct buf *b)
     b->failed = false;
 }
 
-/* For builders that go back, as a walk does from one name to the next. Does not forgive a
- * failure. */
 void buf_truncate(struct buf *b, size_t len)
 {
     if (len >= b->len)

@@ -1,9 +1,10 @@
 /*
- * A growing byte buffer. A failed allocation is remembered: later additions do nothing, and
- * buf_ok() says so once at the end, so builders of text need no check at every line.
+ * A buf is a byte buffer that grows as needed. If an allocation fails, the buffer records the
+ * failure and ignores further appends. Code that builds a text therefore needs only one buf_ok()
+ * check, at the end.
  *
- * Whoever holds the struct owns the memory; a copy of the struct shares it, and only one of the two
- * may be used further. Nothing here locks: one thread at a time.
+ * The struct owns its memory. After copying the struct, use only one of the two copies. A buffer
+ * has no lock, so only one thread at a time may use it.
  */
 #ifndef LARDER_COMMON_BUF_H
 #define LARDER_COMMON_BUF_H
@@ -15,19 +16,20 @@
 #include "common/base/attr.h"
 
 struct buf {
-    char *data;  /* NUL-terminated after every addition, NULL while empty and never grown */
-    size_t len;  /* bytes, without the NUL */
-    size_t cap;  /* bytes allocated, with room for it */
-    bool failed; /* what is here is a beginning of what was to be; only buf_clear() forgives it */
+    char *data;  /* The NUL-terminated content, or NULL if nothing has been allocated. */
+    size_t len;  /* The length of the content in bytes, without the NUL. */
+    size_t cap;  /* The number of bytes allocated. */
+    bool failed; /* An append has failed, so the content is incomplete. */
 };
 
-/* A struct of zeros is an empty buffer too, so one inside a calloc'ed struct needs no init. */
+/* A zeroed struct is also an empty buffer, so a buffer in a calloc'ed struct needs no
+ * initializer. */
 /* clang-format off */
 #define BUF_INIT {NULL, 0, 0, false}
 /* clang-format on */
 
-/* Append. `data` may hold any bytes, NULs too, and must not point into the buffer itself, which may
- * move. With len 0 only the NUL is put there. */
+/* These functions append bytes, a string, a character and formatted text. `data` may contain NULs.
+ * No argument may point into the buffer itself, because its memory may move. */
 void buf_add(struct buf *b, const void *data, size_t len);
 void buf_adds(struct buf *b, const char *text);
 void buf_addc(struct buf *b, char c);
@@ -38,23 +40,23 @@ void buf_add_number(struct buf *b, uint64_t number);
 /* Allocates space for `more` bytes at once, which saves growing the buffer in small steps. */
 void buf_reserve(struct buf *b, size_t more);
 
-/* Appends `len` bytes that the caller writes, at once: where they are, or NULL where there is no
- * memory. The NUL behind them is there already. */
+/* Appends `len` uninitialized bytes and returns a pointer to them, or NULL if there is not enough
+ * memory. The caller must fill them before it appends anything else. */
 char *buf_extend(struct buf *b, size_t len) MUST_CHECK;
 
-/* Forgets the content, keeps the memory, clears the failure. */
+/* Empties the buffer and resets `failed`, but keeps the memory. */
 void buf_clear(struct buf *b);
 
-/* Shortens to `len` bytes; no-op where it is shorter already. */
+/* Shortens the content to at most `len` bytes. It does not reset `failed`. */
 void buf_truncate(struct buf *b, size_t len);
 
-/* True where every addition since the last clear succeeded. */
+/* Returns true if every append since the last buf_clear() has succeeded. */
 bool buf_ok(const struct buf *b) MUST_CHECK;
 
-/* The text; "" for an empty buffer, never NULL. The buffer keeps it. */
+/* Returns the content as a string that belongs to the buffer. The result is never NULL. */
 const char *buf_text(const struct buf *b);
 
-/* Frees the memory; the buffer can be used again. */
+/* Frees the memory and leaves an empty buffer, which can be used again. */
 void buf_free(struct buf *b);
 
 #endif

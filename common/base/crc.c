@@ -1,6 +1,7 @@
 /*
- * Both CRCs are bit-reflected, so they share one loop that processes eight bytes per step. LevelDB
- * contains a CRC32C too, but only as an internal C++ function without an installed header.
+ * This file computes CRC32C and CRC-64/NVME. Both are bit-reflected, so they share one loop that
+ * processes eight bytes per step. LevelDB contains a CRC32C too, but only as an internal C++
+ * function without an installed header.
  */
 #include "common/base/crc.h"
 
@@ -57,7 +58,8 @@ uint64_t crc64nvme_update(uint64_t crc, const void *data, size_t len)
     return ~update(CRC64NVME, ~crc, data, len);
 }
 
-/* Multiplies two polynomials modulo that of the CRC. In reflected order, the top bit is x^0. */
+/* Multiplies two polynomials modulo the CRC's polynomial. In reflected order, the top bit is
+ * x^0. */
 static uint64_t multiply(int kind, uint64_t top_bit, uint64_t a, uint64_t b)
 {
     uint64_t product = 0;

@@ -1,6 +1,6 @@
 /*
- * The two CRCs that zlib does not provide. Pass 0 as `crc` for the first piece of the data, and the
- * previous result for each further piece. All functions are thread-safe.
+ * These functions compute the two CRCs that zlib does not provide. Pass 0 as `crc` for the first
+ * piece of the data, and the previous result for each further piece. All functions are thread-safe.
  */
 #ifndef LARDER_COMMON_CRC_H
 #define LARDER_COMMON_CRC_H

@@ -1,4 +1,8 @@
-/* Finding an algorithm by name costs more than a short digest, so it is done once a process. */
+/* This file implements the digests and HMACs of crypto.h with OpenSSL's EVP interface. */
+/*
+ * Looking up an algorithm by name takes longer than computing a short digest, so each algorithm is
+ * fetched once per process.
+ */
 #include "common/base/crypto.h"
 
 #include <openssl/core_names.h>
@@ -14,7 +18,7 @@ static struct algorithm {
     char name[8];
     size_t size;
     EVP_MD *digest;
-    EVP_MAC_CTX *hmac; /* only ever copied */
+    EVP_MAC_CTX *hmac; /* A template that crypto_hmac() duplicates and never modifies. */
 } algorithms[] = {
     [CRYPTO_SHA1] = {.name = "SHA1", .size = SHA1_SIZE},
     [CRYPTO_SHA256] = {.name = "SHA256", .size = SHA256_SIZE},
@@ -23,7 +27,8 @@ static struct algorithm {
 
 static void fetch(void)
 {
-    static const unsigned char any_key[SHA256_SIZE]; /* a context without one cannot be copied */
+    /* OpenSSL cannot duplicate a context that has no key. */
+    static const unsigned char any_key[SHA256_SIZE];
     EVP_MAC *mac = EVP_MAC_fetch(NULL, "HMAC", NULL);
     for (size_t i = 0; mac && i < sizeof algorithms / sizeof algorithms[0]; i++) {
         struct algorithm *a = &algorithms[i];

@@ -1,4 +1,8 @@
-/* SHA-1, SHA-256, SHA-512 and their HMACs, by OpenSSL. Any thread. False or NULL: no memory. */
+/*
+ * These functions compute SHA-1, SHA-256, SHA-512 and their HMACs with OpenSSL. They may be called
+ * from any thread. The functions that compute return false or NULL if OpenSSL fails, which normally
+ * means that it is out of memory.
+ */
 #ifndef LARDER_COMMON_CRYPTO_H
 #define LARDER_COMMON_CRYPTO_H
 
@@ -10,25 +14,27 @@
 enum crypto_kind { CRYPTO_SHA1, CRYPTO_SHA256, CRYPTO_SHA512 };
 enum { SHA1_SIZE = 20, SHA256_SIZE = 32, SHA256_HEX = 64, SHA512_SIZE = 64 };
 
-/* `out` has room for the size of that kind; it may be the key. */
+/* These functions write a digest or an HMAC to `out`, which must have space for the digest size of
+ * `kind`. `out` may be the same buffer as `key`. */
 bool crypto_digest(enum crypto_kind kind, const void *data, size_t len,
                    unsigned char *out) MUST_CHECK;
 bool crypto_hmac(enum crypto_kind kind, const void *key, size_t key_len, const void *data,
                  size_t len, unsigned char *out) MUST_CHECK;
 
-/* A running digest, for one thread at a time. After its end it begins anew. */
+/* An incremental digest, which one thread at a time may use. crypto_hash_end() writes the digest
+ * and resets the state, so that the object can compute another one. */
 struct crypto_hash;
 struct crypto_hash *crypto_hash_new(enum crypto_kind kind) MUST_CHECK;
 void crypto_hash_add(struct crypto_hash *hash, const void *data, size_t len);
 bool crypto_hash_end(struct crypto_hash *hash, unsigned char *out) MUST_CHECK;
-void crypto_hash_free(struct crypto_hash *hash); /* NULL is fine */
+void crypto_hash_free(struct crypto_hash *hash); /* Accepts NULL. */
 
-/* Takes the same time wherever the two differ. */
+/* Compares in constant time, so that the timing does not reveal which byte differs. */
 bool crypto_equal(const void *a, const void *b, size_t len) MUST_CHECK;
 
-/* Lower case, with a NUL. */
+/* Writes the digest as lower-case hex digits, followed by a NUL. */
 void crypto_hex(const unsigned char digest[SHA256_SIZE], char hex[SHA256_HEX + 1]);
-/* False where the text is not 64 hex digits. */
+/* Parses a digest. Returns false unless the text consists of exactly 64 hex digits. */
 bool crypto_unhex(const char *text, unsigned char digest[SHA256_SIZE]) MUST_CHECK;
 
 #endif

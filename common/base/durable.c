@@ -1,10 +1,11 @@
 /*
- * Small files, written so that a crash at any point leaves the old one or the new one.
+ * This file replaces small files and whole directories in such a way that a crash at any point
+ * leaves either the old or the new version.
  *
- * The order is what counts: the content is synced before the name points to it, or a power loss
- * could leave an empty file under the right name; and the directory is synced after the rename,
- * which is else gone after a power loss on ext4 and XFS. A failed fsync is not repeated: the kernel
- * may have dropped the pages by then, and say that all is well.
+ * The order of the system calls matters. The content is synced before the rename, because a power
+ * loss could otherwise leave an empty file under the final name. The directory is synced after the
+ * rename, because ext4 and XFS could otherwise lose the rename. A failed fsync() is never retried:
+ * the kernel may have dropped the dirty pages, and a second call would then report success.
  */
 #include "common/base/durable.h"
 
@@ -22,11 +23,12 @@
 #include "common/base/buf.h"
 #include "common/base/text.h"
 
-/* So that a wrong path (a value, a device) given as a config file does not fill the memory. */
+/* This limit keeps a wrong path, such as a device given as a config file, from exhausting
+ * memory. */
 enum { READ_MAX = 1024 * 1024 };
 
-/* write() may take less than it is given, where a signal or a disk that fills comes between; 0 for
- * a length above 0 would make this loop for ever, so it counts as an error. */
+/* Writes all of the data and syncs the file. A write() that returns 0 counts as an error, because
+ * retrying it could loop forever. */
 static enum status write_all(int fd, const char *data, size_t len)
 {
     while (len) {
@@ -41,8 +43,9 @@ static enum status write_all(int fd, const char *data, size_t len)
     return fsync(fd) ? status_of_errno(errno) : ST_OK;
 }
 
-/* O_NOFOLLOW: a link in the place of the temp file would lead the writing elsewhere. A name that
- * was cut off to make that of the temp file would be another file's temp file, too. */
+/* O_NOFOLLOW keeps a symbolic link with the temporary file's name from redirecting the write. A
+ * name that is too long is rejected, because a truncated temporary name could collide with that of
+ * another file. */
 enum status durable_write(int dir_fd, const char *name, const void *data, size_t len)
 {
     char temp[256];
@@ -84,7 +87,7 @@ enum status durable_read(int dir_fd, const char *name, struct buf *out)
             break;
         }
     }
-    (void)close(fd); /* it was only read */
+    (void)close(fd);
     if (!st && !buf_ok(out))
         st = ST_NO_MEMORY;
     return st;
@@ -96,16 +99,16 @@ enum status durable_mkdir(int dir_fd, const char *name)
         return fsync(dir_fd) ? status_of_errno(errno) : ST_OK;
     if (errno != EEXIST)
         return status_of_errno(errno);
-    /* EEXIST also stands for a file of that name. */
+    /* mkdirat() also fails with EEXIST if the name belongs to a file. */
     struct stat info;
     if (fstatat(dir_fd, name, &info, 0))
         return status_of_errno(errno);
     return S_ISDIR(info.st_mode) ? ST_OK : ST_IO;
 }
 
-/* flock() and not fcntl(): a lock of the latter is lost as soon as anything in the process closes
- * any descriptor of the file. The file itself is never removed: another process could lock the
- * removed one and a third the new one. */
+/* This function uses flock(), because an fcntl() lock is lost as soon as the process closes any
+ * descriptor of the file. The lock file is never removed. If it were, one process could lock the
+ * removed file while another locks a new one. */
 int durable_lock(int dir_fd, const char *name, enum status *st)
 {
     int fd = openat(dir_fd, name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
@@ -122,8 +125,8 @@ int durable_lock(int dir_fd, const char *name, enum status *st)
     return fd;
 }
 
-/* From the kernel, which waits until it has entropy: two volumes with one identity would pass for
- * one disk. */
+/* getentropy() waits until the kernel's random generator is seeded. That matters because two disks
+ * with the same identity would be treated as one. */
 enum status durable_new_identity(char id[IDENTITY_SIZE + 1])
 {
     unsigned char bytes[IDENTITY_SIZE / 2];
@@ -133,9 +136,9 @@ enum status durable_new_identity(char id[IDENTITY_SIZE + 1])
     return ST_OK;
 }
 
-/* --- directories that take the place of others --- */
+/* --- Replacing a directory --- */
 
-/* Works for files and directories. */
+/* Syncs a file or a directory. */
 static enum status sync_path(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -164,7 +167,7 @@ enum status swap_sync_files(const char *dir)
     return st ? st : sync_path(dir);
 }
 
-/* dirname() may write into what it is given, so it gets a copy. */
+/* dirname() may modify its argument, so it is given a copy. */
 enum status swap_sync_parent(const char *path)
 {
     char *copy = strdup(path);
@@ -175,16 +178,16 @@ enum status swap_sync_parent(const char *path)
     return st;
 }
 
-/* Where the file system cannot exchange (RENAME_EXCHANGE: EINVAL on some), there is a moment
- * between two renames in which `dir` is not there; a crash in it leaves both under their other
- * names. */
+/* Some file systems do not support RENAME_EXCHANGE. The fallback uses two renames, and `dir` does
+ * not exist between them. A crash at that point leaves the directories under the names `old` and
+ * `path`. */
 bool swap_exchange(const char *dir, const char *path, const char *old)
 {
     bool exchanged = renameat2(AT_FDCWD, path, AT_FDCWD, dir, RENAME_EXCHANGE) == 0;
     if (exchanged && rename(path, old) == 0)
         return true;
     int err = errno;
-    /* Back again, so that what has the name of the new one never is the old one. */
+    /* If the exchange succeeded, undo it, so that `path` does not remain the old directory. */
     if (exchanged) {
         (void)renameat2(AT_FDCWD, path, AT_FDCWD, dir, RENAME_EXCHANGE);
     } else if (rename(dir, old) == 0) {

@@ -1,9 +1,10 @@
 /*
- * Small files that must be whole after a crash, and directories of our own: identity and lock.
+ * These functions manage small files that must be intact after a crash, such as identity and lock
+ * files, and replace whole directories.
  *
- * All of it blocks on the disk: for the pool's threads and for the start, not for loops. Errors are
- * those of status_of_errno(); nothing is logged here, the caller knows what the file is for. It
- * syncs always, whatever --sync says: these files are few, and small.
+ * They all block on the disk, so call them during startup or on a thread pool, and not on an event
+ * loop. They return the statuses of status_of_errno() and log nothing, because only the caller can
+ * say what the file is for. They sync regardless of --sync, since these files are few and small.
  */
 #ifndef LARDER_COMMON_DURABLE_H
 #define LARDER_COMMON_DURABLE_H
@@ -16,48 +17,59 @@
 
 struct buf;
 
-enum { IDENTITY_SIZE = 32 }; /* hex digits */
+enum { IDENTITY_SIZE = 32 }; /* The number of hex digits in an identity. */
 
-/* Replaces dir_fd/name: temp file NAME.new, fsync, rename, fsync of the directory. On failure the
- * old content stands, with one exception: where only the last fsync failed, the new content is
- * there and may be gone after a power loss. One writer a name at a time, because the temp file is
- * shared; what a crash leaves of it the next write replaces. The directory that is synced is
- * dir_fd, so a `name` with a '/' in it is whole but not durable. ST_INTERNAL for a name of more
- * than 251 bytes. */
+/*
+ * Atomically replaces the file `name` in dir_fd. It writes and syncs NAME.new, renames that file,
+ * and syncs dir_fd. If `name` contains a '/', the file's own directory is not synced, so the
+ * replacement is atomic but not durable.
+ *
+ * After a failure, the file still has its old content, unless only the final sync failed. In that
+ * case the new content is visible, but a power loss may undo the change. Returns ST_INTERNAL if the
+ * name is longer than 251 bytes.
+ *
+ * Only one thread at a time may write a given name, because the temporary name is fixed. A
+ * temporary file that a crash has left behind is overwritten by the next write.
+ */
 enum status durable_write(int dir_fd, const char *name, const void *data, size_t len) MUST_CHECK;
-/* Reads dir_fd/name whole and appends it to `out`. ST_NOT_FOUND without it; ST_CORRUPT where `out`
- * grows beyond 1 MiB by it: none of our files is that large. */
+/* Appends the content of the file `name` in dir_fd to `out`. Returns ST_NOT_FOUND if the file does
+ * not exist. Returns ST_CORRUPT if `out` grows beyond 1 MiB, because none of these files is that
+ * large. */
 enum status durable_read(int dir_fd, const char *name, struct buf *out) MUST_CHECK;
-/* Makes a directory below dir_fd and syncs dir_fd; fine where it is there (a symbolic link to one
- * counts), ST_IO where the name is something else's. */
+/* Creates a directory in dir_fd, and syncs dir_fd. It also succeeds if the directory, or a symbolic
+ * link to one, already exists. Returns ST_IO if another kind of file has that name. */
 enum status durable_mkdir(int dir_fd, const char *name) MUST_CHECK;
 
-/* Takes an exclusive lock on dir_fd/name, made where missing. The descriptor that holds it (close
- * it to let go), or -1 with *st set: ST_LOCKED where another process has it. It does not wait. The
- * kernel lets go when the process ends, however it ends, so no lock is ever stale. */
+/* Locks the file `name` in dir_fd exclusively and without waiting. The file is created if
+ * necessary. Returns a descriptor that holds the lock until it is closed. On failure, returns -1
+ * and sets *st, which is ST_LOCKED if another process holds the lock. The kernel releases the lock
+ * when the process exits, so a lock is never stale. */
 int durable_lock(int dir_fd, const char *name, enum status *st) MUST_CHECK;
 
-/* A new random identity: 32 hex digits and a NUL. ST_IO where the kernel gives no random bytes. */
+/* Generates a random identity of 32 hex digits and a NUL. Returns ST_IO if the kernel provides no
+ * random bytes. */
 enum status durable_new_identity(char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 
 /*
- * A directory of files that takes the place of another one: what was made beside it becomes visible
- * under its name in one step. The new files are synced (swap_sync_files), then the names change
- * (swap_exchange), then the directory that has the names is synced (swap_sync_parent). After a
- * power failure at any point the name is that of one whole directory, the old one or the new one.
+ * The following functions replace a directory with a new one that was built next to it:
+ *
+ * 1. swap_sync_files() makes the new files durable.
+ * 2. swap_exchange() changes the names.
+ * 3. swap_sync_parent() makes the new names durable.
+ *
+ * After a power failure at any point, the name never refers to a mixture of old and new files.
  */
 
-/* Syncs every file in `dir` (not below it), then `dir` itself. */
+/* Syncs every entry of `dir`, without descending into subdirectories, and then `dir` itself. */
 enum status swap_sync_files(const char *dir) MUST_CHECK;
 
-/* Syncs the directory that `path` stands in: names that were made, changed or removed there are
- * durable afterwards. */
+/* Syncs the directory that contains `path`, so that creations, renames and removals in that
+ * directory become durable. */
 enum status swap_sync_parent(const char *path) MUST_CHECK;
 
-/* What is called `path` is called `dir` afterwards, and what was called `dir`, `old`, a name that
- * is free; all three on one file system. In one step where the file system can exchange two names
- * (then `old` is taken afterwards), else in two. False, with errno, where it failed: then
- * everything has its name still. Does not sync. */
+/* Renames `dir` to `old`, and `path` to `dir`. `old` must not exist, and all three must be on one
+ * file system. `dir` is replaced atomically if the file system can exchange two names. On failure,
+ * restores the original names, sets errno and returns false. This function does not sync. */
 bool swap_exchange(const char *dir, const char *path, const char *old) MUST_CHECK;
 
 #endif

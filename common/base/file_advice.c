@@ -1,6 +1,9 @@
 /*
+ * This file finds out why a file or a data directory cannot be used, and words the cause and the
+ * remedy for an operator. The explain_*() functions return true if they have found a cause.
+ *
  * A directory is examined only after the program has failed to use it. Checking it in advance could
- * refuse a setup that works, such as a directory that is read-only except for its subdirectories.
+ * reject a setup that works, such as a directory that is read-only except for its subdirectories.
  */
 #include "common/base/file_advice.h"
 
@@ -30,7 +33,7 @@ static const char *user_name(uid_t uid, char name[USER_SIZE])
     return name;
 }
 
-/* Shortens `path` to its longest beginning that this process can examine. */
+/* Removes components from the end of `path` until stat() succeeds. */
 static void find_visible(char path[PATH_MAX], struct stat *info)
 {
     while (stat(path, info) != 0 && strcmp(path, ".") != 0 && strcmp(path, "/") != 0) {
@@ -85,7 +88,8 @@ static bool explain_read_only(const struct diagnosis *d, const char *path)
     return true;
 }
 
-/* `visible` is the last part of the path that can be examined, and `err` is the error of stat(). */
+/* Explains why stat() of the directory has failed with errno `err`. `visible` is the longest
+ * leading part of the path that can be examined. */
 static bool explain_absent(const struct diagnosis *d, int err)
 {
     char visible[PATH_MAX], copy[PATH_MAX], user[USER_SIZE];
@@ -125,7 +129,8 @@ static bool explain_absent(const struct diagnosis *d, int err)
     return true;
 }
 
-/* Files are replaced by renaming, so only directories and lock files have to be writable. */
+/* Searches `path`, and up to `depth` levels below it, for an entry that this user may not access.
+ * Files are replaced by renaming, so only directories and lock files have to be writable. */
 static bool explain_access(const struct diagnosis *d, const char *path, unsigned depth)
 {
     char user[USER_SIZE];

@@ -1,5 +1,7 @@
-/* Explains to an operator why a file or a directory cannot be used, and what to do about it. These
- * functions block, so they are meant for the start of a program and for the command line. */
+/*
+ * These functions explain to an operator why a file or a directory cannot be used, and what to do
+ * about it. They block, so they are meant for the startup of a server and for the CLI.
+ */
 #ifndef LARDER_COMMON_FILE_ADVICE_H
 #define LARDER_COMMON_FILE_ADVICE_H
 
@@ -14,11 +16,10 @@ struct buf;
  * remains valid until this thread calls the function again. */
 const char *file_advice_unreadable(const char *path, int err);
 
-/*
- * Examines the data directory `dir` after opening it has failed with `st`, and appends the cause
- * and the remedy. Returns false, and appends nothing, if the file system shows no cause. `own` is
- * the subdirectory in which the program keeps its own files, or NULL if they are in `dir` itself.
- */
+/* Examines the data directory `dir` after opening it has failed with `st`, and appends the cause
+ * and the remedy. Returns false, and appends nothing, if the file system shows no cause. `subdir`
+ * is the subdirectory in which the program keeps its own files, or NULL if they are in `dir`
+ * itself. */
 bool file_advice_directory(const char *dir, const char *subdir, enum status st, struct buf *cause,
                            struct buf *remedy) MUST_CHECK;
 

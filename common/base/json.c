@@ -1,7 +1,6 @@
 /*
- * Writing is one function, for strings: everything else in JSON is plain enough to be printed where
- * it is needed. Reading hides jansson's types, so its header stays in this file; a `struct json` is
- * never defined, it is jansson's pointer with another type.
+ * This file writes JSON strings, and wraps jansson for reading so that no other file includes its
+ * header. Other JSON values are simple enough for callers to print them directly.
  */
 #include "common/base/json.h"
 
@@ -13,8 +12,7 @@
 #include "common/base/buf.h"
 #include "common/base/text.h"
 
-/* Keys and names of files are bytes. 0x7f need not be escaped, but terminals act upon it. */
-/* How many bytes at `s` stand for themselves. */
+/* Returns the number of leading bytes that are printable ASCII and need no escaping. */
 static size_t plain_length(const unsigned char *s, size_t len)
 {
     size_t n = 0;
@@ -23,8 +21,9 @@ static size_t plain_length(const unsigned char *s, size_t len)
     return n;
 }
 
-/* Most strings are plain from end to end, and then are copied whole: pages of keys are strings and
- * little else. */
+/* Listings consist almost entirely of strings, and most need no escaping, so runs of such bytes are
+ * copied at once. JSON allows an unescaped 0x7f, but it is escaped because terminals interpret
+ * it. */
 void json_add_string(struct buf *out, const void *bytes, size_t len)
 {
     const unsigned char *s = bytes;
@@ -47,8 +46,7 @@ void json_add_string(struct buf *out, const void *bytes, size_t len)
     buf_addc(out, '"');
 }
 
-/* `struct json` is jansson's json_t under a name of ours. Via void *, because to the compiler the
- * two have nothing to do with each other; they are never looked into on this side. */
+/* `struct json` is never defined. A pointer to it is really a pointer to jansson's json_t. */
 static const json_t *unwrap(const struct json *json)
 {
     return (const json_t *)(const void *)json;
@@ -62,21 +60,22 @@ static struct json *wrap(json_t *json)
 struct json *json_parse(const char *text, size_t len, char *error)
 {
     json_error_t failure;
-    /* Of two members of one name it would keep the last, and another reader the first. */
+    /* Duplicate members are rejected, because parsers disagree about which one counts. */
     json_t *json = json_loadb(text, len, JSON_REJECT_DUPLICATES, &failure);
     if (!json && error)
         (void)snprintf(error, 200, "line %d: %.150s", failure.line, failure.text);
     return wrap(json);
 }
 
-/* True for the escape of a surrogate, \ud800 to \udfff: alone it is no character. */
+/* Returns true if `escape` starts with an escaped surrogate, \ud800 to \udfff. */
 static bool is_surrogate(const char *escape, size_t len)
 {
     return len >= 6 && escape[1] == 'u' && hex_value(escape[2]) == 0xd &&
            hex_value(escape[3]) >= 8 && hex_value(escape[4]) >= 0 && hex_value(escape[5]) >= 0;
 }
 
-/* Copies the text without what jansson refuses in a name. The length, never a larger one. */
+/* Copies the text, and replaces each non-ASCII byte and each escaped surrogate with '?', because
+ * jansson may reject them. Returns the new length, which is at most `len`. */
 static size_t replace_non_ascii(char *to, const char *text, size_t len)
 {
     size_t n = 0;
@@ -88,7 +87,8 @@ static size_t replace_non_ascii(char *to, const char *text, size_t len)
             i += 5;
         } else {
             to[n++] = text[i];
-            if (text[i] == '\\' && i + 1 < len) /* an escaped backslash begins no escape */
+            /* Copy the escaped character too, so that "\\" does not start another escape. */
+            if (text[i] == '\\' && i + 1 < len)
                 to[n++] = text[++i];
         }
     }
@@ -148,7 +148,7 @@ bool json_bool(const struct json *value, bool fallback)
 void json_each(const struct json *object,
                void (*fn)(void *arg, const char *name, const struct json *value), void *arg)
 {
-    /* jansson's iterator wants a pointer that is not const, though it changes nothing. */
+    /* jansson's iterator requires a non-const pointer, although it modifies nothing. */
     json_t *writable = (json_t *)(uintptr_t)object;
     for (void *iter = json_object_iter(writable); iter;
          iter = json_object_iter_next(writable, iter))

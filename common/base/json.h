@@ -1,7 +1,7 @@
 /*
- * JSON: writing into a buf by hand, reading by jansson (the only user of it). By hand, because what
- * is written is a stream of small records, and a tree of a listing of a million names would be
- * memory for nothing.
+ * These functions write JSON strings and parse JSON with jansson. Output is appended directly to a
+ * buffer instead of being built as a tree, because a tree for a listing of a million names would
+ * waste memory.
  */
 #ifndef LARDER_COMMON_JSON_H
 #define LARDER_COMMON_JSON_H
@@ -15,26 +15,32 @@
 struct buf;
 struct json;
 
-/* Appends a JSON string with its quotes. Valid UTF-8 stays; a byte that is not part of any becomes
- * \udcXX (as Python's surrogateescape has it), so that nothing is lost and the text stays ASCII. */
+/* Appends a JSON string, including its quotes. Valid UTF-8 is preserved. A byte that is not valid
+ * UTF-8 is written as \udcXX, like Python's surrogateescape, so that no information is lost. */
 void json_add_string(struct buf *out, const void *bytes, size_t len);
 
-/* Parses a text; NULL, and a reason in `error` (may be NULL; at least 200 bytes), where it is none,
- * where a member stands twice in an object, or memory is short. Free the result, and only it, with
- * json_free(): what the functions below return belongs to it. */
+/*
+ * Parses a JSON text. Returns NULL if the text is invalid, if an object has duplicate members, or
+ * if memory runs out. The reason is then written to `error`, which is either NULL or a buffer of at
+ * least 200 bytes.
+ *
+ * Free the result with json_free(). The values that the accessors below return belong to the
+ * result, and must not be freed.
+ */
 struct json *json_parse(const char *text, size_t len, char *error) MUST_CHECK;
-/* The same for listings of files, whose names need not be UTF-8: what is not ASCII, raw as nginx
- * writes it or as the \udcXX of json_add_string(), becomes '?' each where the text is no JSON
- * otherwise. `error` is about the text as it came. */
+/* Works like json_parse(), but for directory listings, whose file names need not be UTF-8. If the
+ * text does not parse, it is parsed again with '?' in place of each non-ASCII byte (as nginx writes
+ * them) and each \udcXX (as json_add_string() writes them). `error` describes the original text. */
 struct json *json_parse_names(const char *text, size_t len, char *error) MUST_CHECK;
 void json_free(struct json *json);
 
-/* All of these accept NULL and values of another type, and say 'nothing' then. */
+/* The accessors accept NULL and values of the wrong type. They then return NULL, false, 0 or
+ * `fallback`. */
 struct json *json_member(const struct json *object, const char *name);
-bool json_is_list(const struct json *value); /* an array, may be an empty one */
+bool json_is_list(const struct json *value); /* Returns true for any array, even an empty one. */
 size_t json_count(const struct json *array);
 struct json *json_item(const struct json *array, size_t i);
-const char *json_text(const struct json *value); /* UTF-8; NULL: no string */
+const char *json_text(const struct json *value); /* Returns the string as UTF-8. */
 int64_t json_int(const struct json *value, int64_t fallback);
 bool json_bool(const struct json *value, bool fallback);
 /* Calls fn for each member of an object. */

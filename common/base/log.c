@@ -1,12 +1,14 @@
 /*
- * A line is made on the stack, without allocation, so it can be logged where memory is out. In a
- * program that has called log_start() it then goes into one of two buffers, and a thread of the log
- * writes the other: whatever standard error is (a pipe or a terminal that nobody reads, a file on a
- * disk that hangs), only that thread waits for it. Its descriptor is left as it is, since others
- * may share it.
+ * This file formats log lines and writes them to standard error. A line is built on the stack, so
+ * logging works even if the process is out of memory.
  *
- * Where a buffer is full, all lines are lost until the thread takes it; it says how many behind the
- * last that it has. So a log has gaps only where it says so.
+ * After log_start(), lines are appended to one of two buffers while the log thread writes out the
+ * other. If standard error blocks, for example because nobody reads the pipe or the disk hangs,
+ * only the log thread waits. The descriptor is not made non-blocking, because other processes may
+ * share it.
+ *
+ * Once the active buffer is full, all new lines are dropped until the log thread swaps the buffers.
+ * The thread then logs the number of dropped lines, so every gap in the log is marked.
  */
 #include "common/base/log.h"
 
@@ -29,30 +31,30 @@
 #include "common/base/thread.h"
 
 enum {
-    LINE_SIZE = 4096,         /* bytes at most, with its end */
-    BUFFER_SIZE = 128 * 1024, /* of each buffer */
-    FINISH_TIMEOUT_MS = 1000  /* the end of the process waits so long for what is not written yet */
+    LINE_SIZE = 4096,         /* The maximum length of a line in bytes, including the newline. */
+    BUFFER_SIZE = 128 * 1024, /* The size of each of the two buffers. */
+    FINISH_TIMEOUT_MS = 1000 /* How long an exiting process waits for queued lines to be written. */
 };
 
 static struct {
-    pthread_mutex_t lock; /* guards what follows; held for a copy of a line at most */
-    pthread_cond_t more;  /* there is something for the thread */
-    unsigned active;      /* the buffer that takes lines now */
-    size_t used;          /* of it */
-    unsigned dropped;     /* lines lost since it was full */
+    pthread_mutex_t lock; /* Protects the other members. It is never held during I/O. */
+    pthread_cond_t more;  /* Signaled when there is work for the log thread. */
+    unsigned active;      /* The index of the buffer that receives new lines. */
+    size_t used;          /* The number of bytes in the active buffer. */
+    unsigned dropped;     /* The number of lines dropped since the active buffer filled up. */
     bool reopen;
     char text[2][BUFFER_SIZE];
 } queue = {.lock = PTHREAD_MUTEX_INITIALIZER, .more = PTHREAD_COND_INITIALIZER};
 
-static atomic_bool started;        /* there is a thread that writes */
-static atomic_bool busy;           /* it has something to write */
-static atomic_uint_least64_t lost; /* lines, since the start */
-static char log_path[PATH_MAX];    /* of the file that standard error is; "": it is none */
+static atomic_bool started;        /* The log thread is running. */
+static atomic_bool busy;           /* Some queued lines have not been written yet. */
+static atomic_uint_least64_t lost; /* The total number of lines lost. */
+static char log_path[PATH_MAX]; /* The path of standard error, or "" if it is not a regular file. */
 
-/* The lowest level that is written. Read by every thread, written at the start (and by tests). */
+/* The lowest level that is logged. */
 static _Atomic int min_level = LOG_INFO;
 
-/* In the order of enum log_level. */
+/* The names of the levels, indexed by enum log_level. */
 static const char *const level_names[] = {"debug", "info", "warn", "error"};
 
 void log_set_level(enum log_level level)
@@ -60,8 +62,8 @@ void log_set_level(enum log_level level)
     atomic_store(&min_level, (int)level);
 }
 
-/* "2026-11-21T14:30:00.123Z" (RFC 3339, in UTC): what every log collector reads. The length; 0
- * where the clock is so wrong that it is no date. */
+/* Writes the current UTC time in RFC 3339 format, such as "2026-11-21T14:30:00.123Z". Returns the
+ * length, or 0 if the clock's value cannot be converted to a date. */
 static int format_time(char *to, size_t max)
 {
     struct timespec now;
@@ -74,7 +76,8 @@ static int format_time(char *to, size_t max)
     return (int)len + (more > 0 ? more : 0);
 }
 
-/* A value from outside must not begin a line of its own, or send a command to a terminal. */
+/* Replaces control characters with '?', so that untrusted input can neither start a new log line
+ * nor send commands to a terminal. */
 static void mask_controls(char *text, size_t len)
 {
     for (size_t i = 0; i < len;) {
@@ -88,25 +91,26 @@ static void mask_controls(char *text, size_t len)
     }
 }
 
-/* The length of the line, with its end. */
+/* Formats a complete line, and returns its length including the newline. */
 static size_t format_line(char line[LINE_SIZE], enum log_level level, const char *component,
                           const char *format, va_list args)
 {
     int len = format_time(line, 64);
     len += snprintf(line + len, 128, " %s %.40s ", level_names[level], component);
     int more = vsnprintf(line + len, LINE_SIZE - 1 - (size_t)len, format, args);
-    /* vsnprintf tells the length that it would have had. */
+    /* vsnprintf() returns the untruncated length, so the sum is capped below. */
     if (more > 0)
         len += more;
-    if ((size_t)len > LINE_SIZE - 2) /* cut: a line is never longer than this */
+    if ((size_t)len > LINE_SIZE - 2)
         len = LINE_SIZE - 2;
     mask_controls(line, (size_t)len);
     line[len++] = '\n';
     return (size_t)len;
 }
 
-/* Lines of several threads and processes do not mix, since each is one write. Where others have
- * made the descriptor non-blocking it is waited for all the same. */
+/* Writes one line, normally with a single write(), so that lines from several threads or processes
+ * do not interleave. It waits even if another process has made the descriptor non-blocking. Returns
+ * false on an error. */
 static bool write_line(const char *line, size_t len)
 {
     while (len > 0) {
@@ -124,7 +128,7 @@ static bool write_line(const char *line, size_t len)
     return true;
 }
 
-/* Never waits for anything but other threads' copies. */
+/* Queues a line for the log thread, or drops it if the buffer is full. It never waits for I/O. */
 static void enqueue(const char *line, size_t len)
 {
     (void)pthread_mutex_lock(&queue.lock);
@@ -162,9 +166,9 @@ uint64_t log_lost(void)
     return atomic_load(&lost);
 }
 
-/* --- The thread --- */
+/* --- The log thread --- */
 
-/* A line of the thread's own: it must not wait for room in a buffer that it has to empty. */
+/* Writes a message from the log thread itself, bypassing the buffers, which may be full. */
 static PRINTF_LIKE(2, 3) bool log_directly(enum log_level level, const char *format, ...)
 {
     char line[LINE_SIZE];
@@ -175,8 +179,8 @@ static PRINTF_LIKE(2, 3) bool log_directly(enum log_level level, const char *for
     return write_line(line, len);
 }
 
-/* Where standard error is a file, by which path it is found. One that was moved away before the
- * start, or is not to be seen from here, is kept as it is. */
+/* Sets `log_path` if standard error is a regular file. The path remains empty, and the file is
+ * never reopened, if the file has been deleted or is not visible under that path. */
 static void find_path(void)
 {
     struct stat opened;
@@ -188,7 +192,8 @@ static void find_path(void)
         log_path[0] = '\0';
 }
 
-/* Standard output often is the same file, and would keep it on the disk when it is removed. */
+/* Reopens the log file. If standard output is the same file, it is redirected too, because it would
+ * otherwise keep the old file's disk space in use after the file is deleted. */
 static void reopen_file(void)
 {
     struct stat old;
@@ -212,7 +217,8 @@ static void reopen_file(void)
     (void)close(fd);
 }
 
-/* How many of them could not be written (the disk is full, the reader is gone). */
+/* Writes the lines one at a time. Returns how many could not be written, for example because the
+ * disk is full or the pipe is closed. */
 static unsigned write_lines(const char *text, size_t len)
 {
     unsigned failed = 0;
@@ -225,10 +231,10 @@ static unsigned write_lines(const char *text, size_t len)
     return failed;
 }
 
-/* Runs until the process ends. */
+/* The main function of the log thread, which runs until the process exits. */
 static void *write_log(UNUSED void *arg)
 {
-    unsigned unreported = 0; /* lines that were lost */
+    unsigned unreported = 0; /* Lost lines that the log does not mention yet. */
     for (;;) {
         (void)pthread_mutex_lock(&queue.lock);
         while (!queue.used && !queue.reopen) {
@@ -265,10 +271,9 @@ void log_reopen(void)
     (void)pthread_cond_signal(&queue.more);
 }
 
-/* --- Beginning and end --- */
+/* --- Startup and exit --- */
 
-/* The thread goes on writing while this one waits, also in the handler of a signal: nothing here
- * takes a lock. */
+/* This function polls instead of taking the lock, so that a signal handler can call it. */
 void log_finish(void)
 {
     const struct timespec step = {.tv_nsec = 1000000};
@@ -276,7 +281,8 @@ void log_finish(void)
         (void)nanosleep(&step, NULL);
 }
 
-/* What the signal does by default follows when this returns. */
+/* Gives the log thread time to finish, and raises the signal again. SA_RESETHAND has restored the
+ * default action, which takes place when this handler returns. */
 static void on_crash(int number)
 {
     log_finish();
@@ -296,7 +302,7 @@ void log_start(void)
     for (size_t i = 0; i < sizeof crashes / sizeof crashes[0]; i++) {
         struct sigaction before;
         struct sigaction ours = {.sa_handler = on_crash, .sa_flags = (int)SA_RESETHAND};
-        /* A sanitizer's handler stays. */
+        /* Do not replace an existing handler, such as a sanitizer's. */
         if (sigaction(crashes[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL)
             (void)sigaction(crashes[i], &ours, NULL);
     }

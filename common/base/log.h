@@ -1,6 +1,9 @@
 /*
- * Logs: one line an event, `time level component key=value …`, on standard error.
- * Values of keys, tokens and secrets never go into it. An error is logged once, where it is met.
+ * The log goes to standard error, with one line per event in the form `time level component
+ * key=value …`.
+ *
+ * Never log the content of objects, tokens or secrets. Log each error only once, in the code that
+ * detects it.
  */
 #ifndef LARDER_COMMON_LOG_H
 #define LARDER_COMMON_LOG_H
@@ -11,34 +14,33 @@
 
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
 
-/* Lines below `level` are dropped from now on, in all threads. The default is LOG_INFO. */
+/* Sets the lowest level that is logged, for all threads. The default is LOG_INFO. */
 void log_set_level(enum log_level level);
 
 /*
- * Writes one line. `component` is a word ("put", "index", …); the format makes the `key=value`
- * pairs, e.g. log_event(LOG_WARN, "put", "request=%s volume=%s error=\"%s\"", …). Control
- * characters that arrive through the values are replaced by '?', so a line stays a line; beyond 4
- * KiB it is cut. Thread-safe; errno is kept, so it can be logged before it is used. Never blocks
- * after log_start(); before, it may where nobody reads standard error.
+ * Logs one line. `component` is a single word, and `format` produces the `key=value` pairs:
+ *
+ *   log_event(LOG_WARN, "put", "volume=%s error=\"%s\"", name, why);
+ *
+ * Control characters are replaced with '?', and the line is truncated at 4 KiB. This function is
+ * thread-safe and preserves errno. After log_start(), it never blocks on standard error.
  */
 void log_event(enum log_level level, const char *component, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
-/*
- * For servers, once, before their other threads: from now on a thread writes the lines. What
- * standard error does not take in time is lost and counted, and the log says so when it goes on.
- * What was logged before the process exits or crashes is still written, where that takes less than
- * a second.
- */
+/* Starts a thread that writes all further lines. A server calls this once, before it starts other
+ * threads. If standard error is too slow, lines are dropped, and their number is logged later. When
+ * the process exits or crashes, it waits up to a second for the queued lines to be written. */
 void log_start(void);
-/* Waits for that. exit() does so by itself; to be called before _exit(). Async-signal-safe. */
+/* Waits up to a second for the queued lines to be written. exit() does this automatically, but
+ * _exit() does not. This function is async-signal-safe. */
 void log_finish(void);
 
-/* For SIGHUP: where standard error is a file, opens its path again, since the file may have been
- * moved away (logrotate). Does not block. */
+/* Asks the log thread to reopen standard error if it is a file, which logrotate may have renamed.
+ * Servers call this on SIGHUP. It does not block. */
 void log_reopen(void);
 
-/* Lines lost since the start. */
+/* Returns the number of lines that have been lost since the process started. */
 uint64_t log_lost(void);
 
 #endif

@@ -1,11 +1,12 @@
 /*
- * libevent with one thread a loop and no locks of its own. So everything of libevent is called on
- * the loop's thread, and other threads have one way in: the list of messages under `lock`, and the
- * eventfd that says that it is not empty. Even the stop goes that way, since event_base_loopbreak()
- * is not for other threads without libevent's locks.
+ * This file implements the event loop with libevent. libevent's locking is turned off, so only the
+ * loop's own thread may call libevent. Other threads reach the loop through a list of messages,
+ * which a mutex protects, and an eventfd that wakes the loop. loop_stop() uses the eventfd too,
+ * because event_base_loopbreak() is not thread-safe without libevent's locks.
  *
- * Invariant: where the list is not empty, the eventfd is readable, or whoever posted is about to
- * make it so. Only the post that finds the list empty writes, so a burst costs one system call.
+ * Whenever the list is not empty, the eventfd is readable, or the posting thread or the loop is
+ * about to act on it. Only a post that finds the list empty writes to the eventfd, so a burst of
+ * messages costs one system call.
  */
 #include "common/base/loop.h"
 
@@ -23,14 +24,14 @@
 
 struct loop {
     struct event_base *base;
-    struct event *wake; /* the eventfd became readable: messages */
+    struct event *wake; /* Fires when `wake_fd`, the eventfd, is readable. */
     int wake_fd;
-    struct loop_later *later; /* in the order of setting; their owners' memory */
+    struct loop_later *later; /* The deferred calls, oldest first. */
     struct loop_later **later_last;
-    bool ended;                 /* loop_run() is to return */
-    pthread_mutex_t lock;       /* guards what follows */
-    struct loop_message *first; /* messages in the order of posting; their owners' memory */
-    struct loop_message **last; /* where the next is hung */
+    bool ended;                 /* loop_run() returns after the current iteration. */
+    pthread_mutex_t lock;       /* Protects the members below. */
+    struct loop_message *first; /* The posted messages, oldest first. */
+    struct loop_message **last; /* The link at which the next message is appended. */
     bool stopping;
 };
 
@@ -46,8 +47,8 @@ struct loop_watch {
     void *arg;
 };
 
-/* Takes the whole list at once; messages that are posted meanwhile make the eventfd readable again.
- * So a message that posts itself does not keep timers and sockets waiting. */
+/* Delivers the messages that are in the list now. Messages that are posted meanwhile wake the loop
+ * again, so a message that reposts itself cannot starve timers and sockets. */
 static void deliver(struct loop *loop)
 {
     (void)pthread_mutex_lock(&loop->lock);
@@ -56,16 +57,16 @@ static void deliver(struct loop *loop)
     loop->last = &loop->first;
     (void)pthread_mutex_unlock(&loop->lock);
     while (message) {
-        /* The message may be gone as soon as its function runs. */
+        /* The callback may free the message. */
         struct loop_message *next = message->next;
         message->fn(message->arg);
         message = next;
     }
 }
 
-/* The eventfd is read before the list is taken: the other way round, a post in between would be
- * left in the list with nothing to wake us. It stops only where the list is empty; otherwise it is
- * woken once more. */
+/* Handles a wakeup. The eventfd must be read before the list is taken. In the opposite order, a
+ * message that is posted in between would stay in the list without waking the loop. A stop takes
+ * effect only once the list is empty. */
 static void on_wake(evutil_socket_t fd, short what UNUSED, void *arg)
 {
     struct loop *loop = arg;
@@ -81,9 +82,11 @@ static void on_wake(evutil_socket_t fd, short what UNUSED, void *arg)
         (void)event_base_loopbreak(loop->base);
 }
 
-/* libevent ends the process where a new base gets no descriptors for its signals' pipe, and volumes
- * make loops while they run. So it is not asked while they are short. Where other threads take them
- * in between, its "fatal" comes back here, and what it had made by then is lost. */
+/* libevent exits the process if a new event_base cannot get descriptors for its signal pipe. That
+ * is not acceptable in a volume server, which creates loops while it is running. loop_new()
+ * therefore checks first that descriptors are available. If another thread uses them up after the
+ * check, libevent's fatal error handler jumps back to try_base(), and the partly built base is
+ * leaked. */
 static _Thread_local jmp_buf *fatal_jump;
 
 static void on_fatal(int err UNUSED)
@@ -106,7 +109,7 @@ static struct event_base *try_base(const struct event_config *config)
 
 static bool has_descriptors(int fd)
 {
-    enum { NEEDED = 6 }; /* twice what a base takes */
+    enum { NEEDED = 6 }; /* Twice as many as an event_base needs. */
     int fds[NEEDED];
     size_t count = 0;
     while (count < NEEDED && (fds[count] = fcntl(fd, F_DUPFD_CLOEXEC, 0)) >= 0)
@@ -116,10 +119,10 @@ static bool has_descriptors(int fd)
     return count == NEEDED;
 }
 
-/* One thread a loop needs no locks in libevent; the changelist saves epoll_ctl calls. With it
- * libevent takes a descriptor out of epoll after we have closed it: harmless, since the kernel did
- * so already, but where another thread has opened the same number again, ThreadSanitizer sees two
- * threads at one descriptor. So it does without. */
+/* Creates an event_base without locks. The changelist saves calls of epoll_ctl(), but it makes
+ * libevent remove a descriptor from epoll after the descriptor has been closed. That is harmless,
+ * because the kernel has already removed it. However, ThreadSanitizer reports a race if another
+ * thread has reused the number, so such builds do not use the changelist. */
 static struct event_base *new_base(void)
 {
     struct event_config *config = event_config_new();
@@ -134,7 +137,8 @@ static struct event_base *new_base(void)
     return base;
 }
 
-/* libevent's own way is to write to standard error, which may block. */
+/* Passes libevent's messages to the log. By default, libevent writes them to standard error, which
+ * may block. */
 static void on_libevent_log(int severity, const char *text)
 {
     log_event(severity >= EVENT_LOG_WARN ? LOG_WARN : LOG_DEBUG, "libevent", "error=\"%s\"", text);
@@ -167,8 +171,8 @@ struct loop *loop_new(void)
     return NULL;
 }
 
-/* Delivered and not dropped: a message may be all that knows of what it carries, as a job that
- * comes back from the pool. */
+/* Pending messages are delivered instead of dropped, because a message may hold the only reference
+ * to its data, such as a finished job of a thread pool. */
 void loop_free(struct loop *loop)
 {
     if (!loop)
@@ -189,8 +193,9 @@ struct event_base *loop_base(struct loop *loop)
     return loop->base;
 }
 
-/* Takes the whole list at once: what is set meanwhile is for the next turn. Each is taken out
- * before it is called, since it may set itself again, or clear others. */
+/* Runs the deferred calls that are scheduled now. The sentinel `end` separates them from calls that
+ * are scheduled meanwhile, which run in the next iteration. Each entry is unlinked before its
+ * callback runs, because the callback may reschedule it or cancel other entries. */
 static void run_later(struct loop *loop)
 {
     struct loop_later end = {.fn = NULL};
@@ -206,22 +211,24 @@ static void run_later(struct loop *loop)
     }
 }
 
-/* A turn is what libevent calls one round: it waits, then tells all that has happened. */
+/* Each call of event_base_loop() is one iteration. It does not wait if deferred calls are
+ * pending. */
 void loop_run(struct loop *loop)
 {
     loop->ended = false;
     while (!loop->ended) {
         int failed = event_base_loop(loop->base, EVLOOP_ONCE | (loop->later ? EVLOOP_NONBLOCK : 0));
-        if (failed < 0) /* epoll itself: it would fail again at once, without an end */
+        if (failed < 0) /* epoll itself has failed, and retrying would spin forever. */
             break;
         run_later(loop);
     }
     (void)pthread_mutex_lock(&loop->lock);
-    loop->stopping = false; /* it may be run again */
+    loop->stopping = false; /* Allow the loop to be run again. */
     (void)pthread_mutex_unlock(&loop->lock);
 }
 
-/* EAGAIN (a counter at its limit) needs no care: it is readable then. */
+/* Wakes the loop. EAGAIN can be ignored: it means that the eventfd's counter is at its maximum, so
+ * the eventfd is already readable. */
 static void wake(struct loop *loop)
 {
     uint64_t one = 1;
@@ -242,8 +249,8 @@ void loop_stop(struct loop *loop)
     wake(loop);
 }
 
-/* Any thread. The message is in the list before the eventfd is written, so the loop finds it when
- * it wakes. */
+/* Appends a chain of messages, from any thread. The eventfd is written afterwards, so that the loop
+ * finds the messages when it wakes. */
 static void post_list(struct loop *loop, struct loop_message *first, struct loop_message *last)
 {
     last->next = NULL;
@@ -269,7 +276,8 @@ void loop_group_add(struct loop_group *group, struct loop *loop, struct loop_mes
     group->last = message;
 }
 
-/* Each round posts the messages of one loop, in their order, and keeps the others. */
+/* Each round posts all messages for one loop, in order, and leaves the others for the next
+ * round. */
 void loop_group_post(struct loop_group *group)
 {
     while (group->first) {
@@ -299,7 +307,8 @@ void loop_later(struct loop *loop, struct loop_later *later)
     loop->later_last = &later->next;
 }
 
-/* What is cleared is nearly always the first: run_later() comes to it, and few are withdrawn. */
+/* The search is nearly always short, because run_later() removes the first entry, and few entries
+ * are canceled. */
 void loop_later_clear(struct loop *loop, struct loop_later *later)
 {
     if (!later->set)
@@ -313,7 +322,7 @@ void loop_later_clear(struct loop *loop, struct loop_later *later)
     later->set = false;
 }
 
-/* fn may free the timer. */
+/* The callback may free the timer. */
 static void on_timer(evutil_socket_t fd UNUSED, short what UNUSED, void *arg)
 {
     struct loop_timer *timer = arg;
@@ -354,14 +363,14 @@ void loop_timer_free(struct loop_timer *timer)
     free(timer);
 }
 
-/* Nothing of the watch is touched after fn: it may be freed. */
+/* The callback may free the watch. */
 static void on_watch(evutil_socket_t fd UNUSED, short what, void *arg)
 {
     struct loop_watch *watch = arg;
     watch->fn(watch->arg, (what & EV_READ) != 0, (what & EV_WRITE) != 0);
 }
 
-/* One event with EV_PERSIST: it stays in epoll between calls. */
+/* EV_PERSIST keeps the descriptor registered with epoll between callbacks. */
 struct loop_watch *loop_watch_new(struct loop *loop, int fd, bool readable, bool writable,
                                   void (*fn)(void *arg, bool readable, bool writable), void *arg)
 {
@@ -388,7 +397,7 @@ void loop_watch_free(struct loop_watch *watch)
     free(watch);
 }
 
-/* Both clocks always exist; there is no failure to report. */
+/* clock_gettime() cannot fail for the clocks that are used here. */
 static uint64_t clock_ms(clockid_t clock)
 {
     struct timespec now;

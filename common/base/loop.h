@@ -1,10 +1,19 @@
 /*
- * An event loop: one thread's timers, sockets and messages. libevent's event_base behind it.
- * A loop belongs to the thread that runs it; only loop_post() and loop_stop() may be called from
- * others. (Before it runs, and after, it belongs to whoever made it.)
+ * An event loop runs the callbacks of timers, sockets and messages on one thread. In each
+ * iteration, it waits for events, runs their callbacks, and then runs the calls deferred with
+ * loop_later().
  *
- * Nothing that is called from a loop may block: all connections of the loop would wait for it. What
- * blocks goes to the pool (pool.h), and comes back as a message.
+ * While a loop is running, other threads may only post messages to it or call loop_stop(). While it
+ * is not running, it belongs to the thread that created it.
+ *
+ * A callback must never block, because that would stall every connection on the loop. Hand blocking
+ * work to a thread pool (pool.h), which posts the result back as a message.
+ *
+ * The callback rule applies to all of larder: a function that takes a completion callback never
+ * calls it before returning. Even an immediate result goes through the loop, for example with
+ * loop_post(). The caller can therefore keep using its state after the call, and callbacks do not
+ * nest. The only exceptions are functions on hot paths whose names end in `_eager`. They may call
+ * the callback before they return.
  */
 #ifndef LARDER_COMMON_LOOP_H
 #define LARDER_COMMON_LOOP_H
@@ -20,85 +29,96 @@ struct loop;
 struct loop_timer;
 struct loop_watch;
 
-/* NULL where memory or descriptors are short. */
+/* Creates a loop. Returns NULL if there is not enough memory or there are too few descriptors. */
 struct loop *loop_new(void) MUST_CHECK;
 
-/* Frees a loop that does not run. Messages that were not delivered are delivered first, on this
- * thread; those that these post are lost. Timers and watches must be gone before. NULL is fine. */
+/* Frees a loop that is not running, after its timers and watches have been freed. Pending messages
+ * are first delivered on the calling thread, but any messages that their callbacks post are lost.
+ * Accepts NULL. */
 void loop_free(struct loop *loop);
 
-/* For other parts of libevent that are to run on it. It stays the loop's. */
+/* Returns the loop's event_base, for code that uses libevent directly. The loop still owns it. */
 struct event_base *loop_base(struct loop *loop);
 
-/* Runs until loop_stop(). Messages posted before the stop are delivered, and those that these post.
- * A stop that comes before loop_run() ends that at once. It may be run again afterwards. */
+/* Runs the loop until loop_stop() is called and no messages are pending, including those that other
+ * messages post. If loop_stop() was called earlier, it returns as soon as no messages are pending.
+ * A stopped loop can be run again. */
 void loop_run(struct loop *loop);
 void loop_stop(struct loop *loop);
-/* Makes loop_run() return after this pass, without waiting for messages. Call it only from one of
- * the loop's callbacks. Unlike loop_stop(), it works even if epoll has refused to watch the
+/* Makes loop_run() return after this iteration, without waiting for messages. Call it only from one
+ * of the loop's callbacks. Unlike loop_stop(), it works even if epoll has refused to watch the
  * descriptor that wakes the loop, which libevent does not report. */
 void loop_quit(struct loop *loop);
 
-/* Calls fn(arg) on the loop's thread, in the order of posting. From any thread. A struct of the
- * caller's own carries the message, so posting cannot fail; it must stay until fn is called. */
+/* A message asks a loop to call fn(arg) on the loop's thread. Any thread may post one, and messages
+ * are delivered in the order of posting. The caller provides the struct, so posting cannot fail.
+ * The struct must remain valid until `fn` is called. */
 struct loop_message {
     void (*fn)(void *arg);
     void *arg;
-    struct loop_message *next; /* the loop's, as is: */
+    struct loop_message *next; /* `next` and `loop` are private to loop.c. */
     struct loop *loop;
 };
 void loop_post(struct loop *loop, struct loop_message *message);
 
-/* Collects messages, so that each loop receives all of its own in one pass. A loop that wakes for
- * the first of several results would send it on alone instead of in a batch. A zeroed group is
- * empty, and posting it empties it again. */
+/* A group collects messages, so that each loop receives all of its messages in one iteration. If
+ * they were posted one by one, a loop could wake for the first result and send it alone instead of
+ * in a batch. A zeroed group is empty, and loop_group_post() empties it again. */
 struct loop_group {
     struct loop_message *first, *last;
 };
 void loop_group_add(struct loop_group *group, struct loop *loop, struct loop_message *message);
 void loop_group_post(struct loop_group *group);
 
-/* Calls fn(arg) on the loop's thread when all that has happened in this turn has been told: once,
- * before the loop waits for more. Set from within an fn, it is for the next turn, which then does
- * not wait. No-op where it is set already. The struct is the caller's, zeroed before its first use;
- * it must stay until fn is called, or loop_later_clear(). On the loop's thread only. */
+/*
+ * A deferred call runs fn(arg) once, at the end of the current iteration. If it is scheduled from
+ * another deferred call, it runs in the next iteration, which then does not wait for events.
+ * Scheduling a call that is already scheduled has no effect.
+ *
+ * The caller provides the struct and zeroes it before its first use. The struct must remain valid
+ * until `fn` is called or the call is canceled. Only the loop's thread may use it.
+ */
 struct loop_later {
     void (*fn)(void *arg);
     void *arg;
-    struct loop_later *next; /* the loop's, as is: */
+    struct loop_later *next; /* `next` and `set` are managed by loop.c. */
     bool set;
 };
 void loop_later(struct loop *loop, struct loop_later *later);
-/* fn is not called any more. No-op for one that is not set. */
+/* Cancels a deferred call. It does nothing if the call is not scheduled. */
 void loop_later_clear(struct loop *loop, struct loop_later *later);
 
-/* A timer that is not set yet; the caller owns it. NULL: no memory. fn runs on the loop's thread,
- * and may set the timer again, or free it. */
+/* Creates a timer that is not yet set. Returns NULL if there is not enough memory. `fn` runs on the
+ * loop's thread, and may set the timer again or free it. */
 struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg), void *arg) MUST_CHECK;
-/* Calls fn once, in `ms` milliseconds from now; setting it again moves it. 0: on the next turn.
- * 'Now' is when the loop's turn began: libevent does not ask the clock in between, so after slow
- * work in the same turn a timer is due that much sooner. */
+/* Sets the timer to fire once after `ms` milliseconds, replacing any earlier setting. With 0, it
+ * fires in the next iteration. libevent measures the delay from the start of the current iteration,
+ * so slow work earlier in the iteration makes the timer fire that much sooner. */
 void loop_timer_set(struct loop_timer *timer, uint64_t ms);
-/* fn is not called any more, also where it was due already. No-op for one that is not set. */
+/* Cancels the timer, even if it is already due. It does nothing if the timer is not set. */
 void loop_timer_clear(struct loop_timer *timer);
-/* NULL is fine. */
+/* Cancels and frees the timer. Accepts NULL. */
 void loop_timer_free(struct loop_timer *timer);
 
-/* Calls fn whenever `fd` is readable and/or writable, for as long as it is: level-triggered. An
- * error or a hang-up is reported as what was asked for: the read or write tells. Until freed, also
- * from within fn; free it before the descriptor is closed. NULL: no memory. The descriptor stays
- * the caller's. */
+/*
+ * Creates a watch that calls `fn` in every iteration in which `fd` is readable or writable, as
+ * requested (level-triggered). An error or a hangup is reported as the requested readiness, so that
+ * the next read or write detects it. Returns NULL on failure.
+ *
+ * The caller still owns `fd`, and must free the watch before closing it. `fn` may free the watch.
+ */
 struct loop_watch *loop_watch_new(struct loop *loop, int fd, bool readable, bool writable,
                                   void (*fn)(void *arg, bool readable, bool writable),
                                   void *arg) MUST_CHECK;
-/* NULL is fine. */
+/* Stops and frees the watch. Accepts NULL. */
 void loop_watch_free(struct loop_watch *watch);
 
-/* Milliseconds of a clock that never goes back (for deadlines; its zero means nothing), and of the
- * wall clock since 1970 (for what is kept or shown). Any thread. */
+/* Returns the monotonic time in milliseconds, for deadlines. Only differences are meaningful. Any
+ * thread may call this function and the two below. */
 uint64_t loop_now_ms(void);
-/* The same clock, a few milliseconds behind at most: for deadlines of seconds that are noted
- * several times a request. */
+/* loop_coarse_ms() is a cheaper loop_now_ms() that lags by a few milliseconds at most. It suits
+ * long timeouts that are renewed several times per request. loop_wall_ms() returns the milliseconds
+ * since 1970, for times that are stored or displayed. */
 uint64_t loop_coarse_ms(void);
 uint64_t loop_wall_ms(void);
 

@@ -1,3 +1,4 @@
+/* This file computes MD5 digests with OpenSSL, and converts them to and from text. */
 #include "common/base/md5.h"
 
 #include <openssl/err.h>
@@ -12,7 +13,8 @@
 #include "common/base/log.h"
 #include "common/base/text.h"
 
-/* Also empties this thread's OpenSSL error queue, so that TLS does not report the error again. */
+/* Logs OpenSSL's error. It also empties this thread's OpenSSL error queue, so that the TLS code
+ * does not report the error again. */
 static void log_failure(void)
 {
     const char *reason = ERR_reason_error_string(ERR_peek_error());
@@ -42,8 +44,8 @@ static EVP_MD *fetch_algorithm(void)
     return NULL;
 }
 
-/* The algorithm and its library context are kept until the process exits. If the fetch fails, this
- * returns NULL and the next call tries again, because memory may have been short only briefly. */
+/* Returns the algorithm, which is kept until the process exits. If the fetch fails, this returns
+ * NULL and the next call tries again, because memory may have been short only briefly. */
 static const EVP_MD *algorithm(void)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

@@ -1,6 +1,6 @@
 /*
- * MD5, computed by OpenSSL. larder uses it to place keys, to detect corruption and for ETags, but
- * not for security, so it is available even if OpenSSL is configured for FIPS.
+ * These functions compute MD5 with OpenSSL. larder uses MD5 to place keys, to detect corruption and
+ * for ETags, but not for security, so it is available even if OpenSSL is configured for FIPS.
  *
  * If OpenSSL fails, these functions log the reason and return an error. The caller must then not
  * use the digest.
@@ -34,8 +34,8 @@ enum status md5_pair(const void *a, size_t a_len, const void *b, size_t b_len,
 
 /* Writes 32 lower-case hex digits and a NUL. */
 void md5_hex(const unsigned char digest[MD5_SIZE], char hex[MD5_HEX + 1]);
-/* Parses a digest as a client may send it, 32 hex digits or base64 (RFC 1864: Content-MD5), into
- * lower-case hex. 0, or -1 where it is neither. */
+/* Converts a digest from a client, either 32 hex digits in any case or base64 (RFC 1864), to
+ * lower-case hex. Returns 0, or -1 if the text has neither form. */
 int md5_parse(const char *text, char hex[MD5_HEX + 1]) MUST_CHECK;
 
 #endif

@@ -1,4 +1,7 @@
-/* One datagram to a socket that is named by its path, or by '@' and an abstract name. */
+/*
+ * This file implements systemd's notification protocol, in which each state is one datagram to a
+ * Unix socket.
+ */
 #include "common/base/notify.h"
 
 #include <errno.h>
@@ -12,7 +15,8 @@
 
 #include "common/base/log.h"
 
-/* 0, or an errno. */
+/* Sends `state` to the socket `name`, which is a path, or '@' followed by an abstract name. Returns
+ * 0 or an errno. */
 static int send_state(const char *name, const char *state)
 {
     const struct timeval limit = {.tv_sec = 5};

@@ -1,8 +1,10 @@
 /*
- * Two passes over the command line. The first reports what is no option, answers --help, and reads
- * the config files; the second sets the values of the command line, which so overrule the files'.
- * Every value goes through set_option(), wherever it comes from, so a file takes what the command
- * line takes, with the same messages.
+ * This file parses a program's command line and config files, and prints its --help.
+ *
+ * The command line is parsed twice. The first pass reports unknown options, handles --help and
+ * --version, and reads the config files. The second pass applies the other options, which therefore
+ * override the files. All values go through set_option(), so files and the command line accept the
+ * same values and produce the same errors.
  */
 #include "common/base/options.h"
 
@@ -27,15 +29,15 @@
 
 enum { OPTIONS_MAX = 80 };
 
-static bool was_set[OPTIONS_MAX]; /* by position in the table */
+static bool was_set[OPTIONS_MAX]; /* Which options have been set, indexed like the option table. */
 
 static bool is_flag(const struct option_spec *option)
 {
     return option->kind == OPTION_FLAG || option->kind == OPTION_SWITCH;
 }
 
-/* What getopt returns for long options: beyond every letter. To the last two the option's position
- * in the table is added, so there may be a thousand. */
+/* The codes that getopt returns for long options. They are larger than any letter. The option's
+ * index in the table is added to CODE_NEGATED and CODE_OPTION. */
 enum { CODE_CONFIG = 1000, CODE_HELP, CODE_VERSION, CODE_NEGATED = 2000, CODE_OPTION = 3000 };
 
 /* A password may contain '@' and '/', so everything up to the last '@' is hidden. */
@@ -75,15 +77,16 @@ static bool bad_value(const struct option_program *program, const char *where, c
     return false;
 }
 
-/* Two zeros are a row of the table that names no limits. */
+/* Returns whether the number is in the option's range. If `min` and `max` are both 0, there is no
+ * range. */
 static bool in_limits(const struct option_spec *option, unsigned long long number)
 {
     return (option->min == 0 && option->max == 0) ||
            (number >= option->min && number <= option->max);
 }
 
-/* All kinds that end in a number. Only a size has a target of 64 bits: the others must fit an
- * unsigned, whatever limits the table gives. */
+/* Sets an option that is a number, a duration or a size. Only a size is stored in 64 bits. The
+ * other kinds must fit in an unsigned int, regardless of the range in the table. */
 static bool set_number(const struct option_program *program, const struct option_spec *option,
                        const char *where, const char *value)
 {
@@ -114,7 +117,8 @@ static bool set_number(const struct option_program *program, const struct option
     return true;
 }
 
-/* The first four words mean false. No value at all ("--name") means true. */
+/* Sets a flag or a switch. The first four of `words` mean false. A NULL value, as in a bare
+ * "--name", means true. */
 static bool set_flag(const struct option_program *program, const struct option_spec *option,
                      const char *where, const char *value)
 {
@@ -142,7 +146,8 @@ static bool set_choice(const struct option_program *program, const struct option
     return true;
 }
 
-/* The default goes, too: it is malloc'ed like every value. */
+/* Replaces the string and frees the previous one, which may be the default. Returns false if there
+ * is not enough memory. */
 static bool set_text(char **target, const char *value)
 {
     char *copy = strdup(value);
@@ -153,7 +158,7 @@ static bool set_text(char **target, const char *value)
     return true;
 }
 
-/* Without white space and quotes around it: "a, b" is a list of "a" and "b". */
+/* Removes the white space and quotes around a list item, in place. */
 static char *clean_item(char *text)
 {
     text = text_trim(text);
@@ -165,8 +170,8 @@ static char *clean_item(char *text)
     return text;
 }
 
-/* Added to what is there. Where memory ends in between, the list has what fitted, and the start
- * fails. */
+/* Appends the comma-separated items in `value` to the list. Returns false if there is not enough
+ * memory, in which case only some items may have been appended. */
 static bool add_items(struct option_list *list, const char *value)
 {
     while (*value) {
@@ -190,8 +195,8 @@ static bool add_items(struct option_list *list, const char *value)
     return true;
 }
 
-/* The one way to a value, from the command line or a file. False: it was said why, and the target
- * has what it had (of a list, perhaps a part more). */
+/* Sets an option from the command line or a config file. On failure, it prints an error and returns
+ * false. The target is then unchanged, except that a list may have gained some items. */
 static bool set_option(const struct option_program *program, const struct option_spec *option,
                        const char *where, const char *value)
 {
@@ -211,9 +216,10 @@ static bool set_option(const struct option_program *program, const struct option
     }
 }
 
-/* --- config file --- */
+/* --- Config files --- */
 
-/* "LOG_LEVEL" is "log-level". */
+/* Compares an option's name with `text`, ignoring case and reading '_' as '-'. For example,
+ * "LOG_LEVEL" matches "log-level". */
 static bool name_matches(const char *name, const char *text)
 {
     for (; *name && (tolower((unsigned char)*text) == *name || (*text == '_' && *name == '-'));
@@ -222,8 +228,8 @@ static bool name_matches(const char *name, const char *text)
     return !*name && !*text;
 }
 
-/* By the whole name: a file is written once and read for years, so abbreviations, as getopt takes
- * them, may become ambiguous there. */
+/* Returns the option with this name, or NULL. Unlike getopt, it accepts no abbreviations, because a
+ * config file is used for years and a new option could make an abbreviation ambiguous. */
 static const struct option_spec *find_option(const struct option_program *program, const char *name)
 {
     for (size_t i = 0; i < program->count; i++)
@@ -232,7 +238,8 @@ static const struct option_spec *find_option(const struct option_program *progra
     return NULL;
 }
 
-/* Where a comment begins behind a value: a '#' after a space. NULL: there is none. */
+/* Returns the start of a trailing comment, which is a '#' after white space, or NULL if there is
+ * none. */
 static char *find_comment(char *value)
 {
     for (char *at = value; (at = strchr(at, '#')) != NULL; at++)
@@ -249,8 +256,10 @@ static bool is_utf8(const char *text)
     return n > 0;
 }
 
-/* A directory's name is bytes, and may have " #" in it: one that is there is meant. Else it is
- * asked for, before an empty one is made in its place. False: said. */
+/* Checks an unquoted directory name. A name may legitimately contain " #" or bytes that are not
+ * UTF-8, so such a name is accepted if it exists. Otherwise it is probably a mistake, and the
+ * program would create an empty directory under it. In that case, this prints an error and returns
+ * false. */
 static bool check_directory(const struct option_program *program, const char *where, char *value)
 {
     const char *problem = NULL;
@@ -262,7 +271,8 @@ static bool check_directory(const struct option_program *program, const char *wh
     return !problem || access(value, F_OK) == 0 || bad_value(program, where, value, problem);
 }
 
-/* The value without quotes around it, and without a comment behind it. NULL: said. */
+/* Removes the surrounding quotes and a trailing comment from a value, in place. Returns the result,
+ * or NULL after printing an error. */
 static char *clean_value(const struct option_program *program, const struct option_spec *option,
                          const char *where, char *value)
 {
@@ -282,7 +292,8 @@ static char *clean_value(const struct option_program *program, const struct opti
     return text_trim(value);
 }
 
-/* "name = value", or "name" alone for a flag; "no-name" as on the command line. */
+/* Applies one line of a config file. The line has the form "name = value", or for a flag just
+ * "name" or "no-name". Returns false after printing an error. */
 static bool config_line(const struct option_program *program, char *line, const char *origin,
                         unsigned number)
 {
@@ -317,8 +328,8 @@ static bool config_line(const struct option_program *program, char *line, const 
     return set_option(program, option, where, value);
 }
 
-/* Ends at the first line that is wrong: what is set by then does not matter, as no program starts
- * with it. */
+/* Parsing stops at the first invalid line. The options that were set before it do not matter,
+ * because the program will not start. */
 bool options_config(const struct option_program *program, const char *text, size_t len,
                     const char *origin)
 {
@@ -343,7 +354,7 @@ bool options_config(const struct option_program *program, const char *text, size
     return ok;
 }
 
-/* Read whole before a line is looked at; the text is gone afterwards, since values are copied. */
+/* Reads and applies a config file. Returns false after printing an error. */
 static bool read_config(const struct option_program *program, const char *path)
 {
     struct buf text = BUF_INIT;
@@ -359,9 +370,10 @@ static bool read_config(const struct option_program *program, const char *path)
     return ok;
 }
 
-/* --- help --- */
+/* --- Help --- */
 
-/* Texts begin in one column; an option that is too long for it has a line of its own. */
+/* Prints one option. All descriptions start in the same column, so the description of a long option
+ * goes on the next line. */
 static void print_option(const struct option_spec *option)
 {
     char left[80];
@@ -376,7 +388,6 @@ static void print_option(const struct option_spec *option)
         (void)printf("%s\n%31s%s\n", left, "", option->help);
 }
 
-/* To standard output: it was asked for. What is wrong goes to standard error. */
 static void print_help(const struct option_program *program)
 {
     (void)printf("Usage: %s %s\n%s\n\nOptions:\n", program->name, program->synopsis,
@@ -391,19 +402,19 @@ static void print_help(const struct option_program *program)
                  "1s, 10m.\n");
 }
 
-/* --- command line --- */
+/* --- The command line --- */
 
-/* getopt's tables, made of ours. */
+/* `struct tables` holds the arguments for getopt, which are built from the option table. */
 enum { NAME_LENGTH = 40 };
 struct tables {
     struct option longs[2 * OPTIONS_MAX + 4];
-    char names[OPTIONS_MAX][NAME_LENGTH]; /* "no-NAME" */
+    char names[OPTIONS_MAX][NAME_LENGTH]; /* The "no-NAME" form of each flag. */
     char letters[2 * OPTIONS_MAX + 1];
-    bool given[OPTIONS_MAX]; /* option i was on the command line */
+    bool given[OPTIONS_MAX]; /* Which options have appeared on the command line. */
 };
 
-/* Each option is a long one; a flag is two, since "--no-NAME" is known as well, and takes its value
- * behind '=' only, or the word after it would be taken for one. */
+/* Builds the tables for getopt. A flag gets a second entry for "--no-NAME". A flag's value is
+ * optional, so it must follow an '=', and the next argument is never mistaken for it. */
 static void make_tables(const struct option_program *program, struct tables *tables)
 {
     struct option *to = tables->longs;
@@ -429,7 +440,7 @@ static void make_tables(const struct option_program *program, struct tables *tab
     *to++ = (struct option){"version", no_argument, NULL, CODE_VERSION};
 }
 
-/* Of what getopt returned: a code of ours, or the option's letter. */
+/* Returns the option for a result of getopt, which is one of the codes above or a letter. */
 static const struct option_spec *spec_of(const struct option_program *program, int code)
 {
     if (code >= CODE_OPTION)
@@ -442,7 +453,7 @@ static const struct option_spec *spec_of(const struct option_program *program, i
     return NULL;
 }
 
-/* Left as an empty list, to which may be added again. */
+/* Frees the items and leaves an empty list. */
 static void clear_list(struct option_list *list)
 {
     for (size_t i = 0; i < list->count; i++)
@@ -451,8 +462,9 @@ static void clear_list(struct option_list *list)
     *list = (struct option_list){NULL, 0};
 }
 
-/* getopt's messages quote the whole argument, which may contain a password. So it is kept silent at
- * first, and then reports the same mistake in a redacted copy of the command line. */
+/* Prints getopt's error message. That message quotes the whole argument, which may contain a
+ * password. So getopt is silenced during normal parsing, and is run again here on a redacted copy
+ * of the command line. */
 static void report_mistake(const struct option_program *program, const struct tables *tables,
                            int argc, char **argv)
 {
@@ -470,12 +482,11 @@ static void report_mistake(const struct option_program *program, const struct ta
     free(copy);
 }
 
-/* One pass over the command line. The first only looks for the config files, so that what stands in
- * them can be overruled by what stands beside them. */
+/* Makes the first or the second pass over the command line. */
 static enum options_result parse_arguments(const struct option_program *program,
                                            struct tables *tables, int argc, char **argv, bool first)
 {
-    optind = 0; /* glibc: begin anew */
+    optind = 0; /* This makes glibc's getopt start over. */
     int code;
     opterr = 0;
     while ((code = getopt_long_only(argc, argv, tables->letters, tables->longs, NULL)) != -1) {
@@ -498,8 +509,8 @@ static enum options_result parse_arguments(const struct option_program *program,
         if (first)
             continue;
         const struct option_spec *option = spec_of(program, code);
-        /* A list on the command line replaces one of the config file, as every other value does;
-         * given again, it is added to. */
+        /* The first occurrence of a list on the command line replaces the list from the config
+         * file. Further occurrences append to it. */
         bool *given = &tables->given[option - program->options];
         if (option->kind == OPTION_LIST && !*given)
             clear_list(option->target);
@@ -513,8 +524,6 @@ static enum options_result parse_arguments(const struct option_program *program,
     return OPTIONS_OK;
 }
 
-/* The files come first and the command line second, so the later simply replaces: no value needs to
- * know where it came from. */
 enum options_result options_parse(const struct option_program *program, int argc, char **argv,
                                   int *rest)
 {
@@ -534,7 +543,7 @@ bool options_said(const struct option_program *program, const char *name)
     return option && was_set[option - program->options];
 }
 
-/* Only texts and lists own memory. Afterwards they are empty, so twice does no harm. */
+/* Only texts and lists own memory. */
 void options_free(const struct option_program *program)
 {
     for (size_t i = 0; i < program->count; i++) {

@@ -1,13 +1,13 @@
 /*
- * Options of a program: one table makes the parsing of the command line (getopt_long_only, so
- * "-port 3000", "--port 3000" and "-p 3000" are the same), of `--config FILE` (the command line
- * wins) and the text of --help.
+ * A program describes its options in one table. That table drives the parsing of the command line
+ * and of `--config FILE`, and the output of --help. The command line overrides the file. It is
+ * parsed with getopt_long_only(), so "-port 3000", "--port 3000" and "-p 3000" are equivalent.
  *
- * A config file has a "name = value" a line, the name in any case, the value perhaps in quotes; '#'
- * begins a comment, behind a value after a space. It may be UTF-8 or UTF-16, with the line ends of
- * any system.
+ * A config file has one "name = value" per line. Names are case-insensitive, and values may be
+ * quoted. A '#' starts a comment if it begins the line or follows white space. The file may be
+ * UTF-8 or UTF-16, with any kind of line ending.
  *
- * For the start of a program, with one thread: getopt has its state in globals.
+ * The parser keeps global state, so use it only at startup, before other threads exist.
  */
 #ifndef LARDER_COMMON_OPTIONS_H
 #define LARDER_COMMON_OPTIONS_H
@@ -18,73 +18,77 @@
 #include "common/base/attr.h"
 
 enum option_kind {
-    OPTION_TEXT, /* char *, allocated; the last one given counts, as of all but lists */
-    OPTION_LIST, /* struct option_list: comma-separated, and repeated; empty items are dropped */
-    OPTION_UNSIGNED, /* unsigned, within min..max */
-    OPTION_DURATION, /* unsigned, milliseconds (quantity.h) */
-    OPTION_SIZE,     /* unsigned long long, bytes (quantity.h) */
-    OPTION_FLAG,     /* bool; "--name", "--no-name", "--name=false" */
-    OPTION_SWITCH,   /* enum option_switch: a flag of which it counts whether it was given */
-    OPTION_CHOICE    /* unsigned: the position of the value in `choices` */
+    OPTION_TEXT, /* char *: an allocated string. */
+    /* struct option_list: comma-separated items. Repeating the option appends, and empty items are
+     * dropped. */
+    OPTION_LIST,
+    OPTION_UNSIGNED, /* unsigned: a whole number. */
+    OPTION_DURATION, /* unsigned: milliseconds (see quantity.h). */
+    OPTION_SIZE,     /* unsigned long long: bytes (see quantity.h). */
+    OPTION_FLAG,     /* bool: set by "--name", "--no-name" or "--name=false". */
+    OPTION_SWITCH,   /* enum option_switch: a flag that also records whether it was given. */
+    OPTION_CHOICE    /* unsigned: the index of the value in `choices`. */
 };
 
 enum option_switch { OPTION_UNSAID, OPTION_ON, OPTION_OFF };
 
-/* Its memory is freed by options_free(), whoever filled it. */
+/* options_free() frees the array and its items, even those that the program has added itself. */
 struct option_list {
     char **items;
     size_t count;
 };
 
-/* One option. The table is the caller's, and constant; what `target` points to is its
- * configuration. */
+/* The description of one option. If an option other than a list is repeated, the last value
+ * wins. */
 struct option_spec {
     const char *name;
-    char letter; /* 0: none */
+    char letter; /* The short option, or 0 if there is none. */
     enum option_kind kind;
-    void *target; /* holds the default when parsing begins; texts must be malloc'ed or NULL */
-    unsigned long long min, max; /* of a number; both 0: no limits */
-    const char *choices;         /* "full|none" */
-    const char *argument;        /* the word in --help: "PORT" */
+    /* The variable to set, whose type depends on `kind`. It holds the default when parsing starts.
+     * A default string must be malloc'ed or NULL. */
+    void *target;
+    unsigned long long min, max; /* The range of a number. Both are 0 if there is no range. */
+    const char *choices;         /* The values of an OPTION_CHOICE, such as "full|none". */
+    const char *argument;        /* The value's placeholder in --help, such as "PORT". */
     const char *help;
 };
 
 struct option_program {
-    const char *name;     /* "larder-master" */
-    const char *synopsis; /* the line after "Usage: NAME ", e.g. "--db DIR [OPTION]..." */
-    const char *summary;  /* a sentence or a few */
+    const char *name;     /* The program's name, such as "larder-master". */
+    const char *synopsis; /* The text after "Usage: NAME ", such as "--db DIR [OPTION]...". */
+    const char *summary;  /* A short description for --help. */
     const struct option_spec *options;
     size_t count;
 };
 
 enum options_result {
     OPTIONS_OK,
-    OPTIONS_EXIT, /* --help or --version was asked for and printed: exit 0 */
-    OPTIONS_BAD   /* an error was printed to standard error: exit 2 */
+    OPTIONS_EXIT, /* The help or the version was printed. The program should exit with 0. */
+    OPTIONS_BAD   /* An error was printed. The program should exit with 2. */
 };
 
-/* Parses into the targets; *rest is the index of the first argument that is no option. "--config",
- * "--help" and "--version" need not be in the table. Options may stand behind other arguments too:
- * argv is put in order, options first. Also where it fails some targets are set, and options_free()
- * is due. */
+/* Parses the command line into the options' targets. --config, --help and --version are built in.
+ * Options may follow other arguments: argv is reordered so that the options come first, and *rest
+ * is set to the index of the first other argument. Call options_free() even after a failure,
+ * because some targets may have been set. */
 enum options_result options_parse(const struct option_program *program, int argc, char **argv,
                                   int *rest) MUST_CHECK;
 
-/* Applies the text of a config file (what --config does; for tests and fuzzing). `origin` is for
- * the messages. False where a line is bad (printed). */
+/* Applies the text of a config file, as --config does. `origin` names the text in error messages.
+ * Returns false after printing an error. */
 bool options_config(const struct option_program *program, const char *text, size_t len,
                     const char *origin) MUST_CHECK;
 
-/* Whether the last options_parse(), or an options_config() since, has set the option of that name.
- */
+/* Returns whether the option was set by the last options_parse(), or by an options_config() since
+ * then. */
 bool options_said(const struct option_program *program, const char *name) MUST_CHECK;
 
-/* Returns an argument as a message may quote it: the user name and password of a URL are replaced
- * by "***", and so is the value in "-NAME=VALUE". The result remains valid until this thread calls
- * the function again. */
+/* Returns a form of an argument that is safe to quote in a message. The user name and password of a
+ * URL are replaced with "***", and so is the value in "-NAME=VALUE". The result remains valid until
+ * this thread calls the function again. */
 const char *options_redact(const char *text);
 
-/* Frees texts and lists. */
+/* Frees the values of all text and list options. It is safe to call this twice. */
 void options_free(const struct option_program *program);
 
 #endif

@@ -1,9 +1,11 @@
-/* Faults that are planted on purpose, to see that the fault suite (tests/faults) is not blind.
+/*
+ * Planted faults are deliberate bugs, which prove that the fault suite (tests/faults) can detect
+ * real ones. tests/faults/test_planted.py checks that each of them makes a test fail.
  *
- * Only `make PLANTED=1`, which builds into build/planted, has them at all: there the environment
- * variable LARDER_PLANTED names the fault that is active. In every other build planted() is false
- * and what it guards is gone. tests/faults/test_planted.py wants each of them to make a test
- * fail. */
+ * They exist only in a build made with `make PLANTED=1`, which goes to build/planted. In that
+ * build, the environment variable LARDER_PLANTED names the active fault. In all other builds,
+ * planted() is constant, so the compiler removes the faulty code.
+ */
 #ifndef LARDER_COMMON_PLANTED_H
 #define LARDER_COMMON_PLANTED_H
 
@@ -13,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Whether the fault of this name is to be made. */
+/* Returns whether the named fault is active. */
 static inline bool planted(const char *fault)
 {
     const char *active = getenv("LARDER_PLANTED");

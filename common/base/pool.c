@@ -1,15 +1,17 @@
 /*
- * A list of jobs under one lock, and threads that take from its front. The job is the caller's
- * memory, so submitting fails at the bound only, and finishing never.
+ * This file implements the thread pool as a queue of jobs under one mutex. Callers provide the
+ * memory for their jobs, so submitting fails only if the queue is full, and completing a job cannot
+ * fail.
  *
- * One thread is woken at a time, and wakes the next where more is queued when it comes: so all that
- * are needed run soon, but while the cores are busy, those that run take several jobs in a row
- * instead of each having a thread woken for it (two context switches a job, a third of a small
- * PUT's cost). Threads begin when the first is needed that is not there.
+ * Only one thread is woken at a time. When that thread takes a job, it wakes the next thread if
+ * more jobs are waiting. All the threads that are needed thus start running soon. But while the
+ * cores are busy, the running threads take several jobs in a row. Waking a thread for every job
+ * would cost two context switches, which is a third of the cost of a small PUT. A new thread is
+ * started only if none is idle.
  *
- * Who may touch a job: its owner until it is submitted, the pool until loop_post(), then its owner
- * again, on the loop's thread. The lock that both sides take in between makes what one has written
- * visible to the other.
+ * A job belongs to the pool from its submission until loop_post(), and to the caller before and
+ * after that. Both handovers go through a mutex, which makes each side's writes visible to the
+ * other.
  */
 #include "common/base/pool.h"
 
@@ -19,27 +21,27 @@
 
 #include "common/base/thread.h"
 
-enum { IDLE_CHECK_MS = 1000 }; /* an idle thread looks by itself whether there is work */
+enum { IDLE_CHECK_MS = 1000 }; /* How often an idle thread checks the queue without being woken. */
 
 struct pool {
-    pthread_mutex_t lock; /* guards all of it */
-    pthread_cond_t work;  /* a job was queued, or the pool ends */
+    pthread_mutex_t lock; /* Protects all other members. */
+    pthread_cond_t work;  /* Signaled when a job is queued or the pool is stopping. */
     struct pool_job *first;
-    struct pool_job **last; /* where the next is hung */
+    struct pool_job **last; /* The link at which the next job is appended. */
     size_t queued;
     size_t max_queued;
-    unsigned idle;        /* threads that wait for work */
-    bool waking;          /* one was woken or started, and has not come yet */
-    bool stopping;        /* threads go when the list is empty, not before */
-    unsigned threads;     /* that were started */
-    unsigned max_threads; /* of them */
+    unsigned idle;    /* The number of threads that are waiting for work. */
+    bool waking;      /* A thread has been woken or started, but is not running yet. */
+    bool stopping;    /* Threads exit as soon as the queue is empty. */
+    unsigned threads; /* The number of threads that have been started. */
+    unsigned max_threads;
     pthread_t thread[];
 };
 
 static void *work(void *arg);
 
-/* With the lock held, which the new one waits for. False: there are as many as there may be, or as
- * the system has. */
+/* Starts another thread. The caller holds the lock. Returns false if the pool is stopping or has
+ * all of its threads, or if the system cannot create one. */
 static bool start_thread(struct pool *pool)
 {
     if (pool->stopping || pool->threads == pool->max_threads ||
@@ -65,19 +67,19 @@ static void unlock_and_wake(struct pool *pool)
         (void)pthread_cond_signal(&pool->work);
 }
 
-/* Not longer than a moment: glibc before 2.41 can lose a signal where others come and go meanwhile
- * (its bug 25847), and with `waking` left set nobody would be woken again. */
+/* Waits for a signal, but only for a limited time. glibc before 2.41 can lose a signal (glibc bug
+ * 25847). `waking` would then stay set, and no thread would ever be woken again. */
 static void wait_for_work(struct pool *pool)
 {
     const struct timespec until = thread_time(IDLE_CHECK_MS);
     pool->idle++;
     (void)thread_wait(&pool->work, &pool->lock, &until);
     pool->idle--;
-    pool->waking = false; /* also where nobody has woken it: at worst one more is woken */
+    pool->waking = false; /* After a timeout, this at worst causes one extra wakeup. */
 }
 
-/* Waits for a job. NULL where the pool ends and nothing is left: jobs that were taken are always
- * run, because their owners wait for `done`. */
+/* Waits for a job and removes it from the queue. Returns NULL if the pool is stopping and the queue
+ * is empty. Queued jobs always run, because their callers are waiting for `done`. */
 static struct pool_job *next_job(struct pool *pool)
 {
     (void)pthread_mutex_lock(&pool->lock);
@@ -94,7 +96,8 @@ static struct pool_job *next_job(struct pool *pool)
     return job;
 }
 
-/* A thread. Nothing of the job is touched once it is posted: `done` may have freed it by then. */
+/* The main function of each thread. `done` is read before the job runs, because a job without
+ * `done` may free itself in `run`. */
 static void *work(void *arg)
 {
     struct pool *pool = arg;
@@ -109,7 +112,7 @@ static void *work(void *arg)
             continue;
         job->message.fn = done;
         job->message.arg = job->arg;
-        /* From here on the job is its owner's again. */
+        /* The job must not be accessed after this call, because `done` may free it. */
         loop_post(job->loop, &job->message);
     }
     return NULL;
@@ -128,7 +131,8 @@ struct pool *pool_new(unsigned threads, size_t max_queued)
         free(pool);
         return NULL;
     }
-    /* Without one no job would ever run. It may come before this is over. */
+    /* Start the first thread now, so that jobs can run even if no more threads can be created
+     * later. */
     (void)pthread_mutex_lock(&pool->lock);
     bool started = start_thread(pool);
     (void)pthread_mutex_unlock(&pool->lock);
@@ -145,7 +149,7 @@ void pool_free(struct pool *pool)
     (void)pthread_mutex_lock(&pool->lock);
     pool->stopping = true;
     (void)pthread_cond_broadcast(&pool->work);
-    unsigned threads = pool->threads; /* none is started from now on */
+    unsigned threads = pool->threads; /* No thread is started once `stopping` is set. */
     (void)pthread_mutex_unlock(&pool->lock);
     for (unsigned i = 0; i < threads; i++)
         (void)pthread_join(pool->thread[i], NULL);

@@ -1,6 +1,6 @@
 /*
- * A pool of threads for what can block on a disk. Its queue is bounded. Jobs begin in the order in
- * which they were handed in, and end in any.
+ * A thread pool runs work that may block, such as disk I/O, on behalf of event loops. Its queue has
+ * a limited length. Jobs start in the order of submission, but may finish in any order.
  */
 #ifndef LARDER_COMMON_POOL_H
 #define LARDER_COMMON_POOL_H
@@ -13,35 +13,37 @@
 
 struct pool;
 
-/* A piece of work. The caller owns the struct, which stays untouched by it until `done` is called:
- * from pool_submit() on it belongs to the pool; without `done` until `run` is called. */
+/* A job for the pool. The caller provides the struct. After submitting it, the caller must not
+ * touch it until `done` is called or, if `done` is NULL, until `run` is called. */
 struct pool_job {
-    void (*run)(void *arg);  /* on a thread of the pool; may block */
-    void (*done)(void *arg); /* afterwards, on `loop`'s thread; NULL: the job is over with `run` */
+    void (*run)(void *arg);  /* Runs on a thread of the pool, and may block. */
+    void (*done)(void *arg); /* Runs on `loop` after `run` has returned. It may be NULL. */
     void *arg;
-    struct loop *loop;           /* not used without `done` */
-    struct loop_message message; /* the pool's */
-    struct pool_job *next;       /* the pool's */
+    struct loop *loop;           /* Unused if `done` is NULL. */
+    struct loop_message message; /* Private to the pool. */
+    struct pool_job *next;       /* Private to the pool. */
 };
 
-/* `threads` (>= 1) at most, which begin as they are needed; `max_queued` jobs wait at most, beyond
- * those that run. NULL: no memory or thread. The threads take no signals. */
+/* Creates a pool of up to `threads` threads (at least 1), which are started on demand and have all
+ * signals blocked. At most `max_queued` jobs may wait, in addition to the running ones. Returns
+ * NULL if there is not enough memory or the first thread cannot be started. */
 struct pool *pool_new(unsigned threads, size_t max_queued) MUST_CHECK;
 
-/* Waits for all jobs, then ends the threads. Their `done` calls are posted by then, and not yet
- * made: free the pool before the loops, which deliver them. Nothing may be submitted meanwhile.
- * NULL is fine. */
+/* Waits for all jobs to run, and frees the pool. No job may be submitted meanwhile. The `done`
+ * callbacks are posted but may not have run yet, so free the pool before the loops. Accepts
+ * NULL. */
 void pool_free(struct pool *pool);
 
-/* False where the queue is full: nothing was taken, answer 'busy'. `job` is taken otherwise. Any
- * thread. */
+/* Queues a job, from any thread. Returns false if the queue is full, in which case the caller still
+ * owns the job and should report ST_BUSY. */
 bool pool_submit(struct pool *pool, struct pool_job *job) MUST_CHECK;
 
-/* As pool_submit, for the next step of work that was admitted already: goes beyond the bound, so
- * that what has begun can end. What has begun is bounded by whoever admitted it. Any thread. */
+/* Queues a job even if the queue is full, from any thread. Use it for the next step of work that
+ * was already admitted, so that such work can always finish. The code that admits the work must
+ * limit its amount. */
 void pool_continue(struct pool *pool, struct pool_job *job);
 
-/* Jobs that wait now. Any thread. */
+/* Returns the number of waiting jobs. Any thread may call it. */
 size_t pool_queued(struct pool *pool);
 
 #endif

@@ -1,4 +1,7 @@
-/* One or more numbers with units, from the larger unit to the smaller. */
+/*
+ * This file parses durations and sizes. A quantity is either a bare number, or one or more numbers
+ * with units in descending order, such as "1h30m".
+ */
 #include "common/base/quantity.h"
 
 #include <ctype.h>
@@ -7,7 +10,7 @@
 #include "common/base/text.h"
 
 struct unit {
-    const char *names; /* "|" between */
+    const char *names; /* The spellings of the unit, separated by '|'. */
     unsigned long long scale;
 };
 
@@ -24,7 +27,7 @@ static const struct unit sizes[] = {{"t|tb|tib", 1ULL << 40}, {"g|gb|gib", 1ULL 
 
 static const struct {
     const struct unit *units;
-    unsigned long long default_scale; /* the scale of a number alone */
+    unsigned long long default_scale; /* The scale of a number that has no unit. */
     const char *malformed;
 } kinds[] = {
     {durations, 1000, "is not a duration such as 500ms, 90s, 1m30s, 1.5h or 2 days"},
@@ -35,7 +38,8 @@ static const char ambiguous[] =
     "is ambiguous: '.' or ',' could be a thousands separator; write 1500 or 1.5";
 static const char too_large[] = "is too large";
 
-/* The unit at `word`, from *next on. A capital M alone may be months to some, and not minutes. */
+/* Returns the unit that `word` names, searching from `next` onward, or NULL if there is none. A
+ * capital "M" is not accepted for minutes, because it could mean months. */
 static const struct unit *find_unit(const struct unit *next, const char *word, size_t len)
 {
     for (; next->names; next++)
@@ -44,12 +48,13 @@ static const struct unit *find_unit(const struct unit *next, const char *word, s
     return NULL;
 }
 
-/* A number, perhaps with a fraction: `whole` + `part` / `parts`. */
+/* A decimal number, whose value is whole + numerator / denominator. */
 struct number {
     uint64_t whole, numerator, denominator;
 };
 
-/* Moves *at behind it. NULL, or what is wrong. */
+/* Parses a number and advances *at past it. Both '.' and ',' are accepted as the decimal separator.
+ * Returns NULL, or a description of the problem. */
 static const char *parse_number(const char **at, const char *end, const char *malformed,
                                 struct number *number)
 {
@@ -64,7 +69,7 @@ static const char *parse_number(const char **at, const char *end, const char *ma
         const char *fraction = ++text;
         for (; text < end && isdigit((unsigned char)*text); text++) {
             if (number->denominator == 1000000)
-                continue; /* finer than anything here */
+                continue; /* Ignore any digits after the sixth decimal place. */
             number->numerator = number->numerator * 10 + (unsigned)(*text - '0');
             number->denominator *= 10;
         }
@@ -86,7 +91,7 @@ static const char *skip_spaces(const char *at, const char *end)
     return at;
 }
 
-/* Adds number * scale. */
+/* Adds number * scale, rounded up, to *sum. Returns false on overflow. */
 static bool add_scaled(unsigned long long *sum, const struct number *number,
                        unsigned long long scale)
 {
@@ -121,7 +126,8 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len, uns
                 return malformed;
             scale = next++->scale;
         } else if (next != kinds[kind].units) {
-            return malformed; /* "1h30" */
+            /* A number without a unit may not follow one with a unit, as in "1h30". */
+            return malformed;
         }
         if (!add_scaled(&sum, &number, scale))
             return too_large;

@@ -1,3 +1,7 @@
+/*
+ * This file implements both sides of `larder reload`: the command's request and the server's
+ * response. reload.h describes the exchange.
+ */
 #include "common/base/reload.h"
 
 #include <errno.h>
@@ -37,12 +41,13 @@ void reload_respond(const siginfo_t *hangup, const struct buf *failures)
                                            : success;
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
-        return; /* The sender asks again, and finally reports a timeout. */
+        return; /* The sender repeats its request, and eventually reports a timeout. */
     (void)sendto(fd, result, strlen(result), MSG_NOSIGNAL, (struct sockaddr *)&address, len);
     (void)close(fd);
 }
 
-/* Any process can send to an abstract socket, so only a datagram from the server counts. */
+/* Receives a datagram, and returns true if it came from the server. The sender must be checked,
+ * because any process can send to an abstract socket. */
 static bool receive_result(int fd, pid_t server, char result[RESULT_MAX])
 {
     union {

@@ -1,7 +1,8 @@
 /*
- * A reload whose result is reported back. A plain SIGHUP cannot tell its sender whether the server
- * has accepted the new files, so `larder reload` queues a SIGHUP that carries a number. The server
- * sends the result to the abstract Unix socket that is named after that number.
+ * This module asks a server to reload its files, and returns the result. The sender of an ordinary
+ * SIGHUP cannot find out whether the server has accepted the new files, so `larder reload` queues a
+ * SIGHUP that carries a number. The server sends the result to the abstract Unix socket that is
+ * named after that number.
  */
 #ifndef LARDER_COMMON_RELOAD_H
 #define LARDER_COMMON_RELOAD_H

@@ -1,6 +1,6 @@
 /*
- * The list of status.h, made into a table, and two translations: from errno, and from HTTP's
- * numbers to their phrases.
+ * This file looks up the message and the HTTP status code of an `enum status`. It also converts
+ * errno values to statuses, and provides HTTP's reason phrases.
  */
 #include "common/base/status.h"
 
@@ -17,8 +17,7 @@ static const struct {
 #undef STATUS_ROW
 };
 
-/* A status of another value can only come from memory that was overwritten; both look-ups survive
- * it. */
+/* An out-of-range status can only result from memory corruption, but the lookups tolerate it. */
 enum { COUNT = sizeof statuses / sizeof statuses[0] };
 
 const char *status_text(enum status st)
@@ -39,7 +38,7 @@ enum status status_of_errno(int err)
     case ENOSPC:
     case EDQUOT:
         return ST_NO_SPACE;
-    /* ENOTDIR: a component of the path is a file, so what is asked for cannot be there. */
+    /* ENOTDIR means that a component of the path is a file, so the path cannot exist. */
     case ENOENT:
     case ENOTDIR:
         return ST_NOT_FOUND;
@@ -47,7 +46,7 @@ enum status status_of_errno(int err)
         return ST_READ_ONLY;
     case ENOMEM:
         return ST_NO_MEMORY;
-    /* Too much at once, not a fault of the disk: it passes. */
+    /* Running out of descriptors is a temporary overload, and not a disk failure. */
     case EMFILE:
     case ENFILE:
         return ST_BUSY;
@@ -56,8 +55,8 @@ enum status status_of_errno(int err)
     }
 }
 
-/* The statuses that anything here answers with, and a few that volumes may: RFC 9110, section 15;
- * 507: RFC 4918; 431: RFC 6585. Nobody acts upon the phrases, but people read them. */
+/* The reason phrases of the status codes that larder sends or may receive from a volume server.
+ * They come from RFC 9110, section 15, except for 431 (RFC 6585) and 507 (RFC 4918). */
 static const char *const reasons[] = {
     [100] = "Continue",
     [200] = "OK",

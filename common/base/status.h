@@ -1,15 +1,22 @@
 /*
- * The one list of what can go wrong. It makes the enum, the text for people and the HTTP status.
- * Functions that can fail return `enum status`; ST_OK is 0, so `if (st)` reads as 'if it failed'.
+ * This file lists all of larder's error statuses. One list generates the enum, the default error
+ * messages and the HTTP status codes.
+ *
+ * Functions that can fail return `enum status`. ST_OK is 0, so `if (st)` tests for failure.
  */
 #ifndef LARDER_COMMON_STATUS_H
 #define LARDER_COMMON_STATUS_H
 
-/*  X(name, HTTP status, text for people)
+/*
+ * Each entry has the form X(name, HTTP status code, default message).
  *
- * ST_OK first, because it must be 0; else in the order of the HTTP status, but for the last three:
- * ST_CLOSED reaches a client only where it has closed no more than its sending side; the others
- * belong to the start of a program. */
+ * Two things here are part of a protocol and must not change. Shards send the names to each other,
+ * and the CLI recognizes ST_EXISTS by its message.
+ *
+ * ST_OK must come first. The other entries are sorted by HTTP status code, except for the last
+ * three, which clients rarely see. ST_CLOSED reaches only a client that has closed just its sending
+ * side. ST_LOCKED and ST_FOREIGN occur mainly at startup.
+ */
 #define STATUS_LIST(X)                                                                             \
     X(ST_OK, 200, "ok")                                                                            \
     X(ST_BAD_REQUEST, 400, "the request is malformed")                                             \
@@ -93,19 +100,29 @@ enum status {
 #undef STATUS_ENUM
 };
 
-/* A sentence fragment for people; never NULL. */
+/* Returns the default message, which starts in lower case and has no final period. The result is
+ * never NULL. */
 const char *status_text(enum status st);
 
-/* The HTTP status that a client gets for it. */
+/* Returns the HTTP status code that a client receives for `st`. */
 int status_http(enum status st);
 
-/* The status that stands for an errno of a file operation: ENOSPC, EDQUOT -> ST_NO_SPACE; ENOENT,
- * ENOTDIR -> ST_NOT_FOUND; EROFS -> ST_READ_ONLY; ENOMEM -> ST_NO_MEMORY; EMFILE, ENFILE ->
- * ST_BUSY; 0 -> ST_OK; all else ST_IO. So a caller that must know an errno of a disk (EIO) asks
- * errno itself. */
+/*
+ * Converts the errno of a file operation to a status:
+ *
+ *   0                ST_OK
+ *   ENOSPC, EDQUOT   ST_NO_SPACE
+ *   ENOENT, ENOTDIR  ST_NOT_FOUND
+ *   EROFS            ST_READ_ONLY
+ *   ENOMEM           ST_NO_MEMORY
+ *   EMFILE, ENFILE   ST_BUSY
+ *   anything else    ST_IO
+ *
+ * ST_IO therefore does not imply EIO. To detect a failing disk, check errno itself.
+ */
 enum status status_of_errno(int err);
 
-/* The standard reason phrase of an HTTP status code, "Unknown" for one that is not listed. */
+/* Returns the standard reason phrase of an HTTP status code, or "Unknown" if it is not listed. */
 const char *status_reason(int http);
 
 #endif

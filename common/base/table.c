@@ -1,3 +1,4 @@
+/* This file implements the hash function and the allocation helpers for in-memory tables. */
 #include "common/base/table.h"
 
 #include <stdlib.h>
@@ -6,7 +7,7 @@
 #include <sys/random.h>
 #include <time.h>
 
-/* Where the kernel has no numbers yet the time must do. */
+/* Early in the boot, the kernel may have no random numbers yet. The time is then used instead. */
 uint64_t hash_seed(void)
 {
     uint64_t number = 0;
@@ -15,7 +16,8 @@ uint64_t hash_seed(void)
     return number;
 }
 
-/* Both halves of the product of 64 bits by 64: each bit of it depends on many of both. */
+/* Multiplies two words and XORs the halves of the 128-bit product, so that each bit of the result
+ * depends on many bits of both. */
 static uint64_t mix(uint64_t a, uint64_t b)
 {
     unsigned __int128 product = (unsigned __int128)a * b;
@@ -35,10 +37,10 @@ uint64_t hash_bytes(uint64_t seed, const char *bytes, size_t len)
     return mix(mix(hash ^ word, 0xd6e8feb86659fd93), seed | 1);
 }
 
-/* Of what most lists that are begun have in the end; more would be wasted on the short ones. */
+/* The initial capacity of a list. It is small because most lists stay short. */
 enum { FIRST_CAPACITY = 8 };
 
-/* By reallocarray, which refuses a size that would overflow. */
+/* reallocarray() fails if the size would overflow. */
 void *grow_list(void *list, size_t count, size_t *capacity, size_t size)
 {
     if (count < *capacity)
@@ -50,7 +52,7 @@ void *grow_list(void *list, size_t count, size_t *capacity, size_t size)
     return grown;
 }
 
-/* Not in large pages, which would be taken whole for their first bytes. */
+/* Huge pages are turned off, because writing a single byte would commit a whole huge page. */
 void *pages_map(size_t len)
 {
     void *memory =

@@ -1,4 +1,7 @@
-/* What tables in memory are made of: hashes, lists that grow, large pieces of memory. */
+/*
+ * These are the building blocks of in-memory tables: a hash function, growable arrays and large
+ * allocations.
+ */
 #ifndef LARDER_COMMON_TABLE_H
 #define LARDER_COMMON_TABLE_H
 
@@ -7,20 +10,22 @@
 
 #include "common/base/attr.h"
 
-/* A number that strangers do not know, so that they cannot choose what collides. */
+/* Returns a random seed for hash_bytes(), so that clients cannot choose keys that collide. */
 uint64_t hash_seed(void);
-/* Each bit of it depends on many of the bytes and of the seed. Not for what is kept or sent. */
+/* Returns a fast, non-cryptographic hash. The result depends on the machine's byte order, so it
+ * must not be stored or sent. */
 uint64_t hash_bytes(uint64_t seed, const char *bytes, size_t len);
 
-/* Makes sure that one more item of `size` bytes fits behind the `count` ones of `list`, which has
- * *room items' room (both may be nothing yet); it doubles. Returns the list, which may have moved:
- * the caller owns it instead of the old one. NULL: no memory; list and *room are as before. */
+/* Ensures that `list`, which holds `count` items of `size` bytes, has space for one more. If
+ * necessary, it doubles *capacity and reallocates the list. A new list is NULL with a capacity of
+ * 0. Returns the list, which may have moved. Returns NULL, and changes nothing, if there is not
+ * enough memory. */
 void *grow_list(void *list, size_t count, size_t *capacity, size_t size) MUST_CHECK;
 
-/* `len` bytes of zeros, at the beginning of a page, for a table that is filled little by little: no
- * page is taken before it is written to. NULL: there is no room. */
+/* Maps `len` bytes of zeroed, page-aligned memory for a table that fills gradually. A page uses no
+ * physical memory until it is written. Returns NULL on failure. */
 void *pages_map(size_t len) MUST_CHECK;
-/* What pages_map() gave, with the same length; NULL is fine. */
+/* Releases memory from pages_map(). `len` must be the original length. Accepts NULL. */
 void pages_unmap(void *memory, size_t len);
 
 #endif

@@ -1,3 +1,7 @@
+/*
+ * This file implements base64, the validation and conversion of Unicode text, and the handling of
+ * white space.
+ */
 #include "common/base/text.h"
 
 #include <ctype.h>
@@ -7,12 +11,12 @@
 
 #include "common/base/buf.h"
 
-/* --- bytes as text --- */
+/* --- Base64 --- */
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/* A character's six bits and 1 above them; 0 for one that is not in the alphabet. (A table, since
- * the entries of a replicated log come as megabytes of this.) */
+/* Maps each base64 character to its value plus 1, and all other bytes to 0. A table is used for
+ * speed, because entries of the replicated log arrive as megabytes of base64. */
 #define D(c, bits) [(unsigned char)(c)] = ((bits) + 1)
 static const unsigned char digits[256] = {
     D('A', 0),  D('B', 1),  D('C', 2),  D('D', 3),  D('E', 4),  D('F', 5),  D('G', 6),  D('H', 7),
@@ -78,16 +82,16 @@ long base64_decode(char *to, size_t max, const char *text, size_t len)
             if (n < bytes)
                 to[n++] = (char)byte;
             else if (byte)
-                return -1; /* bits behind the end: not canonical */
+                return -1; /* The unused bits must be zero in canonical base64. */
         }
     }
     return (long)n;
 }
 
-/* --- encoding --- */
+/* --- Unicode --- */
 
-/* RFC 3629, section 4. Overlong forms, surrogates and what is beyond U+10FFFF are none: a reader of
- * JSON would refuse all of it for one of them. */
+/* The rules are those of RFC 3629, section 4. They must be applied strictly, because a JSON parser
+ * rejects a whole document for one invalid character. */
 size_t text_utf8(const void *bytes, size_t len)
 {
     const unsigned char *s = bytes;
@@ -102,8 +106,8 @@ size_t text_utf8(const void *bytes, size_t len)
     for (size_t i = 1; i < n; i++)
         if ((s[i] & 0xc0) != 0x80)
             return 0;
-    /* The second byte decides about the rest: overlong forms (e0, f0), surrogates (ed), beyond
-     * U+10FFFF (f4). */
+    /* The second byte reveals overlong forms (after e0 and f0), surrogates (after ed) and code
+     * points above U+10FFFF (after f4). */
     if (n == 3 && ((s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xed && s[1] > 0x9f)))
         return 0;
     if (n == 4 && ((s[0] == 0xf0 && s[1] < 0x90) || (s[0] == 0xf4 && s[1] > 0x8f)))
@@ -117,14 +121,15 @@ static void add_character(struct buf *out, uint32_t c)
         buf_addc(out, (char)c);
         return;
     }
-    unsigned more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3; /* bytes of six bits behind the first */
+    unsigned more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3; /* The number of continuation bytes. */
     static const unsigned char first[] = {0, 0xc0, 0xe0, 0xf0};
     buf_addc(out, (char)(first[more] | c >> (6 * more)));
     while (more-- > 0)
         buf_addc(out, (char)(0x80 | (c >> (6 * more) & 0x3f)));
 }
 
-/* A half of a pair alone becomes the replacement character. */
+/* Converts UTF-16 to UTF-8. An unpaired surrogate becomes U+FFFD, the replacement character, or is
+ * dropped if it is a high surrogate at the very end. */
 static void add_utf16(struct buf *out, const unsigned char *text, size_t len, bool big_endian)
 {
     uint32_t high = 0;
@@ -145,7 +150,7 @@ bool text_decode(struct buf *out, const char *text, size_t len)
 {
     const unsigned char *bytes = (const unsigned char *)text;
     bool two = len >= 2;
-    bool has_bom = two && (bytes[0] ^ bytes[1]) == 1 && (bytes[0] | 1) == 0xff; /* FF FE, FE FF */
+    bool has_bom = two && (bytes[0] ^ bytes[1]) == 1 && (bytes[0] | 1) == 0xff; /* FF FE or FE FF */
     if (has_bom)
         add_utf16(out, bytes + 2, len - 2, bytes[0] == 0xfe);
     else if (two && !bytes[0] != !bytes[1])
@@ -157,7 +162,7 @@ bool text_decode(struct buf *out, const char *text, size_t len)
     return buf_ok(out);
 }
 
-/* --- white space --- */
+/* --- White space and words --- */
 
 size_t text_space(const char *at)
 {
@@ -176,7 +181,7 @@ char *text_trim(char *text)
     size_t space;
     while ((space = text_space(text)) > 0)
         text += space;
-    char *end = text; /* behind the last character that is none */
+    char *end = text; /* Points just past the last byte that is not white space. */
     for (char *at = text; *at;) {
         space = text_space(at);
         at += space ? space : 1;

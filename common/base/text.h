@@ -1,4 +1,6 @@
-/* Text: bytes as hex and base64; what people's programs have written, its encoding and white space.
+/*
+ * These functions convert between text and bytes or numbers (decimal, hex and base64). They also
+ * deal with the encodings and white space that occur in files written by hand.
  */
 #ifndef LARDER_COMMON_TEXT_H
 #define LARDER_COMMON_TEXT_H
@@ -12,7 +14,7 @@
 
 struct buf;
 
-/* A hexadecimal digit: 0 to 15, or -1 where it is none. Not isxdigit(), which asks the locale. */
+/* Returns the value of a hex digit, or -1 if `c` is not one. It does not depend on the locale. */
 static inline int hex_value(char c)
 {
     if (c >= '0' && c <= '9')
@@ -56,7 +58,7 @@ static inline MUST_CHECK bool decimal_next(const char **text, uint64_t *number)
     return true;
 }
 
-/* Two lower-case digits a byte, and a NUL. */
+/* Writes two lower-case hex digits per byte, followed by a NUL. */
 static inline void hex_encode(char *to, const unsigned char *bytes, size_t len)
 {
     static const char digits[] = "0123456789abcdef";
@@ -80,26 +82,28 @@ static inline MUST_CHECK bool hex_decode(unsigned char *to, const char *text, si
     return true;
 }
 
-/* Base64 (RFC 4648, section 4), with padding. The characters that `len` bytes take, without a NUL.
- */
+/* The length of `len` bytes in padded base64 (RFC 4648, section 4), not counting a NUL. */
 #define BASE64_LENGTH(len) (((len) + 2) / 3 * 4)
-/* `to` has room for BASE64_LENGTH(len), and gets no NUL. The number of characters. */
+/* Writes BASE64_LENGTH(len) characters of base64, without a NUL, and returns that length. */
 size_t base64_encode(char *to, const void *bytes, size_t len);
-/* Appends to a buffer. */
+/* Appends the bytes to `out` as base64. */
 void base64_add(struct buf *out, const void *bytes, size_t len);
-/* Strict: the canonical form only, as the encoder writes it. The number of bytes; -1 where the text
- * is not that, is empty, or says more than `max` bytes. */
+/* Decodes base64, and returns the number of bytes. Only the canonical form, as base64_encode()
+ * writes it, is accepted. Returns -1 if the text is invalid or empty, or if the result would be
+ * longer than `max`. */
 long base64_decode(char *to, size_t max, const char *text, size_t len) MUST_CHECK;
 
-/* Appends it as UTF-8 without a byte-order mark. UTF-16 is known by its mark, or by its first
- * character, which must be ASCII then; bytes of any other encoding stay as they are. False: no
- * memory. */
+/* Appends the text to `out` as UTF-8 without a byte order mark. UTF-16 is recognized by its byte
+ * order mark, or by an ASCII first character. Text in any other encoding is copied unchanged.
+ * Returns false if there is not enough memory. */
 bool text_decode(struct buf *out, const char *text, size_t len) MUST_CHECK;
-/* The length of the valid UTF-8 character that begins here; 0 where there is none. len > 0. */
+/* Returns the length of the UTF-8 character at `bytes`, or 0 if it is invalid. `len` must not be
+ * 0. */
 size_t text_utf8(const void *bytes, size_t len) MUST_CHECK;
-/* How many bytes of white space begin here, no-break and other typographic spaces (UTF-8) too. */
+/* Returns the length in bytes of the white space character at `at`, or 0 if there is none. No-break
+ * spaces and other typographic spaces in UTF-8 count as white space. */
 size_t text_space(const char *at) MUST_CHECK;
-/* In place: the end is cut off, and the result begins within the text. */
+/* Removes leading and trailing white space in place, and returns a pointer into `text`. */
 char *text_trim(char *text) MUST_CHECK;
 
 /* Returns the position of `word` in a list such as "full|none", ignoring case, or -1 if the word is

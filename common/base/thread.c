@@ -1,3 +1,4 @@
+/* This file implements the thread helpers of thread.h with POSIX threads. */
 #include "common/base/thread.h"
 
 #include <signal.h>

@@ -1,4 +1,7 @@
-/* A thread of our own: signals are left to the main thread, waits go by the monotonic clock. */
+/*
+ * These helpers start threads and let them wait. The threads block all signals, so that the main
+ * thread receives them. Timeouts use the monotonic clock.
+ */
 #ifndef LARDER_COMMON_THREAD_H
 #define LARDER_COMMON_THREAD_H
 
@@ -7,39 +10,42 @@
 
 #include "common/base/attr.h"
 
-/* Starts `run(arg)` with all signals blocked. False: there are too many threads. */
+/* Starts run(arg) on a new thread with all signals blocked. Returns false on failure. */
 bool thread_start(pthread_t *thread, void *(*run)(void *arg), void *arg) MUST_CHECK;
 
-/* A condition that thread_wait() can wait for. False: the system has no room for it. */
+/* Initializes a condition variable for thread_wait(). Returns false on failure. */
 bool thread_condition_init(pthread_cond_t *condition) MUST_CHECK;
-/* Waits for a signal, but not beyond `until`. False: the time is up. */
+/* Waits until the condition variable is signaled. Returns false if the deadline `until` has
+ * passed. */
 bool thread_wait(pthread_cond_t *condition, pthread_mutex_t *lock, const struct timespec *until);
-/* The time `ms` milliseconds from now. */
+/* Returns the deadline that is `ms` milliseconds from now, for thread_wait(). */
 struct timespec thread_time(unsigned ms);
 
-/* A thread that its owner starts and ends, with the lock for what the two share. All fields are for
- * both; a zeroed struct is one that was never begun. */
+/* A background thread that can be woken and asked to stop. The thread and the code that started it
+ * may both use the members directly. */
 struct thread {
-    pthread_mutex_t lock;   /* also over what the owner says */
-    pthread_cond_t changed; /* something that the thread waits for, or `ending` */
-    bool ending;            /* it is to come to its end */
-    bool woken;             /* thread_wake() */
-    bool ended;             /* it has; the owner's */
+    /* Protects `stopping`, `woken` and any other state that is shared with the thread. */
+    pthread_mutex_t lock;
+    pthread_cond_t changed; /* Signaled when the protected state changes. */
+    bool ending;            /* The thread has been asked to stop. */
+    bool woken;             /* thread_wake() was called since the last pause ended. */
+    bool ended;             /* The thread has been joined. Only the code that stops it uses this. */
     pthread_t id;
 };
 
-/* False: it cannot be had, and nothing is left to end or to release. */
+/* Starts run(arg) on a zeroed `thread`. Returns false on failure, in which case there is nothing to
+ * stop or release. */
 bool thread_begin(struct thread *thread, void *(*run)(void *arg), void *arg) MUST_CHECK;
-/* Says that it is to end (where the owner has not said so yet), and waits until it has. Once more
- * is fine. */
+/* Asks the thread to stop, and waits until it has exited. It is safe to call this twice. */
 void thread_end(struct thread *thread);
-/* Whether that was said. */
+/* Returns whether the thread has been asked to stop. */
 bool thread_is_ending(struct thread *thread);
-/* For the thread: waits for so long, or until it is woken, or is to end; true where it is. */
+/* Sleeps for `ms` milliseconds, or until the thread is woken or asked to stop. Only the thread
+ * itself calls this. Returns true if it should stop. */
 bool thread_pause(struct thread *thread, unsigned ms);
-/* For others: ends its pause, or where it works the next one, which does not begin then. */
+/* Ends the thread's current pause. If the thread is not pausing, its next pause returns at once. */
 void thread_wake(struct thread *thread);
-/* After thread_end(). */
+/* Destroys the lock and the condition variable. Call it after thread_end(). */
 void thread_release(struct thread *thread);
 
 #endif

@@ -1,8 +1,9 @@
+/* This file defines larder's release version. */
 #ifndef LARDER_COMMON_VERSION_H
 #define LARDER_COMMON_VERSION_H
 
-/* What --version, the Server header and /admin/health say. The formats on the disk and in the index
- * carry versions of their own (larder-files(5)). */
+/* The version appears in --version, the Server header and /admin/health. The disk and index formats
+ * have their own version numbers; see larder-files(5). */
 #define LARDER_VERSION "0.1.0"
 
 #endif

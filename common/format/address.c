@@ -1,6 +1,7 @@
 /*
- * libcurl decides whether an address is valid, and reads its scheme and port. It has no way to
- * return the other parts as they were typed, so this file finds their positions in the text.
+ * This file parses and compares the addresses of servers. libcurl decides whether an address is
+ * valid, and extracts its scheme and port. libcurl cannot return the other parts as they were
+ * typed, so this file finds their positions in the text.
  */
 #include "common/format/address.h"
 
@@ -12,12 +13,13 @@
 
 #include "common/format/scheme.h"
 
-enum { STORED_NAME = 16 }; /* a private flag for address_parse(): the text names a volume */
+enum { STORED_NAME = 16 }; /* A private flag for address_parse(): the text is a volume's name. */
 
 const char address_no_memory[] = "out of memory";
 static const char bad_port[] = "the port must be a number from 1 to 65535";
 
-/* Returns the number of bytes before the first one of `stops`, or `len` if there is none. */
+/* Returns the length of the prefix that contains none of `stops`, like strcspn() with a length
+ * limit. */
 static size_t span(const char *text, size_t len, const char *stops)
 {
     size_t i = 0;
@@ -44,9 +46,10 @@ static bool copy_host(struct address *address, const char *host, size_t len)
     return bracketed;
 }
 
-/* libcurl refuses some hosts that the resolver accepts and that existing stores may use, such as
- * "[10.0.0.1]" or "a+b" from /etc/hosts. A stored name must stay valid even if it is a mistyped
- * IPv6 address, so that the volume can be removed. libcurl gets such hosts with underscores. */
+/* Replaces punctuation with underscores in the copy of the host that libcurl checks. libcurl
+ * rejects some hosts that the resolver accepts and that existing stores may use, such as
+ * "[10.0.0.1]", or "a+b" from /etc/hosts. Also, a stored name must stay valid even if it is a
+ * mistyped IPv6 address, so that the volume can be removed. */
 static void hide_punctuation(char *host, size_t len)
 {
     for (size_t i = 0; i < len; i++)
@@ -150,8 +153,8 @@ const char *address_parse(struct address *address, const char *text, size_t len,
     return why ? why : check_scheme(address->scheme, flags);
 }
 
-/* Two names for one volume could put two copies of an object on one disk. So a name may not contain
- * anything that a list, a URL or a header could read in a different way. */
+/* Two names for one volume could put two replicas of an object on one disk. So a name may not
+ * contain anything that would be interpreted differently in a list, a URL or a header. */
 const char *address_volume_name(const char *text, size_t len, char name[VOLUME_NAME_MAX + 1])
 {
     struct address address;

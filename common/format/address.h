@@ -1,12 +1,12 @@
 /*
- * Parses the addresses in options, environment variables and arguments with libcurl's URL API.
+ * These functions parse the addresses in options, environment variables and arguments.
  *
  * Hosts, ports and paths keep the spelling that the user typed. A volume's name is stored in the
  * index and hashed for placement, so libcurl's normalized form ("127.0.0.1" for "127.1", port 80
  * for "080") would name a different volume.
  *
- * The functions that parse return NULL on success, and otherwise a constant clause that names the
- * cause, such as "the port is missing". The clause never quotes the text, which may contain a
+ * The parsing functions return NULL on success. Otherwise, they return a constant string that gives
+ * the cause, such as "the port is missing". That string never quotes the input, which may contain a
  * password.
  */
 #ifndef LARDER_COMMON_ADDRESS_H
@@ -20,30 +20,31 @@
 
 enum {
     ADDRESS_HOST_SIZE = 256,
-    ADDRESS_URL_SIZE = 4096 /* fits every valid address, even if a scheme is added to it */
+    ADDRESS_URL_SIZE = 4096 /* Large enough for any valid address, even with a scheme added. */
 };
 
 /* Without flags, an address has the form "[SCHEME://]HOST[:PORT][/]". */
 enum address_flags {
     ADDRESS_PATH = 1,
-    ADDRESS_ANY_SCHEME = 2, /* without this flag, a scheme must be that of url_scheme() */
-    ADDRESS_EXTRAS = 4,     /* a user name and password, a query and a fragment */
-    ADDRESS_STRICT_HOST = 8 /* refuses a host that the resolver accepts but libcurl does not */
+    ADDRESS_ANY_SCHEME = 2, /* Allows any scheme, instead of only that of url_scheme(). */
+    ADDRESS_EXTRAS = 4,     /* Allows a user name, a password, a query and a fragment. */
+    ADDRESS_STRICT_HOST = 8 /* Rejects hosts that the resolver accepts but libcurl does not. */
 };
 
 struct address {
-    char scheme[16];              /* in lower case and without "://"; empty if there is none */
-    char host[ADDRESS_HOST_SIZE]; /* without the brackets of an IPv6 address */
-    unsigned port;                /* 0 if there is none */
-    const char *text;             /* points into the parsed text, after the scheme */
-    int authority_len;            /* the length of "[USER@]HOST[:PORT]" at `text` */
-    int len;                      /* the length with the path, but without trailing slashes */
+    char scheme[16];              /* The lower-case scheme without "://", or "" if there is none. */
+    char host[ADDRESS_HOST_SIZE]; /* The host, without the brackets of an IPv6 address. */
+    unsigned port;                /* The port, or 0 if there is none. */
+    const char *text;             /* Points into the parsed text, just after the scheme. */
+    int authority_len;            /* The length of "[USER@]HOST[:PORT]" at `text`. */
+    int len;                      /* The length of `text` with the path, but no trailing slashes. */
 };
 
 /* The cause that is returned if libcurl cannot allocate memory. */
 extern const char address_no_memory[];
 
-/* Spaces and tabs around the address are ignored. */
+/* Parses an address, ignoring spaces and tabs around it. `flags` is a combination of enum
+ * address_flags. */
 const char *address_parse(struct address *address, const char *text, size_t len,
                           unsigned flags) MUST_CHECK;
 
@@ -59,8 +60,9 @@ const char *address_parse_listener(struct address *address, const char *text) MU
 /* Removes surrounding spaces and brackets from the host in --listen, in place. */
 void address_trim_host(char *host);
 
-/* Returns whether two "HOST:PORT[/PATH]" differ at most in the letter case and the final dot of the
- * host name. Such names reach the same server, but are different names for placement. */
+/* Returns whether two names of the form "HOST:PORT[/PATH]" are equal, apart from the case and a
+ * final dot of the host. Such names reach the same server, but placement treats them as
+ * different. */
 bool address_same(const char *a, const char *b) MUST_CHECK;
 
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */

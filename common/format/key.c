@@ -1,7 +1,10 @@
 /*
- * Percent-encoding (RFC 3986, section 2.1) in both directions. minikeyvalue takes the decoded path
- * as the key, and so do we: '%2F' and '/' are the same key, and what comes out of a decoding is
- * never decoded again, or '%2541' would be 'A' to one reader and '%41' to another.
+ * This file validates keys, converts them to and from percent-encoding (RFC 3986, section 2.1), and
+ * looks up query parameters.
+ *
+ * As in minikeyvalue, the key is the decoded path, so "%2F" and "/" are equivalent. A decoded key
+ * must never be decoded again. Otherwise, "%2541" would mean "A" in one part of the code and "%41"
+ * in another.
  */
 #include "common/format/key.h"
 
@@ -24,8 +27,9 @@ static bool fits(const char *bytes, size_t len)
     return key_is_internal(bytes, len) || (slash && bytes + len - (slash + 1) <= KEY_MAX);
 }
 
-/* The one place that says what a key is. No NUL, because keys stand in names of files and in C
- * strings all over; a leading '/', because '!' begins what is not a key in the index. */
+/* This function defines what a valid key is. NUL is not allowed, because keys are used as C
+ * strings. The leading '/' separates keys from the index's internal entries, which start with
+ * '!'. */
 enum status key_from_bytes(struct key *key, const void *bytes, size_t len)
 {
     if (!fits(bytes, len))
@@ -38,7 +42,8 @@ enum status key_from_bytes(struct key *key, const void *bytes, size_t len)
     return ST_OK;
 }
 
-/* Decodes as much as there is room for; the length that all of it has. -1: an escape is broken. */
+/* Decodes percent escapes, and stores at most `max` bytes. Returns the full decoded length, which
+ * may exceed `max`, or -1 if an escape is malformed. */
 static long decode(char *to, size_t max, const char *from, size_t len)
 {
     size_t n = 0;
@@ -68,14 +73,14 @@ enum status key_from_path(struct key *key, const char *path, size_t len)
     return n < 0 ? ST_BAD_REQUEST : key_from_bytes(key, bytes, (size_t)n);
 }
 
-/* '-', '.' and '/' stand right before the digits. */
+/* In ASCII, '-', '.' and '/' immediately precede the digits. */
 static bool is_unreserved_or_slash(unsigned char c)
 {
     return (c >= '-' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_' ||
            c == '~';
 }
 
-/* The hex digits are upper case, as RFC 3986 (6.2.2.1) wants them. */
+/* RFC 3986, section 6.2.2.1, recommends upper-case hex digits. */
 void key_encode(struct buf *out, const void *bytes, size_t len)
 {
     static const char hex[] = "0123456789ABCDEF";
@@ -90,7 +95,7 @@ void key_encode(struct buf *out, const void *bytes, size_t len)
     }
 }
 
-/* Where the value of a parameter lies in a query, as sent; false without that parameter. */
+/* Finds the first parameter with this name, without decoding it. Returns false if there is none. */
 static bool find_parameter(const char *query, size_t len, const char *name, struct parameter *found)
 {
     size_t name_len = strlen(name);
@@ -100,16 +105,16 @@ static bool find_parameter(const char *query, size_t len, const char *name, stru
     return false;
 }
 
-/* -2 where it does not fit, too: a caller that got the beginning would act upon another key. */
+/* A value that is too long is an error, because a truncated key would name a different object. */
 long key_query(const char *query, size_t len, const char *name, char *to, size_t max)
 {
-    char spaced[4 * KEY_MAX]; /* large enough for a key of which every byte is escaped */
+    char spaced[4 * KEY_MAX]; /* Large enough for a key in which every byte is escaped. */
     struct parameter found;
     if (!find_parameter(query, len, name, &found))
         return -1;
     if (max == 0 || found.value_len > sizeof spaced)
         return -2;
-    /* '+' is a space in queries, though not in paths. */
+    /* '+' means a space in a query, but not in a path. */
     for (size_t i = 0; i < found.value_len; i++)
         spaced[i] = found.value[i] == '+' ? ' ' : found.value[i];
     long n = key_decode(to, max - 1, spaced, found.value_len);

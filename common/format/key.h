@@ -1,7 +1,10 @@
 /*
- * Keys: opaque bytes, 2 to 1024 of them, the first a '/', no NUL. On the wire they are the path of
- * a URI, percent-encoded; they are decoded exactly once, and never normalized ('//', '.', '..' are
- * bytes like any other). Pure functions, any thread.
+ * A key is the name of an object. It is a string of at least two bytes that starts with '/' and
+ * contains no NUL. KEY_MAX limits its length.
+ *
+ * In a request, the key is the percent-encoded path of the URI. It is decoded exactly once and
+ * never normalized, so "//", "." and ".." have no special meaning. All functions here are
+ * thread-safe.
  */
 #ifndef LARDER_COMMON_KEY_H
 #define LARDER_COMMON_KEY_H
@@ -15,9 +18,11 @@
 
 enum {
     KEY_MIN = 2,
-    KEY_MAX = 1024, /* or so many behind a first part, "/BUCKET/", as S3 counts */
+    /* The maximum length in bytes. As in S3, a leading "/BUCKET/" does not count. */
+    KEY_MAX = 1024,
     KEY_BUCKET_MAX = 63,
-    KEY_CAPACITY = 1152 /* of any key: the store's own have a client's in them */
+    /* The size of the longest key, which is an internal key that contains a client's key. */
+    KEY_CAPACITY = 1152
 };
 
 /* Paths with this prefix are reserved for the admin routes, so clients cannot use them as keys. */
@@ -27,13 +32,14 @@ static inline bool key_is_admin(const char *bytes, size_t len)
     return len >= strlen(KEY_ADMIN) && memcmp(bytes, KEY_ADMIN, strlen(KEY_ADMIN)) == 0;
 }
 
-/* The store's own keys begin so: buckets and uploads. They are kept as all others are, and clients
- * neither see nor change them. */
+/* Internal keys, which represent buckets and multipart uploads, have this prefix. They are stored
+ * like other keys, but clients can neither see nor change them. */
 #define KEY_INTERNAL "/admin/s3/"
-#define KEY_UPLOADS  KEY_INTERNAL "u" /* the marks of open uploads */
+#define KEY_UPLOADS  KEY_INTERNAL "u" /* The prefix of upload markers. */
 bool key_is_internal(const char *bytes, size_t len) MUST_CHECK;
 
-/* The order of the index, of any bytes: below, at or above 0, as with memcmp(). */
+/* Compares two byte strings in the order of the index. The result has the same meaning as that of
+ * memcmp(). */
 static inline int key_order(const char *a, size_t a_len, const char *b, size_t b_len)
 {
     int order = memcmp(a, b, a_len < b_len ? a_len : b_len);
@@ -44,33 +50,35 @@ struct buf;
 
 struct key {
     size_t len;
-    char bytes[KEY_CAPACITY +
-               1]; /* a NUL follows the last byte, for the convenience of logs and tests */
+    char bytes[KEY_CAPACITY + 1]; /* The key, followed by a NUL. */
 };
 
-/* Decodes the path of a request target (without '?query'). ST_BAD_REQUEST for a broken escape, a
- * NUL, a missing leading '/' or fewer than 2 bytes; ST_URI_TOO_LONG beyond KEY_MAX. */
+/* Decodes the path of a request, without its query, into a key. Returns ST_URI_TOO_LONG if the key
+ * is too long. Returns ST_BAD_REQUEST if an escape is malformed or the key is otherwise invalid. */
 enum status key_from_path(struct key *key, const char *path, size_t len) MUST_CHECK;
 
-/* Takes raw bytes; the same errors. */
+/* Makes a key from bytes that are not encoded. It returns the same errors as key_from_path(). */
 enum status key_from_bytes(struct key *key, const void *bytes, size_t len) MUST_CHECK;
 
-/* Appends `len` bytes percent-encoded as in a path: unreserved characters (RFC 3986) and '/' stay,
- * all else becomes %XX. So no CR, LF, space or quote gets through. */
+/* Appends the bytes in percent-encoded form. Everything except '/' and the unreserved characters of
+ * RFC 3986 becomes %XX, so the result contains no CR, LF, space or quote. */
 void key_encode(struct buf *out, const void *bytes, size_t len);
 
-/* Decodes percent escapes (and nothing else) of at most `max` bytes into `to`, without a NUL behind
- * them; the number of bytes, or -1 for a broken escape or where they do not fit. NULs are let
- * through, so the caller goes by the number. */
+/* Decodes percent escapes into `to`, and returns the decoded length. The result is not
+ * NUL-terminated and may contain NULs. Returns -1 if an escape is malformed or the result is longer
+ * than `max`. */
 long key_decode(char *to, size_t max, const char *from, size_t len) MUST_CHECK;
 
-/* One parameter of a query string, percent-decoded ('+' is a space). The number of bytes put into
- * `to` (NUL-terminated, cut never: -2 where it does not fit in `max` with its NUL, or is longer
- * than 4 KiB as sent), -1 where the parameter is not there, -2 for a broken escape. A parameter
- * without '=' has length 0; of several the first counts. `name` is compared as sent: nobody escapes
- * a name. */
+/*
+ * Decodes the value of the first query parameter called `name` into `to`, adds a NUL, and returns
+ * the value's length. A '+' becomes a space, and a parameter without '=' has an empty value.
+ * Parameter names are compared without decoding.
+ *
+ * Returns -1 if the parameter is absent. Returns -2 if an escape is malformed, if the value and its
+ * NUL do not fit in `max` bytes, or if the encoded value is longer than 4 KiB.
+ */
 long key_query(const char *query, size_t len, const char *name, char *to, size_t max) MUST_CHECK;
-/* Whether the parameter is there, whatever its value: without one, or with a broken one, too. */
+/* Returns whether the query has the parameter, even if its value is missing or malformed. */
 bool key_query_has(const char *query, size_t len, const char *name) MUST_CHECK;
 
 #endif

@@ -1,11 +1,11 @@
 /*
- * LevelDB by its C interface (leveldb/c.h), behind structs of our own. Numbers that the caller does
- * not give are LevelDB's own defaults (include/leveldb/options.h). Three options are not:
- * verify_checksums; paranoid_checks, without which one flipped bit in its log silently hid 429 of
- * 1,000 synced keys; and the Bloom filter.
+ * This file wraps LevelDB's C interface (leveldb/c.h).
  *
- * LevelDB wants what it was opened with (cache, filter, options) to stay until it is closed, so
- * `struct ldb` keeps all of it.
+ * It turns on three features that are off by default: checksum verification on reads, the Bloom
+ * filter, and paranoid checks. Without paranoid checks, a single flipped bit in LevelDB's log can
+ * silently hide many synced keys.
+ *
+ * The cache, the filter and the options must outlive the open database, so `struct ldb` owns them.
  */
 #include "common/format/ldb.h"
 
@@ -24,27 +24,27 @@
 #include "common/base/buf.h"
 #include "common/base/planted.h"
 
-/* What a point read that misses the cache reads, checks, unpacks and searches. LevelDB's own is 4
- * KiB; with 2 such a read takes 3 to 16 % less, in six comparisons of six. With 1 the blocks are
- * packed worse, and the tables' indexes, which stay in memory, grow. */
+/* The size of a table block. A point read that misses the cache has to read, verify, decompress and
+ * search one block. With 2 KiB, such a read is 3 to 16% faster than with LevelDB's default of 4
+ * KiB. Still smaller blocks compress worse and enlarge the table indexes, which stay in memory. */
 enum { BLOCK_BYTES = 2048 };
 
-/* Every table stays open, as long as they leave half of the process's descriptors to others. Of
- * each one its index and its filter are in memory, about a twentieth of its size. LevelDB takes no
- * more than TABLES_MAX. */
+/* Tables stay open, but may use at most 1/TABLES_PART of the process's descriptors. Each open table
+ * keeps its index and its filter in memory, which take about 5% of its size. TABLES_MAX is the
+ * highest limit that LevelDB accepts. */
 enum { TABLES_PART = 2, TABLES_MAX = 50000 };
 
-/* Unchanged from ldb_open() to ldb_close(), so any thread may read it. */
+/* The members do not change between ldb_open() and ldb_close(), so any thread may read them. */
 struct ldb {
-    leveldb_t *db; /* NULL while it is being opened, and where that failed */
+    leveldb_t *db; /* NULL until the database has been opened successfully. */
     leveldb_options_t *options;
-    leveldb_readoptions_t *read; /* of ldb_get() */
+    leveldb_readoptions_t *read; /* The options for ldb_get(), which fills the cache. */
     leveldb_readoptions_t *read_once;
-    leveldb_writeoptions_t *write; /* without sync */
+    leveldb_writeoptions_t *write; /* The options for a write that is not synced. */
     leveldb_writeoptions_t *write_sync;
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *filter;
-    int lock; /* of ldb_lock(), or -1 */
+    int lock; /* The descriptor of the LOCK file, or -1. */
 };
 
 struct ldb_snapshot {
@@ -52,8 +52,8 @@ struct ldb_snapshot {
     const leveldb_snapshot_t *snapshot;
 };
 
-/* `struct ldb_batch` and `struct ldb_iter` are LevelDB's own under names of ours: never defined,
- * and never looked into on this side. */
+/* `struct ldb_batch` and `struct ldb_iter` are never defined. Pointers to them are really pointers
+ * to LevelDB's types. */
 static leveldb_writebatch_t *unwrap_batch(struct ldb_batch *batch)
 {
     return (leveldb_writebatch_t *)(void *)batch;
@@ -65,8 +65,8 @@ static leveldb_iterator_t *unwrap_iter(const struct ldb_iter *iter)
 }
 
 #ifdef __SANITIZE_THREAD__
-/* ThreadSanitizer does not see how the library, which was built without it, publishes what it has
- * written (atomics in its skip list), and takes every read beside a write for a race. */
+/* LevelDB is built without ThreadSanitizer, which therefore cannot see the atomic operations in
+ * LevelDB's skip list. It would report every read that is concurrent with a write as a race. */
 const char *__tsan_default_suppressions(void);
 
 const char *__tsan_default_suppressions(void)
@@ -75,8 +75,8 @@ const char *__tsan_default_suppressions(void)
 }
 #endif
 
-/* leveldb::EnvPosixTestHelper::SetReadOnlyMMapLimit(int) and SetReadOnlyFDLimit(int), which the C
- * interface has no words for. */
+/* These are the C++ functions leveldb::EnvPosixTestHelper::SetReadOnlyMMapLimit(int) and
+ * SetReadOnlyFDLimit(int), which the C interface does not expose. */
 void ldb_limit_mappings(int files) __asm__(
     "_ZN7leveldb18EnvPosixTestHelper20SetReadOnlyMMapLimitEi");
 void ldb_limit_descriptors(int files) __asm__(
@@ -84,14 +84,18 @@ void ldb_limit_descriptors(int files) __asm__(
 
 static pthread_once_t limits_once = PTHREAD_ONCE_INIT;
 
-/* LevelDB maps up to 1000 tables into memory. What it compared with its checksum once, a table's
- * index and its filter, it then believes for good, though the pages may be read from the disk again
- * and again: a bit that has changed there is a key that is silently not found. And a page that
- * cannot be read, or is not there any more, is a SIGBUS. With pread it keeps what it has compared,
- * in its cache, and errors are errors.
+/*
+ * Sets LevelDB's process-wide limits. It must run before any other call of the library.
  *
- * Left to itself it keeps a fifth of the descriptors for tables; one beyond is opened and closed by
- * each read. To be called before the library is used at all. */
+ * By default, LevelDB maps up to 1000 tables into memory. It verifies a table's index and filter
+ * only once, although the kernel may read the mapped pages from the disk again later. A bit that
+ * flips there would silently hide a key, and an unreadable page would raise SIGBUS. Mapping is
+ * therefore turned off. With pread(), LevelDB keeps the verified data in memory and reports read
+ * errors.
+ *
+ * By default, LevelDB also uses only a fifth of the descriptors for tables, and opens and closes
+ * any further table for each read. That limit is raised.
+ */
 static void set_limits(void)
 {
     struct rlimit files;
@@ -102,14 +106,15 @@ static void set_limits(void)
     ldb_limit_descriptors(limit);
 }
 
-/* LevelDB's C interface gives errors as text only, made by its util/status.cc ("IO error: ",
- * "Corruption: ", …) and strerror(). A full disk is looked for first: a text can be both that and
- * an I/O error. */
+/* Converts an error message to a status, because LevelDB's C interface reports errors only as text.
+ * The text comes from LevelDB's util/status.cc and from strerror(). A full disk is tested first,
+ * because its message also starts with "IO error". */
 static enum status status_of_text(const char *text)
 {
     if (strstr(text, "No space left") || strstr(text, "Disk quota"))
         return ST_NO_SPACE;
-    if (strncmp(text, "IO error: lock ", 15) == 0) /* not every text with a "block" in it */
+    /* Searching for just "lock" would also match "block". */
+    if (strncmp(text, "IO error: lock ", 15) == 0)
         return ST_LOCKED;
     if (strstr(text, "Corruption") || strstr(text, "corrupt"))
         return ST_CORRUPT;
@@ -118,8 +123,9 @@ static enum status status_of_text(const char *text)
     return ST_IO;
 }
 
-/* Takes LevelDB's text (may be NULL: no error) and hands it on, where anyone wants it. Copied, so
- * that callers can free() it, whatever allocator the library has. */
+/* Converts LevelDB's error message, which is NULL on success, to a status, and frees the message.
+ * If `error` is not NULL, it receives a copy that the caller can free() regardless of LevelDB's
+ * allocator. */
 static enum status convert_error(char *text, char **error)
 {
     if (error)
@@ -133,8 +139,9 @@ static enum status convert_error(char *text, char **error)
     return st;
 }
 
-/* Tables are compressed by Snappy where LevelDB was built with it, else not; it reads both. Without
- * it an index is three to four times as large, and hardly faster to read. */
+/* Creates the options, the cache and the filter. Tables are compressed with Snappy if LevelDB was
+ * built with it. An uncompressed index is three to four times as large, and hardly faster to
+ * read. */
 static void set_options(struct ldb *db, const struct ldb_options *options)
 {
     size_t cache = options->cache_bytes ? options->cache_bytes : (size_t)8 << 20;
@@ -144,8 +151,8 @@ static void set_options(struct ldb *db, const struct ldb_options *options)
     db->write = leveldb_writeoptions_create();
     db->write_sync = leveldb_writeoptions_create();
     db->cache = leveldb_cache_create_lru(cache);
-    /* 10 bits a key: a key that is not there, which every first PUT asks for, costs a read of the
-     * disk in one of a hundred cases only (LevelDB's doc/index.md, 'Filters'). */
+    /* With 10 bits per key, only about 1% of the lookups of a missing key read the disk (see
+     * "Filters" in LevelDB's doc/index.md). Every PUT of a new key makes such a lookup. */
     db->filter = leveldb_filterpolicy_create_bloom(10);
     leveldb_options_set_create_if_missing(db->options, options->create);
     leveldb_options_set_error_if_exists(db->options, options->exclusive);
@@ -163,8 +170,9 @@ static void set_options(struct ldb *db, const struct ldb_options *options)
     leveldb_writeoptions_set_sync(db->write_sync, 1);
 }
 
-/* Where a lock by fcntl is in the way of ours it is another LevelDB's, or this file system (NFS)
- * takes both kinds for one: then LevelDB's own lock does for both. */
+/* A conflicting fcntl() lock has two possible causes. Either another LevelDB has the database open,
+ * or the file system (NFS) implements flock() as an fcntl() lock. In both cases the flock() is
+ * released, and LevelDB's own lock is sufficient. */
 enum status ldb_lock(int fd)
 {
     struct flock other = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -175,8 +183,9 @@ enum status ldb_lock(int fd)
     return ST_OK;
 }
 
-/* Takes the lock before LevelDB takes its own, and so that it is closed after LevelDB's: closing
- * any descriptor of a file drops this process's fcntl locks on it. */
+/* Opens and locks the LOCK file before LevelDB does. The descriptor must stay open until LevelDB is
+ * closed, because closing any descriptor of a file releases all of the process's fcntl() locks on
+ * that file. */
 static enum status lock(struct ldb *db, const char *path, char **error)
 {
     char *name = NULL;
@@ -223,8 +232,8 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
     return ST_OK;
 }
 
-/* In the order that LevelDB wants: the database before what it was opened with. Also used for one
- * that was not opened. */
+/* The database must be closed before its options, cache and filter are destroyed. ldb_open() also
+ * calls this function to clean up after a failure. */
 void ldb_close(struct ldb *db)
 {
     if (!db)
@@ -243,7 +252,7 @@ void ldb_close(struct ldb *db)
     free(db);
 }
 
-/* No text and no value: the key is not there. Any failure has a text. */
+/* LevelDB reports a missing key by returning neither a value nor an error. */
 static enum status get(struct ldb *db, const leveldb_readoptions_t *read_options, const void *key,
                        size_t key_len, struct buf *out)
 {
@@ -309,8 +318,8 @@ void ldb_batch_delete(struct ldb_batch *batch, const void *key, size_t key_len)
 enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char **error)
 {
     char *text = NULL;
-    /* Every change of the index goes through here, so here is where a fault suite that is not blind
-     * must notice that the sync is missing. */
+    /* Every change of the index passes through here, so this is the place for the planted fault
+     * that omits the sync. */
     bool synced = sync && !planted("skip-index-sync");
     leveldb_write(db->db, synced ? db->write_sync : db->write, unwrap_batch(batch), &text);
     return convert_error(text, error);
@@ -318,8 +327,8 @@ enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char *
 
 void ldb_flush(struct ldb *db)
 {
-    /* Before it compacts a range LevelDB writes the memtable to a table, and waits for it; the
-     * range itself, one key that nobody has, is empty. */
+    /* Before LevelDB compacts a range, it writes the memtable to a table and waits for that to
+     * finish. The range itself contains no keys. */
     leveldb_compact_range(db->db, "", 0, "", 0);
 }
 
@@ -341,17 +350,17 @@ void ldb_snapshot_free(struct ldb_snapshot *snapshot)
     free(snapshot);
 }
 
-/* `snapshot` NULL: the state of now. */
+/* Creates an iterator over `snapshot`, or over the current state if `snapshot` is NULL. */
 static struct ldb_iter *make_iter(struct ldb *db, const leveldb_snapshot_t *snapshot)
 {
     leveldb_readoptions_t *read = leveldb_readoptions_create();
     leveldb_readoptions_set_verify_checksums(read, 1);
-    /* A long scan must not push out what point reads have in the cache. */
+    /* A long scan must not evict the blocks that point reads have cached. */
     leveldb_readoptions_set_fill_cache(read, 0);
     if (snapshot)
         leveldb_readoptions_set_snapshot(read, snapshot);
     leveldb_iterator_t *iter = leveldb_create_iterator(db->db, read);
-    leveldb_readoptions_destroy(read); /* it was copied */
+    leveldb_readoptions_destroy(read); /* The iterator has its own copy. */
     return (struct ldb_iter *)(void *)iter;
 }
 
@@ -403,7 +412,7 @@ enum status ldb_iter_status(const struct ldb_iter *iter)
     return convert_error(text, NULL);
 }
 
-/* The options are only asked for the environment: LevelDB finds its files by their names. */
+/* LevelDB uses the options only for their environment, so the defaults are sufficient. */
 enum status ldb_destroy(const char *path)
 {
     char *text = NULL;

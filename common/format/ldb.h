@@ -1,10 +1,10 @@
 /*
- * LevelDB, in our words: the only user of its library. Everything here blocks on the disk.
- * Opened with paranoid checks, and every read verifies checksums.
+ * This is larder's interface to LevelDB, and no other module calls that library. The functions may
+ * block on the disk. Every read verifies checksums.
  *
- * A database may be used by any number of threads at once (LevelDB locks inside);
- * a batch and an iterator by one at a time. Where LevelDB itself is out of memory the process ends:
- * it throws, and C cannot catch.
+ * Any number of threads may use a database at once. A batch or an iterator may be used by only one
+ * thread at a time. If LevelDB itself runs out of memory, the process aborts, because C cannot
+ * catch its exception.
  */
 #ifndef LARDER_COMMON_LDB_H
 #define LARDER_COMMON_LDB_H
@@ -23,47 +23,58 @@ struct ldb_snapshot;
 struct buf;
 
 struct ldb_options {
-    bool create;         /* make it where it is missing */
-    bool exclusive;      /* fail where it is there */
-    size_t cache_bytes;  /* block cache; 0: 8 MiB */
-    size_t buffer_bytes; /* memtable; 0: 4 MiB */
+    bool create;         /* Create the database if it does not exist. */
+    bool exclusive;      /* Fail if the database exists. */
+    size_t cache_bytes;  /* The size of the block cache, or 0 for 8 MiB. */
+    size_t buffer_bytes; /* The size of the memtable, or 0 for 4 MiB. */
 };
 
-/* Opens `path`, after ldb_log_check(); what is in the logs is replayed, so it may
- * take seconds. Until it is closed no other process opens it, be it by LevelDB or by goleveldb.
- * A process must not open one twice. On failure *to is NULL and *error (may be NULL) gets a
- * malloc'ed text for people; ST_LOCKED where another process has it open, ST_NOT_FOUND where it is
- * missing, ST_CORRUPT, ST_NO_SPACE, ST_NO_MEMORY (no text), ST_IO. */
+/*
+ * Opens the database at `path`. This may take seconds, because the logs are checked with
+ * ldb_log_check() and then replayed. While the database is open, no other process can open it with
+ * LevelDB or goleveldb. A process must not open the same database twice.
+ *
+ * On failure, *to is NULL. If `error` is not NULL, *error receives a message that the caller must
+ * free, or NULL if memory ran out. Returns ST_LOCKED if another process has the database open, and
+ * ST_NOT_FOUND if it does not exist. Other errors include ST_CORRUPT, ST_NO_SPACE, ST_NO_MEMORY and
+ * ST_IO.
+ */
 enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options *options,
                      char **error) MUST_CHECK;
-/* LevelDB takes some damage for the end of a log, also with paranoid checks, and drops what follows
- * without a word, though it was synced. This looks through the logs and manifests of the database
- * at `path`, reading all of each: a few MiB, as many as a memtable has. Call it while nobody has
- * the database open. ST_CORRUPT, with a text in *error (may be NULL) that the caller frees, where
- * LevelDB would drop records silently. ST_NO_MEMORY. A directory that is not there, or a file that
- * cannot be read, is left to LevelDB to complain about: ST_OK. */
+/*
+ * Checks the logs and manifests of a database that is not open. Even with paranoid checks, LevelDB
+ * mistakes some kinds of corruption for the end of a log, and silently drops the synced records
+ * that follow. This function reads the files completely, which is about as much data as a memtable
+ * holds.
+ *
+ * Returns ST_CORRUPT if LevelDB would drop records. If `error` is not NULL, *error then receives a
+ * message that the caller must free. It may also return ST_NO_MEMORY. A missing directory or an
+ * unreadable file yields ST_OK, because LevelDB will report it.
+ */
 enum status ldb_log_check(const char *path, char **error) MUST_CHECK;
-/* Its iterators must be freed before. NULL is fine. */
+/* Closes the database, whose iterators and snapshots must have been freed. Accepts NULL. */
 void ldb_close(struct ldb *db);
 
-/* LevelDB keeps others out by a lock of fcntl on the file LOCK, goleveldb (minikeyvalue's) by one
- * of flock. This takes the latter on the open LOCK, for whoever takes the former himself; closing
- * the descriptor drops both. ST_LOCKED. */
+/* Locks `fd`, a database's open LOCK file, against minikeyvalue. LevelDB locks that file with
+ * fcntl(), but minikeyvalue's goleveldb uses flock(), and the two kinds do not exclude each other.
+ * This function takes the flock(), and the caller or LevelDB takes the fcntl() lock. Closing `fd`
+ * releases both. Returns ST_LOCKED if another process holds the flock(). */
 enum status ldb_lock(int fd) MUST_CHECK;
 
-/* Appends the value of now to `out`. ST_NOT_FOUND, ST_CORRUPT, ST_IO, ST_NO_MEMORY. */
+/* Appends the key's current value to `out`. Returns ST_NOT_FOUND if the key does not exist. Other
+ * errors are ST_CORRUPT, ST_IO and ST_NO_MEMORY. */
 enum status ldb_get(struct ldb *db, const void *key, size_t key_len, struct buf *out) MUST_CHECK;
-/* The same where the caller keeps the value himself: what it was read from does not go into the
- * cache. */
+/* Works like ldb_get(), but does not add the block to the cache. Use it if the caller caches the
+ * value itself. */
 enum status ldb_get_once(struct ldb *db, const void *key, size_t key_len,
                          struct buf *out) MUST_CHECK;
 
-/* About how many bytes of tables lie between two keys (strings), the second excluded: as they are
- * on the disk, without what was written last. */
+/* Estimates the disk space in bytes that the keys from `from` up to but not including `to` occupy.
+ * Recent writes that are not yet in a table are not counted. */
 uint64_t ldb_size(struct ldb *db, const char *from, const char *to) MUST_CHECK;
 
-/* Changes that are written together, applied in the order in which they were added. Keys and values
- * are copied. The batch stays as it is after ldb_write(), to be cleared, used again or freed. */
+/* A batch collects changes that are written atomically, and are applied in the order in which they
+ * were added. It copies the keys and values. ldb_write() does not clear the batch. */
 struct ldb_batch *ldb_batch_new(void) MUST_CHECK;
 void ldb_batch_free(struct ldb_batch *batch);
 void ldb_batch_clear(struct ldb_batch *batch);
@@ -71,42 +82,46 @@ void ldb_batch_put(struct ldb_batch *batch, const void *key, size_t key_len, con
                    size_t value_len);
 void ldb_batch_delete(struct ldb_batch *batch, const void *key, size_t key_len);
 
-/* Writes all of it or nothing; with `sync` it is on the disk when this returns, without it
- * LevelDB's log may lose it (and later writes with it) at power loss. *error (may be NULL) as for
- * ldb_open(). After a failure the log's end is not known any more: close the database and open it
- * again before the next write. */
+/* Writes the batch atomically. With `sync`, the batch is durable when this returns. Otherwise, a
+ * power loss may undo this write and later ones. `error` is as for ldb_open(). After a failure, the
+ * state of the log is unknown, so close and reopen the database before the next write. */
 enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char **error) MUST_CHECK;
 
-/* Everything written so far becomes part of a table on the disk. A synced write alone does not do
- * that: writes in a log file that was rotated out just before may not be on the disk, and a power
- * loss would leave a hole in front of what was synced. And goleveldb leaves out what is in a log
- * but older than the newest table, so it reads all of a database that was flushed last, then
- * closed. A failure shows at the next write. */
+/*
+ * Moves everything that has been written so far into tables on the disk. A failure is reported by
+ * the next write.
+ *
+ * A synced write is no substitute. It syncs only the current log file, so a power loss could still
+ * lose unsynced writes in the previous one. Also, goleveldb ignores log records that are older than
+ * the newest table, so it is certain to see all data only if the database was flushed just before
+ * it was closed.
+ */
 void ldb_flush(struct ldb *db);
 
-/* A view that later writes do not change, for iterators that come one after the other. To be freed
- * before its database is closed. NULL: no memory. */
+/* Creates a snapshot, through which several iterators can see the same state regardless of later
+ * writes. Free it before closing the database. Returns NULL if there is not enough memory. */
 struct ldb_snapshot *ldb_snapshot_new(struct ldb *db) MUST_CHECK;
 void ldb_snapshot_free(struct ldb_snapshot *snapshot);
 
-/* Iterates in bytewise order over the state of now: later writes are not seen. Positioned by
- * ldb_iter_seek: at that key, or the next there is. NULL: no memory. What it reads does not go into
- * the cache. */
+/* Creates an iterator over the current state, in bytewise order. It does not see later writes, and
+ * does not fill the cache. Call ldb_iter_seek() first, which moves to the first key that is not
+ * less than the given one. Returns NULL if there is not enough memory. */
 struct ldb_iter *ldb_iter_new(struct ldb *db) MUST_CHECK;
-/* The same over a snapshot, which must outlive it. */
+/* Creates an iterator over a snapshot, which must outlive the iterator. */
 struct ldb_iter *ldb_iter_new_at(struct ldb_snapshot *snapshot) MUST_CHECK;
 void ldb_iter_free(struct ldb_iter *iter);
 void ldb_iter_seek(struct ldb_iter *iter, const void *key, size_t key_len);
 bool ldb_iter_valid(const struct ldb_iter *iter);
 void ldb_iter_next(struct ldb_iter *iter);
-/* Both belong to the iterator, until it moves. */
+/* The key and the value remain valid until the iterator moves. */
 const char *ldb_iter_key(const struct ldb_iter *iter, size_t *len);
 const char *ldb_iter_value(const struct ldb_iter *iter, size_t *len);
-/* ST_OK, or why it ended early. Ask it whenever ldb_iter_valid() turned false. */
+/* Returns ST_OK, or the error that the iterator has encountered. Always check it when
+ * ldb_iter_valid() returns false. */
 enum status ldb_iter_status(const struct ldb_iter *iter) MUST_CHECK;
 
-/* Removes a database from the disk, which nobody may have open; fine where there is none. Files
- * that are not LevelDB's stay. */
+/* Deletes a database that is not open, and succeeds if there is none. Files that do not belong to
+ * LevelDB are kept. */
 enum status ldb_destroy(const char *path) MUST_CHECK;
 
 #endif

@@ -1,12 +1,11 @@
 /*
- * Finds what LevelDB's log reader (db/log_reader.cc) takes for the end of a log and is none. The
- * format is that of its doc/log_format.md; a MANIFEST is a log too.
+ * This file detects corruption that LevelDB's log reader (db/log_reader.cc) would mistake for the
+ * end of a log. A MANIFEST has the same format as a log, and is checked too.
  *
- * What may follow the place where a writer was interrupted? Nothing: LevelDB only appends. So one
- * sound record behind such a place, or one block of anything, proves that the place is damage, and
- * an end without anything behind it stays what LevelDB takes it for. Records that are damaged in
- * other ways have a wrong checksum, which LevelDB reports with paranoid checks; they are not looked
- * at here.
+ * LevelDB only appends to a log, so nothing can follow the point at which a crash interrupted it.
+ * If a valid record or another block follows the apparent end, the log is therefore corrupt. If
+ * nothing follows, the end is genuine. Other kinds of corruption are not checked here, because they
+ * cause a checksum error, which LevelDB reports.
  */
 #include "common/format/ldb.h"
 
@@ -20,9 +19,10 @@
 
 #include "common/base/crc.h"
 
-/* The format: blocks of 32 KiB; in them records of checksum (4), length (2), type (1) and data, all
- * little-endian; the rest of a block that is too short for a header is zeros. Types: 1 full, 2
- * first, 3 middle, 4 last; no record crosses the end of a block. */
+/* A log consists of 32 KiB blocks of records (see LevelDB's doc/log_format.md). A record has a
+ * little-endian header, followed by its data. The header holds a checksum (4 bytes), a length (2
+ * bytes) and a type (1 byte, from 1 to 4). No record crosses a block boundary. If the rest of a
+ * block is too short for a header, it is filled with zeros. */
 enum { BLOCK = 32768, HEADER = 7, TYPE_MAX = 4 };
 
 static size_t record_length(const unsigned char *at)
@@ -30,20 +30,23 @@ static size_t record_length(const unsigned char *at)
     return (size_t)at[4] | (size_t)at[5] << 8;
 }
 
-/* Whether `room` bytes begin with a whole record that is sound. */
+/* Returns whether the `len` bytes at `at` start with a complete record whose checksum is
+ * correct. */
 static bool is_record(const unsigned char *at, size_t len)
 {
     if (len < HEADER || at[6] == 0 || at[6] > TYPE_MAX || record_length(at) > len - HEADER)
         return false;
     uint32_t stored =
         (uint32_t)at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16 | (uint32_t)at[3] << 24;
-    uint32_t crc = crc32c_update(0, at + 6, record_length(at) + 1); /* covers type and data */
-    return stored == ((crc >> 15 | crc << 17) + 0xa282ead8); /* stored masked: util/crc32c.h */
+    /* The CRC covers the type and the data. */
+    uint32_t crc = crc32c_update(0, at + 6, record_length(at) + 1);
+    /* LevelDB masks the stored CRC; see its util/crc32c.h. */
+    return stored == ((crc >> 15 | crc << 17) + 0xa282ead8);
 }
 
-/* Where LevelDB would take the log for ended in this block, or `len`: at a header of zeros (left by
- * an environment that allocates ahead), or at a record that is longer than the last block (its
- * writer died). Other damage it reports. */
+/* Returns the offset at which LevelDB would silently stop reading this block, or `len` if it would
+ * not. LevelDB stops at a header of zeros, which it attributes to preallocated space. It also stops
+ * at a record that extends beyond the last block, which it attributes to a crash. */
 static size_t silent_end(const unsigned char *block, size_t len, bool last)
 {
     size_t at = 0;
@@ -58,9 +61,8 @@ static size_t silent_end(const unsigned char *block, size_t len, bool last)
     return len;
 }
 
-/* A sound record after the place at which LevelDB stops reading this block. It may begin at any
- * byte, since the damaged length does not tell where; that a checksum fits by chance at one of so
- * many is 1 in 2^32 each. */
+/* Returns whether a valid record follows the offset `end`. The length at `end` cannot be trusted,
+ * so every offset is tried. The chance of an accidental checksum match is 1 in 2^32 per offset. */
 static bool hides_records(const unsigned char *block, size_t len, size_t end)
 {
     for (size_t at = end + 1; at + HEADER <= len; at++)
@@ -69,9 +71,9 @@ static bool hides_records(const unsigned char *block, size_t len, size_t end)
     return false;
 }
 
-/* Two blocks, in turn: whether one is the last is known when the next has been asked for. A block
- * of zeros that others follow is damage too: LevelDB would go on with the next one, and not miss
- * what was there. */
+/* Returns whether LevelDB would silently drop records of this log. A header of zeros in any block
+ * but the last counts as corruption, because LevelDB would skip to the next block without an error.
+ * A read error is treated as the end of the file, and is left for LevelDB to report. */
 static bool is_corrupt(FILE *file)
 {
     unsigned char block[BLOCK];
@@ -85,8 +87,8 @@ static bool is_corrupt(FILE *file)
     return false;
 }
 
-/* LevelDB's names: 000123.log, MANIFEST-000122. Tables (.ldb) have checksums of their own
- * everywhere. */
+/* Matches names such as 000123.log and MANIFEST-000122. Tables need no check, because checksums
+ * cover all of their data. */
 static bool is_log(const char *name)
 {
     size_t len = strlen(name);

@@ -1,11 +1,13 @@
 /*
- * Names of files, written and read back. Invariant: name_parse() accepts a larder name only where
- * name_path() of what it found is that very path, so a key and generation have one name, and a name
- * one key. A stray file that only looks like a value is told by MD5(key), which must begin with its
- * aa and bb.
+ * This file converts keys to the file names that name.h describes, and back.
  *
- * Both run over paths of strangers (a volume may be any nginx), so neither trusts a length: the
- * buffers below are sized for the longest key, and what is longer is refused before it is copied.
+ * name_parse() accepts a name in larder's naming only if name_path() would produce exactly that
+ * path. A key and a generation therefore have only one such name, and a name has only one key. A
+ * stray file is recognized because the MD5 of its supposed key does not match the directories aa
+ * and bb.
+ *
+ * The paths may come from any WebDAV server, so they are not trusted. The buffers are sized for the
+ * longest key, and longer input is rejected before it is copied.
  */
 #include "common/format/name.h"
 
@@ -18,15 +20,16 @@
 #include "common/base/text.h"
 
 enum {
-    COMPONENT_MAX = 255, /* bytes of a file's name on every common file system */
-    SEGMENT_LEN = 250,   /* of which a cut directory takes so many, and a '-' */
+    COMPONENT_MAX = 255, /* The maximum length of a file name on common file systems. */
+    SEGMENT_LEN = 250,   /* The bytes of a long name that go into each directory name. */
     BASE64_MAX = BASE64_LENGTH(KEY_CAPACITY),
-    GUESS_MAX = 40, /* slashes in an old name; see parse_mkv() */
-    SUFFIX_MAX = 21 /* '.' and 20 digits */
+    GUESS_MAX = 40, /* The most slashes for which parse_mkv() tries to guess. */
+    SUFFIX_MAX = 21 /* The length of a '.' and a 20-digit generation. */
 };
 
-/* Appends NAME cut into directories where it is too long for one component. '-' ends them, since it
- * is not in the alphabet: so no cut directory has the name of another key's file. */
+/* Appends a name, and splits it into directories if it is too long for one path component. Each
+ * directory name ends in '-', which does not occur in base64, so it cannot collide with another
+ * key's file. */
 static void add_segments(struct buf *out, const char *name, size_t len)
 {
     while (len > COMPONENT_MAX) {
@@ -55,8 +58,7 @@ enum status name_path(struct buf *out, const struct key *key, uint64_t generatio
     return st ? st : name_path_in(out, dirs, key, generation, naming);
 }
 
-/* Only the '/' is replaced, and not '+': minikeyvalue's names stay the same wherever that is
- * possible. */
+/* Only '/' is replaced, and not '+', so that as many names as possible match minikeyvalue's. */
 enum status name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
                          uint64_t generation, enum naming naming)
 {
@@ -87,15 +89,16 @@ bool name_same(const struct key *key)
     return len <= COMPONENT_MAX && !memchr(name, '/', len);
 }
 
-/* In minikeyvalue's name each '/' of the base64 ends a directory. Left to larder's naming are names
- * with a directory that could be another key's file (those have whole groups of four characters),
- * with a '//', which servers merge, with a '/' at the end, and with a component that is too long.
- */
+/* In minikeyvalue's naming, each '/' in the base64 ends a directory. That naming is not used if:
+ * - a directory could collide with another key's file, because the text before a '/' is a multiple
+ *   of four characters long;
+ * - the name contains "//", which web servers merge, or ends in '/';
+ * - a path component would be too long. */
 enum naming name_naming(const struct key *key, uint64_t generation)
 {
     char name[BASE64_MAX];
     size_t len = base64_encode(name, key->bytes, key->len);
-    size_t begin = 0; /* of the component */
+    size_t begin = 0; /* The start of the current path component. */
     if (generation || name_same(key))
         return NAMING_LARDER;
     for (size_t i = 0; i <= len; i++) {
@@ -108,8 +111,9 @@ enum naming name_naming(const struct key *key, uint64_t generation)
     return NAMING_MKV;
 }
 
-/* Decodes base64 text into a key that `aa` and `bb` belong to. Two bytes of the MD5 let one in
- * 65,536 wrong guesses through, and a guess must be the base64 of a key besides. */
+/* Decodes base64 into a key, and checks that the key's MD5 starts with the two bytes in `dirs`.
+ * Returns ST_NOT_FOUND if the text is not a key or the MD5 differs. A wrong key passes this check
+ * with a probability of 1 in 65,536. */
 static enum status decode_key(const char *text, size_t len, const unsigned char dirs[2],
                               struct key *key)
 {
@@ -124,11 +128,9 @@ static enum status decode_key(const char *text, size_t len, const unsigned char 
     return memcmp(actual, dirs, sizeof actual) == 0 ? ST_OK : ST_NOT_FOUND;
 }
 
-/*
- * minikeyvalue's names lose a '/' wherever base64 has two in a row, since web servers merge them.
- * The length tells how many are missing (mod 4), aa/bb whether a guess is right: each of the
- * `missing` is put behind one of the slashes that are there, from `from` on.
- */
+/* Restores slashes that a web server has lost by merging "//" into "/". It tries every way of
+ * inserting `missing` slashes next to the existing ones, starting at offset `from`, until
+ * decode_key() accepts the result. */
 static enum status guess_slashes(char *text, size_t len, size_t from, unsigned missing,
                                  const unsigned char dirs[2], struct key *key)
 {
@@ -146,8 +148,9 @@ static enum status guess_slashes(char *text, size_t len, size_t from, unsigned m
     return ST_NOT_FOUND;
 }
 
-/* Names with a slash only: without one both namings agree, and the name has been tried as larder's.
- * The length tells one to three missing slashes; four of them look like none. */
+/* Parses a name in minikeyvalue's naming. A name without a slash is rejected, because it is the
+ * same in larder's naming, which has already been tried. The length of base64 is a multiple of
+ * four, so up to three missing slashes can be detected. */
 static enum status parse_mkv(const char *name, size_t len, const unsigned char dirs[2],
                              struct key *key)
 {
@@ -155,7 +158,7 @@ static enum status parse_mkv(const char *name, size_t len, const unsigned char d
     size_t slashes = 0;
     for (size_t i = 0; i < len; i++)
         slashes += name[i] == '/';
-    /* Beyond a few dozen slashes it is a stray file, and guessing would take long. */
+    /* A name with very many slashes is probably a stray file, and guessing would be slow. */
     unsigned missing = (unsigned)(4 - len % 4) % 4;
     if (len > BASE64_MAX || slashes == 0 || (missing && slashes > GUESS_MAX))
         return ST_NOT_FOUND;
@@ -163,14 +166,15 @@ static enum status parse_mkv(const char *name, size_t len, const unsigned char d
     return guess_slashes(text, len, 0, missing, dirs, key);
 }
 
-/* Undoes the cut and the '_'; 0 where it cannot be larder's. `text` has room for `len`. What is cut
- * too short, or twice, is found out by spelled_right(). */
+/* Reverses add_segments() and turns '_' back into '/'. `text` must have space for `len` bytes.
+ * Returns the new length, or 0 if the name is not in larder's naming. is_canonical() later rejects
+ * any wrong splits that this function misses. */
 static size_t join_segments(char *text, const char *name, size_t len)
 {
     size_t n = 0;
     for (size_t i = 0; i < len; i++) {
         if (name[i] == '-') {
-            /* The end of a cut directory, and only there. */
+            /* A '-' may appear only at the end of a full segment. */
             if (i + 1 >= len || name[i + 1] != '/' || n == 0 || n % SEGMENT_LEN)
                 return 0;
             i++;
@@ -183,8 +187,8 @@ static size_t join_segments(char *text, const char *name, size_t len)
     return n;
 }
 
-/* The digits behind the last '.'; *len is shortened to what is before it. False: not a number that
- * name_path() could have written. */
+/* Parses the optional suffix ".GENERATION", and removes it from *len. Returns false if name_path()
+ * could not have written the suffix. */
 static bool split_generation(const char *text, size_t *len, uint64_t *generation)
 {
     *generation = 0;
@@ -196,15 +200,15 @@ static bool split_generation(const char *text, size_t *len, uint64_t *generation
     return decimal_parse_bytes(dot + 1, digits, generation) && dot[1] != '0';
 }
 
-/* Lower case only, as name_path() writes it: 'AB' is another directory. */
+/* Parses a directory name of two hex digits. Upper case is rejected, because name_path() writes
+ * lower case and "AB" is a different directory from "ab". */
 static bool parse_dir(const char *text, unsigned char *byte)
 {
     return !isupper((unsigned char)text[0]) && !isupper((unsigned char)text[1]) &&
            hex_decode(byte, text, 1);
 }
 
-/* True where larder would store the key, to which aa and bb belong, in just this place: a name has
- * one spelling only. */
+/* Returns whether `path` is exactly the path that larder's naming gives this key and generation. */
 static bool is_canonical(const char *path, size_t len, const unsigned char dirs[2],
                          const struct key *key, uint64_t generation)
 {
@@ -243,7 +247,6 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     }
     *generation = 0;
     *naming = NAMING_MKV;
-    /* Old names without a '/' are the same as ours, but longer than a component they are only
-     * theirs. */
+    /* The name is not in larder's naming, so try minikeyvalue's. */
     return parse_mkv(name, name_len, dirs, key);
 }

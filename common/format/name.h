@@ -1,11 +1,16 @@
 /*
- * Names of files on a volume, minikeyvalue's with two mends (see larder-files(5), 'Names').
+ * These functions map keys to the names of their files on a volume, and back. See 'Names' in
+ * larder-files(5). A path has this form:
  *
- *   /aa/bb/NAME[.GENERATION]     aa, bb: the first two bytes of MD5(key), in hex
+ *   /aa/bb/NAME[.GENERATION]
  *
- * NAME is standard base64 of the key (RFC 4648, section 4), '/' replaced by '_'; where NAME with
- * its suffix is longer than 255 bytes it is cut into directories of 250 bytes and a '-' each. The
- * old naming, NAMING_MKV, has neither mend: a '/' of the base64 makes a directory.
+ * aa and bb are the first two bytes of the key's MD5, in hex. NAME is the key in standard base64
+ * (RFC 4648, section 4). There are two namings:
+ *
+ * - NAMING_MKV is minikeyvalue's. It uses the base64 unchanged, so each '/' in it creates a
+ *   directory.
+ * - NAMING_LARDER replaces '/' with '_'. If NAME and its suffix are longer than 255 bytes, they are
+ *   split into directories, each named with 250 bytes and a '-'.
  */
 #ifndef LARDER_COMMON_NAME_H
 #define LARDER_COMMON_NAME_H
@@ -20,32 +25,34 @@
 
 enum naming { NAMING_LARDER, NAMING_MKV };
 
-/* Appends the path of a version of the key, beginning with "/aa/". Generation 0 has no suffix. What
- * it appends is a path below the place, not percent-encoded (base64 has a '+' and a '=').
- * ST_NO_MEMORY, ST_INTERNAL where MD5 failed. */
+/* Appends the path of one generation of the key, relative to the replica location and starting with
+ * "/aa/". Generation 0 has no suffix. The path is not percent-encoded, and may contain '+' and '='.
+ * Returns ST_NO_MEMORY, or ST_INTERNAL if the MD5 could not be computed. */
 enum status name_path(struct buf *out, const struct key *key, uint64_t generation,
                       enum naming naming) MUST_CHECK;
 
-/* The same in two steps, for whoever keeps the first: aa and bb, and the path that begins with
- * them. */
+/* These are the two steps of name_path(), for callers that reuse the MD5. name_dirs() computes aa
+ * and bb, and name_path_in() appends the path. */
 enum status name_dirs(const struct key *key, unsigned char dirs[2]) MUST_CHECK;
 enum status name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
                          uint64_t generation, enum naming naming) MUST_CHECK;
 
-/* How the files of a new version are named: as minikeyvalue does where it is the key's generation 0
- * and that name can do no harm, so that its master finds them, too. */
+/* Chooses the naming for a new version of an object. Generation 0 gets minikeyvalue's name if that
+ * name is safe, so that a minikeyvalue master can find the files too. */
 enum naming name_naming(const struct key *key, uint64_t generation);
 
-/* True where both namings give the same path for generation 0: no '/' in the base64, and short
- * enough for one component. */
+/* Returns whether both namings give the same path for generation 0. That is the case if the base64
+ * has no '/' and fits in one path component. */
 bool name_same(const struct key *key);
 
 /*
- * The inverse. `path` is what stands below a subvolume, "aa/bb/NAME" with or without a leading '/',
- * NAME with its directories. ST_NOT_FOUND where it is no name of a key (wrong alphabet, wrong
- * length, or MD5(key) does not begin with aa bb): a stray file. '//' that a web server merged into
- * '/' is found again by trying (the MD5 tells). Returns ST_INTERNAL if the MD5 could not be
- * computed, in which case the file may well belong to a key.
+ * Recovers the key, the generation and the naming from a path. `path` is relative to a disk, and
+ * has the form "aa/bb/NAME" with an optional leading '/'. Slashes that a web server has merged are
+ * restored.
+ *
+ * Returns ST_NOT_FOUND for a stray file, whose name does not encode a key or does not match aa and
+ * bb. Returns ST_INTERNAL if the MD5 could not be computed, in which case the file may well belong
+ * to a key.
  */
 enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *generation,
                        enum naming *naming) MUST_CHECK;

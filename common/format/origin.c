@@ -1,3 +1,7 @@
+/*
+ * This file normalizes the web origins and domain names that a master compares with those in
+ * requests.
+ */
 #include "common/format/origin.h"
 
 #include <ctype.h>
@@ -18,7 +22,8 @@ static bool is_web(const char *text)
     return !strncasecmp(text, "http://", 7) || !strncasecmp(text, "https://", 8);
 }
 
-/* Converts a host name to lower case, and removes its final dot. */
+/* Converts a host name to lower case, removes its final dot, and validates it. Returns NULL, or the
+ * cause of the error. */
 static const char *normalize_name(char *name)
 {
     size_t len = strlen(name);
@@ -35,7 +40,8 @@ static const char *normalize_name(char *name)
                : NULL;
 }
 
-/* Apps and browser extensions have schemes with their own rules, as in "app://." and "file://". */
+/* Normalizes an origin whose scheme is not HTTP or HTTPS. Apps and browser extensions have schemes
+ * with their own rules, as in "app://." and "file://", so the host is not validated. */
 static const char *copy_app_origin(const char *text, char origin[ORIGIN_SIZE])
 {
     const char *host = strstr(text, "://");

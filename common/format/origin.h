@@ -1,7 +1,7 @@
 /*
- * Normalizes web origins and domain names, so that different spellings compare equal. The functions
- * return NULL on success, and otherwise a constant clause that names the cause. The result is never
- * longer than the input.
+ * These functions normalize web origins and domain names, so that different spellings compare
+ * equal. They return NULL on success, and otherwise a constant string that gives the cause. The
+ * normalized form is never longer than the input.
  */
 #ifndef LARDER_COMMON_ORIGIN_H
 #define LARDER_COMMON_ORIGIN_H

@@ -1,3 +1,7 @@
+/*
+ * This file parses and formats the owner lines and shard lists that owner.h describes. The next_*()
+ * functions each parse one field and advance *text past it.
+ */
 #include "common/format/owner.h"
 
 #include <inttypes.h>
@@ -8,7 +12,8 @@
 #include "common/base/buf.h"
 #include "common/base/text.h"
 
-/* Copies the next word of *text, which has at most `size` - 1 bytes. */
+/* Copies the next word to `to`, and skips one space after it. Returns false if the word is empty or
+ * does not fit in `size` bytes with its NUL. */
 static bool next_word(const char **text, char *to, size_t size)
 {
     size_t len = strcspn(*text, " \r\n");
@@ -75,7 +80,8 @@ void owner_write(const struct owner *owner, struct buf *out)
 
 /* --- Shards --- */
 
-/* The name and the byte behind it; 0: they are not there. */
+/* Parses a shard's name, which is a positive number followed by `terminator`, and skips both.
+ * Returns the name, or 0 if the text does not have that form. */
 static unsigned next_shard(const char **text, char terminator)
 {
     const char *end = *text;

@@ -1,10 +1,14 @@
 /*
- * Who may change a disk: one store, for one turn of its index (larder-protocol(7), 'Owners'). It
- * stands in a line of text, in the file `.larder/owner` of the disk and in requests:
+ * A disk accepts changes only from its owner, which is one epoch of one store. An epoch is one run
+ * of a master on its index, or one term of a leader. See 'Owners' in larder-protocol(7), which
+ * calls the epoch's ID TURN.
+ *
+ * The owner is written as one line, both in the disk's file `.larder/owner` and in requests:
  *
  *   STORE TURN NUMBER PLACE MASTER
  *
- * A store with shards has such a line for each, and its volumes keep the list of them:
+ * In a store with shards, a disk has one owner line per shard. Each volume also keeps the shard
+ * list, which is another single line:
  *
  *   STORE NUMBER LAST NAME=MASTERS NAME=MASTERS …
  */
@@ -21,24 +25,25 @@
 
 struct buf;
 
-/* One run of one index, and how far that has come, as requests say it ("TURN NUMBER"). */
+/* An epoch and its progress, written as "TURN NUMBER". */
 struct epoch {
-    char id[IDENTITY_SIZE + 1]; /* "": none */
-    uint64_t number;            /* of its last change that no power loss can take */
+    char id[IDENTITY_SIZE + 1]; /* The epoch's ID, or "" if there is none. */
+    uint64_t number;            /* The sequence number of the index's last durable change. */
 };
 
 struct owner {
-    char store[IDENTITY_SIZE + 1]; /* "": nobody owns it */
+    char store[IDENTITY_SIZE + 1]; /* The store's identity, or "" if the disk has no owner. */
     struct epoch turn;
-    char place[VOLUME_NAME_MAX + 16]; /* where the store has this disk: VOLUME[/svXX] */
-    char master[VOLUME_NAME_MAX + 1]; /* host:port; OWNER_GONE: it has let go of the disk */
+    char place[VOLUME_NAME_MAX + 16]; /* The disk's location in the store: VOLUME[/svXX]. */
+    /* The master's "host:port", or OWNER_GONE if it has released the disk. */
+    char master[VOLUME_NAME_MAX + 1];
 };
 
 #define OWNER_GONE "-"
-#define OWNER_FILE "owner" /* in .larder */
+#define OWNER_FILE "owner" /* The name of shard 1's owner file in .larder. */
 
-/* Without what is around it: white space at the end may follow. False, and *to is empty, where it
- * is no such text. */
+/* These functions parse an epoch and an owner line. Trailing spaces and line endings are allowed.
+ * If the text is malformed, they zero *to and return false. */
 bool owner_parse_epoch(struct epoch *to, const char *text) MUST_CHECK;
 bool owner_parse(struct owner *to, const char *text) MUST_CHECK;
 void owner_write_epoch(const struct epoch *epoch, struct buf *out);
@@ -51,38 +56,41 @@ static inline bool owner_has_released(const struct owner *owner)
 
 /* --- Shards --- */
 
-#define OWNER_LIST_FILE "shards" /* in .larder */
-/* Of a line that only says whose store it is: nothing was written in this turn. */
+#define OWNER_LIST_FILE "shards" /* The name of the shard list's file in .larder. */
+/* The epoch ID in a line that only identifies the store. Nothing is ever written in this epoch. */
 #define OWNER_NO_EPOCH "00000000000000000000000000000000"
 
 enum {
     OWNER_FILE_SIZE = 24,
-    OWNER_SHARDS_MAX = 512,     /* those of a store, and as many that have left */
-    OWNER_LIST_MAX = 512 * 1024 /* bytes */
+    OWNER_SHARDS_MAX = 512,     /* Enough for all shards of a store, and as many that have left. */
+    OWNER_LIST_MAX = 512 * 1024 /* The maximum size of a shard list in bytes. */
 };
 
 struct owner_list {
     char store[IDENTITY_SIZE + 1];
-    uint64_t number; /* 0: the store has no shards any more */
-    unsigned last;   /* the highest name that was ever given */
-    size_t count;    /* 0: there is no list */
+    uint64_t number; /* The list's version, or 0 if the store no longer has shards. */
+    unsigned last;   /* The highest shard name that has ever been assigned. */
+    size_t count;    /* The number of shards, or 0 if there is no list. */
     struct owner_shard {
         unsigned name;
         unsigned len;
-        const char *masters; /* `len` bytes of the text that was read: "host:port,host:port" */
+        /* "host:port,host:port". It points into the parsed text, and is not NUL-terminated. */
+        const char *masters;
     } shards[OWNER_SHARDS_MAX];
 };
 
-/* The name of a shard; 0 where the text is none, or NULL. */
+/* Parses a shard's name, which is a positive number. Returns 0 if the text is NULL or malformed. */
 unsigned owner_parse_shard(const char *text);
-/* The file in .larder that has the owner of a shard; the shard of such a file, 0 for any other. */
+/* owner_file() writes the name of a shard's owner file in .larder. owner_of_file() is the inverse,
+ * and returns 0 if `name` is not that of an owner file. */
 void owner_file(unsigned shard, char name[OWNER_FILE_SIZE]);
 unsigned owner_of_file(const char *name);
 
-/* As owner_parse(). */
+/* Parses a shard list, which keeps pointers into `text`. If the text is malformed, it zeroes *to
+ * and returns false. */
 bool owner_parse_list(struct owner_list *to, const char *text) MUST_CHECK;
 void owner_write_list(const struct owner_list *list, struct buf *out);
-/* NULL: it is not listed. */
+/* Returns the shard's entry, or NULL if the shard is not in the list. */
 const struct owner_shard *owner_find_shard(const struct owner_list *list, unsigned shard);
 
 static inline bool owner_has_left(const struct owner_list *list, unsigned shard)

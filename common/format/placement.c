@@ -1,7 +1,7 @@
 /*
- * minikeyvalue's key2volume, byte for byte: the place of a value must come out the same whoever
- * computes it, minikeyvalue's own master over larder's volumes included.
- * tests/unit/common_placement.c has its vectors.
+ * This file ranks the volumes for a key. It must give exactly the same results as minikeyvalue's
+ * key2volume, so that a minikeyvalue master can find objects on larder's volumes.
+ * tests/unit/common_placement.c has test vectors.
  */
 #include "common/format/placement.h"
 
@@ -12,13 +12,13 @@
 #include "common/base/md5.h"
 #include "common/format/address.h"
 
-/* A volume, by its position in the caller's list, and its MD5(key + name). */
+/* A volume's score, MD5(key + name), and its index in the caller's list. */
 struct scored {
     unsigned char score[MD5_SIZE];
     size_t volume;
 };
 
-/* Descending by score; equal scores keep their order, as minikeyvalue's stable sort does. */
+/* Sorts by descending score. Equal scores keep their order, as in minikeyvalue's stable sort. */
 static int compare(const void *a, const void *b)
 {
     const struct scored *x = a;
@@ -29,8 +29,8 @@ static int compare(const void *a, const void *b)
     return x->volume < y->volume ? -1 : x->volume > y->volume;
 }
 
-/* The order goes by the first bytes of the score; the subvolume is taken from the last four, so the
- * one says nothing of the other. */
+/* Chooses a disk from the last four bytes of the score. The ranking depends on the first bytes, so
+ * the two choices are independent. */
 static unsigned subvolume_of(const unsigned char *score, unsigned subvolumes)
 {
     uint32_t low = (uint32_t)score[12] << 24 | (uint32_t)score[13] << 16 |
@@ -38,8 +38,8 @@ static unsigned subvolume_of(const unsigned char *score, unsigned subvolumes)
     return low % subvolumes;
 }
 
-/* "/svXX": a NUL behind it, no format, since each GET asks for a few of them. `to` has room for 16
- * bytes. */
+/* Writes "/svXX" and a NUL to `to`, which must have space for 16 bytes. It avoids snprintf(),
+ * because every GET calls it several times. */
 static void write_subvolume(char *to, unsigned number)
 {
     static const char digits[] = "0123456789ABCDEF";
@@ -62,8 +62,8 @@ static void place_name(struct place *place, const char *volume, const unsigned c
         write_subvolume(end, subvolume_of(score, subvolumes));
 }
 
-/* The list is sorted as a whole, though only the first few take copies: volumes that are down are
- * passed over, and who comes next must be known. */
+/* The whole list is sorted, although only the first few volumes get replicas, because callers skip
+ * volumes that are down. */
 enum status placement_rank(const struct key *key, const char *const *volumes, size_t count,
                            unsigned subvolumes, struct place *places)
 {
@@ -88,7 +88,8 @@ enum status placement_rank(const struct key *key, const char *const *volumes, si
     return st;
 }
 
-/* Sorted by insertion: of equal scores the one that was offered first stays first, as above. */
+/* This is an insertion sort. Equal scores keep the order in which they were offered, as in
+ * placement_rank(). */
 enum status placement_offer(struct placement_best *best, const struct key *key, const char *volume,
                             size_t len)
 {

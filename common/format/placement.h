@@ -1,6 +1,7 @@
 /*
- * Placement: rendezvous hashing as minikeyvalue does it, byte for byte. For each volume name V,
- * score = MD5(key + V); the volumes in descending score, the first N hold the key.
+ * Placement decides which volumes store an object. It uses rendezvous hashing, exactly as
+ * minikeyvalue does. Each volume gets the score MD5(key + volume name), and the N volumes with the
+ * highest scores store the N replicas.
  */
 #ifndef LARDER_COMMON_PLACEMENT_H
 #define LARDER_COMMON_PLACEMENT_H
@@ -14,52 +15,53 @@
 #include "common/format/key.h"
 
 enum {
-    VOLUME_NAME_MAX = 255,  /* bytes; a DNS name alone has at most 253 */
-    PLACEMENT_BEST_MAX = 16 /* as many as --replicas may be */
+    VOLUME_NAME_MAX = 255,  /* In bytes. A DNS name has at most 253. */
+    PLACEMENT_BEST_MAX = 16 /* The largest value of --replicas. */
 };
 
-/* Disks of a volume: sv00 to svFFF, the names that a volume takes for subvolumes. With more, a
- * value would be placed where every volume refuses it. */
+/* The maximum number of disks per volume. A volume server accepts only the names sv00 to svFFF. */
 enum { PLACEMENT_SUBVOLUMES_MAX = 0x1000 };
 
-/* A place for a copy: a volume, and below it the subvolume. */
+/* A replica location, which is a volume and one of its disks. */
 struct place {
-    size_t volume;                   /* its position in the list that was given */
-    char name[VOLUME_NAME_MAX + 16]; /* "host:port[/path]" and, with subvolumes > 1, "/svXX" */
+    size_t volume; /* The volume's index in the caller's list. */
+    /* "host:port[/path]", followed by "/svXX" if volumes have several disks. */
+    char name[VOLUME_NAME_MAX + 16];
 };
 
 /*
- * All `count` volumes in the order in which they take copies of `key`, into places[0..count-1],
- * which the caller has room for. `subvolumes` >= 1 is the number of disks a volume; with 1 there is
- * no "/svXX". ST_NO_MEMORY or ST_INTERNAL where MD5 failed. Any thread. The order depends on the
- * names alone, not on that of the list, so each master computes the same, and a new volume only
- * takes the keys over that it ranks high for.
+ * Ranks all `count` volumes for `key`, and writes their replica locations to `places`, best first.
+ * `subvolumes` is the number of disks per volume, and is at least 1. Returns ST_NO_MEMORY, or
+ * ST_INTERNAL if an MD5 could not be computed. This function is thread-safe.
+ *
+ * The ranking depends only on the names, and not on their order in the list. All masters therefore
+ * compute the same ranking, and a new volume takes over only the keys for which it ranks high.
  */
 enum status placement_rank(const struct key *key, const char *const *volumes, size_t count,
                            unsigned subvolumes, struct place *places) MUST_CHECK;
 
-/* Of the volumes that were offered so far, the few that take copies. */
+/* The highest-ranking volumes among those passed to placement_offer() so far, best first. */
 struct placement_best {
-    size_t most;  /* so many are wanted, PLACEMENT_BEST_MAX at most */
-    size_t count; /* so many are there */
+    size_t most;  /* How many volumes to keep, at most PLACEMENT_BEST_MAX. */
+    size_t count; /* The number of entries in `list`. */
     struct {
         unsigned char score[MD5_SIZE];
-        const char *volume; /* the caller's */
+        const char *volume; /* The volume's name, which the caller owns. */
         size_t len;
     } list[PLACEMENT_BEST_MAX];
 };
 
-/* The same order, where no more than its beginning is asked for, and nothing is allocated: offer
- * the volumes one by one, `best` being {.most = N} before the first. The names stay the caller's,
- * and must outlive `best`. ST_NO_MEMORY or ST_INTERNAL where MD5 failed. */
+/* Adds a volume to `best` if it ranks high enough. Offering every volume yields the first entries
+ * of placement_rank()'s result without allocating memory. Before the first call, zero `best` and
+ * set its `limit`. The name must outlive `best`. Returns ST_INTERNAL if the MD5 could not be
+ * computed. */
 enum status placement_offer(struct placement_best *best, const struct key *key, const char *volume,
                             size_t len) MUST_CHECK;
-/* True where `place` is the i-th of them. */
+/* Returns whether `place` is the replica location of entry `i` in `best`. */
 bool placement_is(const struct placement_best *best, size_t i, unsigned subvolumes,
                   const char *place) MUST_CHECK;
 
-/* address_volume_name() for callers that need a status instead of the cause: ST_BAD_REQUEST or
- * ST_NO_MEMORY. */
+/* Works like address_volume_name(), but returns a status: ST_OK, ST_BAD_REQUEST or ST_NO_MEMORY. */
 enum status placement_volume_name(const char *text, size_t len,
                                   char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;
 

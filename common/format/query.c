@@ -1,3 +1,4 @@
+/* This file splits the query string of a URL into its parameters. */
 #include "common/format/query.h"
 
 #include <string.h>

@@ -1,4 +1,7 @@
-/* Walks through the parameters of a query string. key_query() looks up a single one. */
+/*
+ * This module iterates over the parameters of a query string. To look up a single parameter, use
+ * key_query().
+ */
 #ifndef LARDER_COMMON_QUERY_H
 #define LARDER_COMMON_QUERY_H
 

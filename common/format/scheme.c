@@ -1,3 +1,4 @@
+/* This file holds the process-wide setting that selects "http://" or "https://". */
 #include "common/format/scheme.h"
 
 #include <string.h>

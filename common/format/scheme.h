@@ -1,7 +1,7 @@
 /*
- * Whether the programs of a store speak TLS to each other. It is a property of the process: names
- * of volumes and masters have no scheme, and every URL that is made of one begins with
- * url_scheme().
+ * This module records whether the programs of a store use TLS with each other. The setting applies
+ * to the whole process. The names of volumes and masters have no scheme, so every URL that is built
+ * from such a name starts with url_scheme().
  */
 #ifndef LARDER_COMMON_SCHEME_H
 #define LARDER_COMMON_SCHEME_H
@@ -9,12 +9,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Before there are threads. */
+/* Selects the scheme. Call it before other threads are started. */
 void url_scheme_set(bool tls);
 bool url_scheme_is_tls(void);
-/* "http://" or "https://". */
+/* Returns "http://" or "https://". */
 const char *url_scheme(void);
-/* Its length, where `url` begins with it; else 0. */
+/* Returns the length of url_scheme() if `url` starts with it, and otherwise 0. */
 size_t url_scheme_in(const char *url);
 
 #endif

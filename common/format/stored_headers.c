@@ -1,3 +1,4 @@
+/* This file decides which headers are stored with an object, and builds and parses their lines. */
 #include "common/format/stored_headers.h"
 
 #include <string.h>
@@ -6,7 +7,8 @@
 const char *const stored_headers[STORED_HTTP] = {"Cache-Control", "Content-Disposition",
                                                  "Content-Encoding", "Content-Language", "Expires"};
 
-/* As it is written in a line; NULL: it is not one of HTTP's that is kept. */
+/* Returns the canonical spelling of a standard HTTP header that is stored, or NULL for any other
+ * name. */
 static const char *http_name(const char *name)
 {
     for (size_t i = 0; i < STORED_HTTP; i++)
@@ -20,7 +22,8 @@ bool stored_headers_is_user_metadata(const char *name)
     return !strncasecmp(name, STORED_USER_PREFIX, strlen(STORED_USER_PREFIX));
 }
 
-/* Returns the name as it is written in a line, or NULL if it is not one of larder's own. */
+/* Returns the canonical spelling of one of larder's internal headers, or NULL for any other
+ * name. */
 static const char *internal_name(const char *name)
 {
     if (!strcasecmp(name, STORED_MULTIPART))

@@ -1,6 +1,7 @@
 /*
- * The header fields of a PUT that stay with the value, besides its Content-Type: a volume keeps
- * them as lines "Name: value\n", gives them back with the value, and they go wherever it is copied.
+ * Stored headers are the headers of a PUT, other than Content-Type, that are kept with the object.
+ * A volume server stores them as lines of the form "Name: value\n" and returns them with the
+ * object. They are copied along with every replica.
  */
 #ifndef LARDER_COMMON_STORED_HEADERS_H
 #define LARDER_COMMON_STORED_HEADERS_H
@@ -11,36 +12,45 @@
 #include "common/base/buf.h"
 #include "common/base/status.h"
 
-#define STORED_USER_PREFIX "x-amz-meta-"   /* and whatever follows: S3's metadata */
-#define STORED_MULTIPART   "Larder-Joined" /* "ETAG UPLOAD SIZES", of a value that came in parts */
-#define STORED_CHECKSUM    "Larder-Checksum" /* an S3 checksum: see common/access/stored_checksum.h \
-                                              */
+#define STORED_USER_PREFIX "x-amz-meta-" /* The prefix of S3's user-defined metadata. */
+/* Marks an object from a multipart upload. The value is "ETAG UPLOAD SIZES". */
+#define STORED_MULTIPART "Larder-Joined"
+/* Holds an S3 checksum; see common/access/stored_checksum.h. */
+#define STORED_CHECKSUM "Larder-Checksum"
 
 enum {
-    STORED_HTTP = 5,        /* fields of HTTP's own, */
-    STORED_HTTP_MAX = 2048, /* and the bytes of their lines; ST_METADATA_TOO_LARGE's text says it */
-    STORED_HEADERS = 72,    /* lines of all kinds, */
-    STORED_HEADERS_MAX = 3328 /* and their bytes: ext4 has 4 KiB for all attributes of a file */
+    STORED_HTTP = 5, /* The number of standard HTTP headers that are stored. */
+    /* The maximum total size of the standard headers' lines. The message of ST_METADATA_TOO_LARGE
+     * quotes this number. */
+    STORED_HTTP_MAX = 2048,
+    STORED_HEADERS = 72, /* The maximum number of lines of all kinds. */
+    /* The maximum total size of all lines. ext4 allows 4 KiB for all extended attributes of a
+     * file. */
+    STORED_HEADERS_MAX = 3328
 };
 
-extern const char *const stored_headers[STORED_HTTP]; /* their names */
+extern const char *const stored_headers[STORED_HTTP]; /* The names of the standard headers. */
 
-/* By a name, in any case of letters. */
+/* Returns whether a header with this name is stored. This function and the next two ignore case. */
 bool stored_headers_has(const char *name);
 bool stored_headers_is_user_metadata(const char *name);
-/* Whether larder writes this line itself, so that it must never be taken from a client. */
+/* Returns whether larder writes this header itself, so that it must never be accepted from a
+ * client. */
 bool stored_headers_is_internal(const char *name);
 
-/* Appends the line of a field; nothing for one that is not kept, or where `value` is NULL.
- * ST_METADATA_TOO_LARGE: it is beyond a limit, and left out. Memory that is short is the buffer's
- * to tell. */
+/* Appends the line for a header. It does nothing if the header is not stored, if `value` is NULL,
+ * or if `value` is empty and the header is not user metadata. Returns ST_METADATA_TOO_LARGE, and
+ * appends nothing, if the line would exceed a limit. Use buf_ok() to detect a failed allocation. */
 enum status stored_headers_add(struct buf *lines, const char *name, const char *value);
-/* The same for http_call_each_header(). A plain server may send more than is kept. */
+/* Calls stored_headers_add() as a callback for http_call_each_header(). Headers that exceed a limit
+ * are dropped, because a WebDAV volume may send more than can be stored. */
 void stored_headers_collect(void *lines, const char *name, const char *value);
 
-/* The value of the first line with that name, and its length; NULL without one. */
+/* Returns the value of the first line with exactly this name, and sets *len to its length. Returns
+ * NULL if there is no such line. */
 const char *stored_headers_find(const char *lines, const char *name, size_t *len);
-/* Takes the next line apart, in place, and moves on. False at the end. */
+/* Splits the next line into its name and value, in place, and advances *lines. Malformed lines are
+ * skipped. Returns false at the end. */
 bool stored_headers_next(char **lines, const char **name, const char **value);
 
 #endif
