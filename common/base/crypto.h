@@ -1,7 +1,7 @@
 /*
  * These functions compute SHA-1, SHA-256, SHA-512 and their HMACs with OpenSSL. They may be called
- * from any thread. The functions that compute return false or NULL if OpenSSL fails, which normally
- * means that it is out of memory.
+ * from any thread. They return false or NULL if OpenSSL fails, which normally means that it is out
+ * of memory.
  */
 #ifndef LARDER_COMMON_CRYPTO_H
 #define LARDER_COMMON_CRYPTO_H
@@ -22,7 +22,7 @@ bool crypto_hmac(enum crypto_kind kind, const void *key, size_t key_len, const v
                  size_t len, unsigned char *out) MUST_CHECK;
 
 /* An incremental digest, which one thread at a time may use. crypto_hash_end() writes the digest
- * and resets the state, so that the object can compute another one. */
+ * and resets the state, so that another digest can be started. */
 struct crypto_hash;
 struct crypto_hash *crypto_hash_new(enum crypto_kind kind) MUST_CHECK;
 void crypto_hash_add(struct crypto_hash *hash, const void *data, size_t len);

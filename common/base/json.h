@@ -28,9 +28,9 @@ void json_add_string(struct buf *out, const void *bytes, size_t len);
  * result, and must not be freed.
  */
 struct json *json_parse(const char *text, size_t len, char *error) MUST_CHECK;
-/* Works like json_parse(), but for directory listings, whose file names need not be UTF-8. If the
- * text does not parse, it is parsed again with '?' in place of each non-ASCII byte (as nginx writes
- * them) and each \udcXX (as json_add_string() writes them). `error` describes the original text. */
+/* Parses a directory listing, whose file names need not be UTF-8. If the text does not parse, it is
+ * parsed again with '?' in place of each non-ASCII byte (as nginx writes them) and each \udcXX (as
+ * json_add_string() writes them). `error` describes the original text. */
 struct json *json_parse_names(const char *text, size_t len, char *error) MUST_CHECK;
 void json_free(struct json *json);
 
@@ -40,7 +40,7 @@ struct json *json_member(const struct json *object, const char *name);
 bool json_is_list(const struct json *value); /* Returns true for any array, even an empty one. */
 size_t json_count(const struct json *array);
 struct json *json_item(const struct json *array, size_t i);
-const char *json_text(const struct json *value); /* Returns the string as UTF-8. */
+const char *json_text(const struct json *value); /* Returns a string value as UTF-8. */
 int64_t json_int(const struct json *value, int64_t fallback);
 bool json_bool(const struct json *value, bool fallback);
 /* Calls fn for each member of an object. */

@@ -3,9 +3,8 @@
  * logging works even if the process is out of memory.
  *
  * After log_start(), lines are appended to one of two buffers while the log thread writes out the
- * other. If standard error blocks, for example because nobody reads the pipe or the disk hangs,
- * only the log thread waits. The descriptor is not made non-blocking, because other processes may
- * share it.
+ * other. If standard error blocks, for example because its pipe is full or the disk hangs, only the
+ * log thread waits. The descriptor is not made non-blocking, because other processes may share it.
  *
  * Once the active buffer is full, all new lines are dropped until the log thread swaps the buffers.
  * The thread then logs the number of dropped lines, so every gap in the log is marked.

@@ -4,9 +4,8 @@
  * which a mutex protects, and an eventfd that wakes the loop. loop_stop() uses the eventfd too,
  * because event_base_loopbreak() is not thread-safe without libevent's locks.
  *
- * Whenever the list is not empty, the eventfd is readable, or the posting thread or the loop is
- * about to act on it. Only a post that finds the list empty writes to the eventfd, so a burst of
- * messages costs one system call.
+ * Only a post that finds the list empty writes to the eventfd, so a burst of messages costs one
+ * system call. That is enough, because each wakeup delivers the whole list.
  */
 #include "common/base/loop.h"
 

@@ -41,8 +41,7 @@ void loop_free(struct loop *loop);
 struct event_base *loop_base(struct loop *loop);
 
 /* Runs the loop until loop_stop() is called and no messages are pending, including those that other
- * messages post. If loop_stop() was called earlier, it returns as soon as no messages are pending.
- * A stopped loop can be run again. */
+ * messages post. A loop_stop() before loop_run() counts too. A stopped loop can be run again. */
 void loop_run(struct loop *loop);
 void loop_stop(struct loop *loop);
 /* Makes loop_run() return after this iteration, without waiting for messages. Call it only from one
@@ -105,7 +104,7 @@ void loop_timer_free(struct loop_timer *timer);
  * requested (level-triggered). An error or a hangup is reported as the requested readiness, so that
  * the next read or write detects it. Returns NULL on failure.
  *
- * The caller still owns `fd`, and must free the watch before closing it. `fn` may free the watch.
+ * The watch does not own `fd`, and must be freed before `fd` is closed. It may be freed by `fn`.
  */
 struct loop_watch *loop_watch_new(struct loop *loop, int fd, bool readable, bool writable,
                                   void (*fn)(void *arg, bool readable, bool writable),
@@ -116,10 +115,10 @@ void loop_watch_free(struct loop_watch *watch);
 /* Returns the monotonic time in milliseconds, for deadlines. Only differences are meaningful. Any
  * thread may call this function and the two below. */
 uint64_t loop_now_ms(void);
-/* loop_coarse_ms() is a cheaper loop_now_ms() that lags by a few milliseconds at most. It suits
- * long timeouts that are renewed several times per request. loop_wall_ms() returns the milliseconds
- * since 1970, for times that are stored or displayed. */
+/* Works like loop_now_ms(), but is cheaper and lags by a few milliseconds at most. It suits long
+ * timeouts that are renewed several times per request. */
 uint64_t loop_coarse_ms(void);
+/* Returns the milliseconds since 1970, for times that are stored or displayed. */
 uint64_t loop_wall_ms(void);
 
 #endif

@@ -37,7 +37,7 @@ static bool is_flag(const struct option_spec *option)
 }
 
 /* The codes that getopt returns for long options. They are larger than any letter. The option's
- * index in the table is added to CODE_NEGATED and CODE_OPTION. */
+ * index in the table is added to CODE_OPTION, or to CODE_NEGATED for "--no-NAME". */
 enum { CODE_CONFIG = 1000, CODE_HELP, CODE_VERSION, CODE_NEGATED = 2000, CODE_OPTION = 3000 };
 
 /* A password may contain '@' and '/', so everything up to the last '@' is hidden. */
@@ -258,8 +258,8 @@ static bool is_utf8(const char *text)
 
 /* Checks an unquoted directory name. A name may legitimately contain " #" or bytes that are not
  * UTF-8, so such a name is accepted if it exists. Otherwise it is probably a mistake, and the
- * program would create an empty directory under it. In that case, this prints an error and returns
- * false. */
+ * program would create an empty directory with that name. In that case, this prints an error and
+ * returns false. */
 static bool check_directory(const struct option_program *program, const char *where, char *value)
 {
     const char *problem = NULL;
@@ -372,8 +372,8 @@ static bool read_config(const struct option_program *program, const char *path)
 
 /* --- Help --- */
 
-/* Prints one option. All descriptions start in the same column, so the description of a long option
- * goes on the next line. */
+/* Prints one option. All descriptions start in the same column, so the description moves to the
+ * next line if the name is too long. */
 static void print_option(const struct option_spec *option)
 {
     char left[80];

@@ -1,7 +1,7 @@
 /*
  * A program describes its options in one table. That table drives the parsing of the command line
- * and of `--config FILE`, and the output of --help. The command line overrides the file. It is
- * parsed with getopt_long_only(), so "-port 3000", "--port 3000" and "-p 3000" are equivalent.
+ * and of `--config FILE`, and the output of --help. The command line overrides the file. Arguments
+ * are parsed with getopt_long_only(), so "-port 3000", "--port 3000" and "-p 3000" are equivalent.
  *
  * A config file has one "name = value" per line. Names are case-insensitive, and values may be
  * quoted. A '#' starts a comment if it begins the line or follows white space. The file may be
@@ -17,6 +17,7 @@
 
 #include "common/base/attr.h"
 
+/* The kinds of options. Each comment starts with the type of the option's `target` variable. */
 enum option_kind {
     OPTION_TEXT, /* char *: an allocated string. */
     /* struct option_list: comma-separated items. Repeating the option appends, and empty items are

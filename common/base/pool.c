@@ -4,10 +4,9 @@
  * fail.
  *
  * Only one thread is woken at a time. When that thread takes a job, it wakes the next thread if
- * more jobs are waiting. All the threads that are needed thus start running soon. But while the
- * cores are busy, the running threads take several jobs in a row. Waking a thread for every job
- * would cost two context switches, which is a third of the cost of a small PUT. A new thread is
- * started only if none is idle.
+ * more jobs are waiting. While the cores are busy, the running threads therefore take several jobs
+ * in a row. That saves two context switches per job, which would be a third of the cost of a small
+ * PUT. A new thread is started only if none is idle.
  *
  * A job belongs to the pool from its submission until loop_post(), and to the caller before and
  * after that. Both handovers go through a mutex, which makes each side's writes visible to the
@@ -52,7 +51,7 @@ static bool start_thread(struct pool *pool)
     return true;
 }
 
-/* Releases the lock, and wakes or starts a thread if a job is waiting and no thread is on its way.
+/* Releases the lock, and wakes or starts a thread if a job is waiting and `waking` is not set.
  * The signal is sent after the unlock, because the woken thread would only block on the lock. */
 static void unlock_and_wake(struct pool *pool)
 {
@@ -67,8 +66,8 @@ static void unlock_and_wake(struct pool *pool)
         (void)pthread_cond_signal(&pool->work);
 }
 
-/* Waits for a signal, but only for a limited time. glibc before 2.41 can lose a signal (glibc bug
- * 25847). `waking` would then stay set, and no thread would ever be woken again. */
+/* Waits on the condition variable with a timeout, because glibc before 2.41 can lose a signal
+ * (glibc bug 25847). `waking` would then stay set, and no thread would ever be woken again. */
 static void wait_for_work(struct pool *pool)
 {
     const struct timespec until = thread_time(IDLE_CHECK_MS);

@@ -10,8 +10,8 @@
 /*
  * Each entry has the form X(name, HTTP status code, default message).
  *
- * Two things here are part of a protocol and must not change. Shards send the names to each other,
- * and the CLI recognizes ST_EXISTS by its message.
+ * The names must not change, because shards send them to each other. The message of ST_EXISTS must
+ * not change either, because the CLI searches responses for it.
  *
  * ST_OK must come first. The other entries are sorted by HTTP status code, except for the last
  * three, which clients rarely see. ST_CLOSED reaches only a client that has closed just its sending
@@ -86,7 +86,7 @@
     X(ST_WRONG_SHARD, 503, "the key belongs to another shard, or is moving to one; try again")     \
     X(ST_NO_METADATA, 503, "the index has no metadata for the object; try again")                  \
     X(ST_BUSY, 503, "too many concurrent requests; try again later")                               \
-    X(ST_READ_ONLY, 503, "writes are refused because the disk is read-only after an error")        \
+    X(ST_READ_ONLY, 503, "writes are disabled after a disk error")                                 \
     X(ST_PEER_TIMEOUT, 504, "a volume did not respond in time")                                    \
     X(ST_HTTP_VERSION, 505, "only HTTP/1.0 and HTTP/1.1 are supported")                            \
     X(ST_NO_SPACE, 507, "no space left")                                                           \
@@ -100,8 +100,7 @@ enum status {
 #undef STATUS_ENUM
 };
 
-/* Returns the default message, which starts in lower case and has no final period. The result is
- * never NULL. */
+/* Returns the default message, which has no final period. The result is never NULL. */
 const char *status_text(enum status st);
 
 /* Returns the HTTP status code that a client receives for `st`. */

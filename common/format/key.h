@@ -21,7 +21,7 @@ enum {
     /* The maximum length in bytes. As in S3, a leading "/BUCKET/" does not count. */
     KEY_MAX = 1024,
     KEY_BUCKET_MAX = 63,
-    /* The size of the longest key, which is an internal key that contains a client's key. */
+    /* The maximum length of an internal key, which may contain a client's key. */
     KEY_CAPACITY = 1152
 };
 

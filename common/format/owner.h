@@ -1,7 +1,7 @@
 /*
  * A disk accepts changes only from its owner, which is one epoch of one store. An epoch is one run
- * of a master on its index, or one term of a leader. See 'Owners' in larder-protocol(7), which
- * calls the epoch's ID TURN.
+ * of a master on its index, or one term of a leader. On the wire, the epoch's ID is called TURN.
+ * See 'Owners' in larder-protocol(7).
  *
  * The owner is written as one line, both in the disk's file `.larder/owner` and in requests:
  *
@@ -74,7 +74,8 @@ struct owner_list {
     struct owner_shard {
         unsigned name;
         unsigned len;
-        /* "host:port,host:port". It points into the parsed text, and is not NUL-terminated. */
+        /* The shard's masters, "host:port,host:port". This points into the parsed text, and is not
+         * NUL-terminated. */
         const char *masters;
     } shards[OWNER_SHARDS_MAX];
 };
@@ -86,7 +87,7 @@ unsigned owner_parse_shard(const char *text);
 void owner_file(unsigned shard, char name[OWNER_FILE_SIZE]);
 unsigned owner_of_file(const char *name);
 
-/* Parses a shard list, which keeps pointers into `text`. If the text is malformed, it zeroes *to
+/* Parses a shard list. The result points into `text`. If the text is malformed, this zeroes *to
  * and returns false. */
 bool owner_parse_list(struct owner_list *to, const char *text) MUST_CHECK;
 void owner_write_list(const struct owner_list *list, struct buf *out);

@@ -15,7 +15,7 @@
 #include "common/format/key.h"
 
 enum {
-    VOLUME_NAME_MAX = 255,  /* In bytes. A DNS name has at most 253. */
+    VOLUME_NAME_MAX = 255,  /* The maximum length of a volume's name in bytes. */
     PLACEMENT_BEST_MAX = 16 /* The largest value of --replicas. */
 };
 
@@ -25,7 +25,7 @@ enum { PLACEMENT_SUBVOLUMES_MAX = 0x1000 };
 /* A replica location, which is a volume and one of its disks. */
 struct place {
     size_t volume; /* The volume's index in the caller's list. */
-    /* "host:port[/path]", followed by "/svXX" if volumes have several disks. */
+    /* The volume's name, followed by "/svXX" if volumes have several disks. */
     char name[VOLUME_NAME_MAX + 16];
 };
 
