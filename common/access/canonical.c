@@ -200,9 +200,8 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
         buf_addc(out, ':');
         if (next == header)
             add_values(out, head, name, strlen(name), false);
-        /* A newline would look like the start of another header. */
         else if (strstr(next->value, "%0A"))
-            return ST_BAD_REQUEST;
+            return ST_BAD_REQUEST; /* A newline would look like the start of another header. */
         else
             add_decoded(out, next->value);
         buf_addc(out, '\n');

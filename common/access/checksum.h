@@ -39,10 +39,10 @@ struct checksum_value {
     char base64[CHECKSUM_BASE64]; /* The checksum, or "" if only the algorithm is known. */
 };
 
-const char *checksum_name(enum checksum_algorithm algorithm); /* For example, "CRC32". */
-/* For example, "x-amz-checksum-crc32". */
+/* Return names such as "CRC32", "x-amz-checksum-crc32" and "FULL_OBJECT". */
+const char *checksum_name(enum checksum_algorithm algorithm);
 const char *checksum_header(enum checksum_algorithm algorithm);
-const char *checksum_type_name(enum checksum_type type); /* For example, "FULL_OBJECT". */
+const char *checksum_type_name(enum checksum_type type);
 /* Look up an algorithm or a type by name, ignoring case. Both return 0 for an unknown name. */
 enum checksum_algorithm checksum_named(const char *name, size_t len);
 enum checksum_type checksum_type_named(const char *name, size_t len);

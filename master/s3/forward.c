@@ -34,7 +34,8 @@
 
 enum {
     WATCH_MS = 500,
-    /* Longer than the receiving master waits for a key lock and for its volume servers. */
+    /* This timeout must be longer than the receiving master's waits for a key lock and for its
+       volume servers. */
     STALL_MS = 300000,
     RESPONSE_MAX = 16 * 1024 * 1024
 };

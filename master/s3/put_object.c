@@ -453,6 +453,7 @@ static void begin(struct s3 *s3, unsigned kind, const struct key *key)
     if (!writing)
         return;
     writing->key = *key;
+    /* An upload marker cannot use this callback, because shard_edit_submit() replaces `arg`. */
     writing->put.note = add_index_checksum;
     if (!source)
         store_body(writing);
