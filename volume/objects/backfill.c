@@ -81,9 +81,9 @@ void backfills_free(struct backfills *all)
     free(all);
 }
 
-struct backfill *backfill_join(struct backfills *all, const struct store_value *value)
+struct backfill *backfill_join(struct backfills *all, const struct store_value *object)
 {
-    const struct verified_file file = store_identify(value);
+    const struct verified_file file = store_identify(object);
     (void)pthread_mutex_lock(&all->lock);
     struct backfill **link = &all->first;
     while (*link && memcmp(&(*link)->file, &file, sizeof file) != 0)
@@ -133,34 +133,35 @@ void backfill_leave(struct backfill *backfill)
     (void)pthread_mutex_unlock(&all->lock);
 }
 
-static enum check_result finish(struct backfill *backfill, const struct store_at *at,
-                                const struct store_value *value)
+static enum check_result finish(struct backfill *backfill, const struct store_at *op,
+                                const struct store_value *object)
 {
     struct checksum_draft draft = {0};
-    enum check_result result = check_md5(at, value, backfill->md5);
+    enum check_result result = check_md5(op, object, backfill->md5);
     if (result != CHECK_GOOD)
         return result;
-    checksums_finish(backfill->sums, value->attributes.md5);
+    checksums_finish(backfill->sums, object->attributes.md5);
     if (!buf_ok(backfill_checksums(backfill)))
         return CHECK_FAILED;
-    backfill->saved = checksum_file_commit(&draft, at, backfill_checksums(backfill));
+    backfill->saved = checksum_file_commit(&draft, op, backfill_checksums(backfill));
     log_event(LOG_INFO, "checksums",
               "request=%s subvolume=%u path=\"%s\" bytes=%" PRIu64
               " result=\"verified against the MD5; block checksums %s\"",
-              at->request, at->subvolume, at->file, value->size,
+              op->request, op->subvolume, op->file, object->size,
               backfill->saved ? "saved" : "kept in memory");
     return CHECK_GOOD;
 }
 
-static enum check_result read_more(struct backfill *backfill, const struct store_at *at,
-                                   const struct store_value *value)
+static enum check_result read_more(struct backfill *backfill, const struct store_at *op,
+                                   const struct store_value *object)
 {
     char *buffer = malloc(READ_BYTES);
     enum check_result result = buffer ? CHECK_GOOD : CHECK_FAILED;
-    for (int i = 0; i < STEP_READS && result == CHECK_GOOD && backfill->offset < value->size; i++) {
-        uint64_t left = value->size - backfill->offset;
+    for (int i = 0; i < STEP_READS && result == CHECK_GOOD && backfill->offset < object->size;
+         i++) {
+        uint64_t left = object->size - backfill->offset;
         size_t len = left < READ_BYTES ? (size_t)left : READ_BYTES;
-        result = check_read(at, value, backfill->offset, buffer, len);
+        result = check_read(op, object, backfill->offset, buffer, len);
         if (result == CHECK_GOOD) {
             md5_update(backfill->md5, buffer, len);
             checksums_add(backfill->sums, buffer, len);
@@ -170,11 +171,11 @@ static enum check_result read_more(struct backfill *backfill, const struct store
     free(buffer);
     if (result != CHECK_GOOD)
         return result;
-    return backfill->offset < value->size ? CHECK_AGAIN : finish(backfill, at, value);
+    return backfill->offset < object->size ? CHECK_AGAIN : finish(backfill, op, object);
 }
 
-enum check_result backfill_step(struct backfill *backfill, const struct store_at *at,
-                                const struct store_value *value)
+enum check_result backfill_step(struct backfill *backfill, const struct store_at *op,
+                                const struct store_value *object)
 {
     pthread_mutex_t *lock = &backfill->all->lock;
     (void)pthread_mutex_lock(lock);
@@ -184,7 +185,7 @@ enum check_result backfill_step(struct backfill *backfill, const struct store_at
     (void)pthread_mutex_unlock(lock);
     if (result != CHECK_AGAIN)
         return result;
-    result = read_more(backfill, at, value);
+    result = read_more(backfill, op, object);
     (void)pthread_mutex_lock(lock);
     backfill->result = result;
     (void)pthread_mutex_unlock(lock);

@@ -23,13 +23,13 @@ struct backfills *backfills_new(void) MUST_CHECK;
 void backfills_free(struct backfills *all);
 
 /* Finds or starts the backfill of an open object. Returns NULL if there is no memory. */
-struct backfill *backfill_join(struct backfills *all, const struct store_value *value) MUST_CHECK;
+struct backfill *backfill_join(struct backfills *all, const struct store_value *object) MUST_CHECK;
 /* Accepts NULL. */
 void backfill_leave(struct backfill *backfill);
 
 /* Reads a few more megabytes of the object, or returns the result if there is one already. */
-enum check_result backfill_step(struct backfill *backfill, const struct store_at *at,
-                                const struct store_value *value) MUST_CHECK;
+enum check_result backfill_step(struct backfill *backfill, const struct store_at *op,
+                                const struct store_value *object) MUST_CHECK;
 
 /* The encoded checksums, after backfill_step() has returned CHECK_GOOD. */
 const struct buf *backfill_checksums(const struct backfill *backfill);

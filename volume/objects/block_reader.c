@@ -14,24 +14,24 @@
 
 struct block_reader {
     struct backfills *backfills;
-    const struct store_at *at;
-    const struct store_value *value;
+    const struct store_at *op;
+    const struct store_value *object;
     int file;                  /* the checksum file, or -1 */
     struct backfill *backfill; /* the source of the checksums once the file has proved unusable */
     uint64_t page_number;      /* of the page below, or NO_PAGE */
     char page[CHECKSUM_PAGE];
 };
 
-struct block_reader *block_reader_new(struct backfills *backfills, const struct store_at *at,
-                                      const struct store_value *value)
+struct block_reader *block_reader_new(struct backfills *backfills, const struct store_at *op,
+                                      const struct store_value *object)
 {
     struct block_reader *reader = malloc(sizeof *reader);
     if (reader)
         *reader = (struct block_reader){
             .backfills = backfills,
-            .at = at,
-            .value = value,
-            .file = checksum_file_open(at, value->attributes.md5, value->size),
+            .op = op,
+            .object = object,
+            .file = checksum_file_open(op, object->attributes.md5, object->size),
             .page_number = NO_PAGE};
     return reader;
 }
@@ -69,7 +69,7 @@ static bool load_page(struct block_reader *reader, uint64_t number)
 
 static enum check_result start_backfill(struct block_reader *reader)
 {
-    reader->backfill = backfill_join(reader->backfills, reader->value);
+    reader->backfill = backfill_join(reader->backfills, reader->object);
     return reader->backfill ? CHECK_AGAIN : CHECK_FAILED;
 }
 
@@ -79,9 +79,9 @@ enum check_result block_reader_read(struct block_reader *reader, uint64_t offset
     if (reader->file < 0 && !reader->backfill)
         return start_backfill(reader);
     enum check_result result =
-        reader->backfill ? backfill_step(reader->backfill, reader->at, reader->value) : CHECK_GOOD;
+        reader->backfill ? backfill_step(reader->backfill, reader->op, reader->object) : CHECK_GOOD;
     if (result == CHECK_GOOD)
-        result = check_read(reader->at, reader->value, offset, to, len);
+        result = check_read(reader->op, reader->object, offset, to, len);
     if (result != CHECK_GOOD)
         return result;
     for (size_t done = 0; done < len; done += CHECKSUM_BLOCK) {
@@ -91,7 +91,7 @@ enum check_result block_reader_read(struct block_reader *reader, uint64_t offset
             return start_backfill(reader);
         if (!checksums_block_matches(reader->page, block, to + done, block_len) &&
             !planted("skip-read-check")) {
-            check_log(reader->at, offset + done,
+            check_log(reader->op, offset + done,
                       "a block of the object does not match its checksum and is not sent", "");
             return CHECK_CORRUPT;
         }

@@ -16,8 +16,8 @@ struct backfills;
 struct block_reader;
 
 /* Blocks. The arguments must outlive the reader. Returns NULL if there is no memory. */
-struct block_reader *block_reader_new(struct backfills *backfills, const struct store_at *at,
-                                      const struct store_value *value) MUST_CHECK;
+struct block_reader *block_reader_new(struct backfills *backfills, const struct store_at *op,
+                                      const struct store_value *object) MUST_CHECK;
 /* May be called on an event loop. Accepts NULL. */
 void block_reader_free(struct block_reader *reader);
 

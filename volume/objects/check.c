@@ -12,14 +12,14 @@
 
 /* The disk is not marked as failed here, because it would then refuse the move to the quarantine.
  * The scrub does both, in the right order. */
-void check_log(const struct store_at *at, uint64_t offset, const char *error, const char *detail)
+void check_log(const struct store_at *op, uint64_t offset, const char *error, const char *detail)
 {
     log_event(LOG_ERROR, "get",
-              "request=%s subvolume=%u path=\"%s\" offset=%" PRIu64 " error=\"%s%s\"", at->request,
-              at->subvolume, at->file, offset, error, detail);
+              "request=%s subvolume=%u path=\"%s\" offset=%" PRIu64 " error=\"%s%s\"", op->request,
+              op->subvolume, op->file, offset, error, detail);
 }
 
-enum check_result check_md5(const struct store_at *at, const struct store_value *value,
+enum check_result check_md5(const struct store_at *op, const struct store_value *object,
                             struct md5 *md5)
 {
     unsigned char digest[MD5_SIZE];
@@ -27,28 +27,28 @@ enum check_result check_md5(const struct store_at *at, const struct store_value 
     if (md5_finish(md5, digest))
         return CHECK_FAILED;
     md5_hex(digest, hex);
-    if (!strcmp(hex, value->attributes.md5) || planted("skip-read-check"))
+    if (!strcmp(hex, object->attributes.md5) || planted("skip-read-check"))
         return CHECK_GOOD;
-    check_log(at, value->size, "the object is corrupt and is not sent. Its MD5 is ", hex);
+    check_log(op, object->size, "the object is corrupt and is not sent. Its MD5 is ", hex);
     return CHECK_CORRUPT;
 }
 
-enum check_result check_read(const struct store_at *at, const struct store_value *value,
+enum check_result check_read(const struct store_at *op, const struct store_value *object,
                              uint64_t offset, char *to, size_t len)
 {
-    const struct disk *disk = subvolume_disk(subvolumes_find(at->all, at->subvolume));
+    const struct disk *disk = subvolume_disk(subvolumes_find(op->all, op->subvolume));
     for (size_t got = 0; got < len;) {
-        ssize_t n = disk->read(value->fd, to + got, len - got, offset + got);
+        ssize_t n = disk->read(object->fd, to + got, len - got, offset + got);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && errno == ENOMEM)
             return CHECK_FAILED;
         if (n < 0) {
-            check_log(at, offset + got, "the object cannot be read: ", strerror(errno));
+            check_log(op, offset + got, "the object cannot be read: ", strerror(errno));
             return CHECK_UNREADABLE;
         }
         if (n == 0) {
-            check_log(at, offset + got, "the object became shorter while it was read", "");
+            check_log(op, offset + got, "the object became shorter while it was read", "");
             return CHECK_CORRUPT;
         }
         got += (size_t)n;
@@ -56,14 +56,14 @@ enum check_result check_read(const struct store_at *at, const struct store_value
     return CHECK_GOOD;
 }
 
-enum check_result check_small(const struct store_at *at, const struct store_value *value, char *to)
+enum check_result check_small(const struct store_at *op, const struct store_value *object, char *to)
 {
     struct md5 *md5 = md5_new();
     enum check_result result =
-        md5 ? check_read(at, value, 0, to, (size_t)value->size) : CHECK_FAILED;
+        md5 ? check_read(op, object, 0, to, (size_t)object->size) : CHECK_FAILED;
     if (result == CHECK_GOOD) {
-        md5_update(md5, to, (size_t)value->size);
-        result = check_md5(at, value, md5);
+        md5_update(md5, to, (size_t)object->size);
+        result = check_md5(op, object, md5);
     }
     md5_free(md5);
     return result;

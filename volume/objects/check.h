@@ -20,18 +20,18 @@ enum check_result {
 };
 
 /* Reads all of a small object into `to`, and compares it with its MD5. */
-enum check_result check_small(const struct store_at *at, const struct store_value *value,
+enum check_result check_small(const struct store_at *op, const struct store_value *object,
                               char *to) MUST_CHECK;
 
 /* Reads exactly `len` bytes at `offset`, without verifying them. */
-enum check_result check_read(const struct store_at *at, const struct store_value *value,
+enum check_result check_read(const struct store_at *op, const struct store_value *object,
                              uint64_t offset, char *to, size_t len) MUST_CHECK;
 
 /* Finishes `md5`, which has seen all of the object, and compares it with the stored MD5. */
-enum check_result check_md5(const struct store_at *at, const struct store_value *value,
+enum check_result check_md5(const struct store_at *op, const struct store_value *object,
                             struct md5 *md5) MUST_CHECK;
 
 /* Logs why the bytes at `offset` are not sent. The message is `error` followed by `detail`. */
-void check_log(const struct store_at *at, uint64_t offset, const char *error, const char *detail);
+void check_log(const struct store_at *op, uint64_t offset, const char *error, const char *detail);
 
 #endif

@@ -26,10 +26,10 @@ enum {
     SPILL_BYTES = 64 * 1024
 };
 
-static void file_path(const struct store_at *at, char path[FILE_PATH])
+static void file_path(const struct store_at *op, char path[FILE_PATH])
 {
     char name[CHECKSUM_NAME];
-    checksums_name(at->file, name);
+    checksums_name(op->file, name);
     (void)snprintf(path, FILE_PATH, DIRECTORY "/%c/%s", name[0], name);
 }
 
@@ -81,64 +81,64 @@ static bool rename_into_place(int root, const char *temp, char *path)
 
 /* A concurrent DELETE removes the object first and its checksum file second. Looking for the object
  * after the rename therefore guarantees that one of the two sides removes the file. */
-static bool publish(struct checksum_draft *draft, const struct store_at *at, int root)
+static bool publish(struct checksum_draft *draft, const struct store_at *op, int root)
 {
     char path[FILE_PATH];
     struct stat object;
-    file_path(at, path);
+    file_path(op, path);
     if (!rename_into_place(root, draft->temp, path))
         return false;
     draft->temp[0] = '\0';
-    if (fstatat(root, at->file, &object, AT_SYMLINK_NOFOLLOW) && errno == ENOENT)
+    if (fstatat(root, op->file, &object, AT_SYMLINK_NOFOLLOW) && errno == ENOENT)
         (void)unlinkat(root, path, 0);
     return true;
 }
 
 /* The files are tiny, so they may use the reserve of a full disk, as deletions do. */
-static void write_draft(struct checksum_draft *draft, const struct store_at *at,
+static void write_draft(struct checksum_draft *draft, const struct store_at *op,
                         const struct buf *output, bool last)
 {
-    struct subvolume *sub = subvolumes_find(at->all, at->subvolume);
+    struct subvolume *sub = subvolumes_find(op->all, op->subvolume);
     enum status st;
     int root = -1;
     if (!draft->failed && buf_ok(output))
-        root = draft->root ? *draft->root : store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+        root = draft->root ? *draft->root : store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     draft->failed = root < 0;
     if (draft->failed)
         return;
-    draft->failed = !append(draft, sub, root, output) || (last && !publish(draft, at, root));
+    draft->failed = !append(draft, sub, root, output) || (last && !publish(draft, op, root));
     if (draft->failed)
         log_event(LOG_WARN, "checksums",
                   "request=%s subvolume=%u path=\"%s\" error=\"cannot save the block checksums in "
                   "%s: %s\" advice=\"check the disk; the next read computes them again\"",
-                  at->request, at->subvolume, at->file, DIRECTORY, strerror(errno));
+                  op->request, op->subvolume, op->file, DIRECTORY, strerror(errno));
     if (!draft->root)
         (void)subvolume_disk(sub)->close(root);
 }
 
-void checksum_file_spill(struct checksum_draft *draft, const struct store_at *at,
+void checksum_file_spill(struct checksum_draft *draft, const struct store_at *op,
                          struct buf *output)
 {
     if (output->len < SPILL_BYTES)
         return;
-    write_draft(draft, at, output, false);
+    write_draft(draft, op, output, false);
     buf_clear(output);
 }
 
-bool checksum_file_commit(struct checksum_draft *draft, const struct store_at *at,
+bool checksum_file_commit(struct checksum_draft *draft, const struct store_at *op,
                           const struct buf *output)
 {
-    write_draft(draft, at, output, true);
-    checksum_file_discard(draft, at);
+    write_draft(draft, op, output, true);
+    checksum_file_discard(draft, op);
     return !draft->failed;
 }
 
 /* If this fails, the next start of the volume server removes the file. */
-void checksum_file_discard(struct checksum_draft *draft, const struct store_at *at)
+void checksum_file_discard(struct checksum_draft *draft, const struct store_at *op)
 {
     struct subvolume *sub;
     enum status st;
-    int root = draft->temp[0] ? store_enter(at, SUBVOLUME_READ, &sub, &st) : -1;
+    int root = draft->temp[0] ? store_enter(op, SUBVOLUME_READ, &sub, &st) : -1;
     if (root >= 0) {
         (void)unlinkat(root, draft->temp, 0);
         (void)subvolume_disk(sub)->close(root);
@@ -148,13 +148,13 @@ void checksum_file_discard(struct checksum_draft *draft, const struct store_at *
 
 /* --- Reading --- */
 
-int checksum_file_open(const struct store_at *at, const char *md5, uint64_t size)
+int checksum_file_open(const struct store_at *op, const char *md5, uint64_t size)
 {
     char path[FILE_PATH], expected[CHECKSUM_TRAILER_MAX], found[CHECKSUM_TRAILER_MAX];
     struct subvolume *sub;
     enum status st;
-    file_path(at, path);
-    int root = store_enter(at, SUBVOLUME_READ, &sub, &st);
+    file_path(op, path);
+    int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return -1;
     int fd = openat(root, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
@@ -171,10 +171,10 @@ int checksum_file_open(const struct store_at *at, const char *md5, uint64_t size
 
 /* --- Removing --- */
 
-void checksum_file_remove(const struct store_at *at, int root)
+void checksum_file_remove(const struct store_at *op, int root)
 {
     char path[FILE_PATH];
-    file_path(at, path);
+    file_path(op, path);
     (void)unlinkat(root, path, 0);
 }
 
@@ -191,12 +191,12 @@ static bool remove_older_in(DIR *dir, uint64_t before_ms, bool (*proceed)(void *
     return true;
 }
 
-void checksum_files_remove_older(const struct store_at *at, uint64_t before_ms,
+void checksum_files_remove_older(const struct store_at *op, uint64_t before_ms,
                                  bool (*proceed)(void *arg), void *arg)
 {
     struct subvolume *sub;
     enum status st;
-    int root = store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return;
     bool proceeds = true;

@@ -26,24 +26,24 @@ struct checksum_draft {
 };
 
 /* Moves `output` to the draft if it has grown large, which bounds the memory for huge objects. */
-void checksum_file_spill(struct checksum_draft *draft, const struct store_at *at,
+void checksum_file_spill(struct checksum_draft *draft, const struct store_at *op,
                          struct buf *output);
 /* Appends the rest of the output and makes the draft the checksum file of the object at `at`.
  * Returns false if that failed. The draft needs no cleanup afterwards. */
-bool checksum_file_commit(struct checksum_draft *draft, const struct store_at *at,
+bool checksum_file_commit(struct checksum_draft *draft, const struct store_at *op,
                           const struct buf *output);
 /* Removes the temporary file, if there is one. */
-void checksum_file_discard(struct checksum_draft *draft, const struct store_at *at);
+void checksum_file_discard(struct checksum_draft *draft, const struct store_at *op);
 
 /* Returns a descriptor, or -1 if there is no checksum file for an object with this MD5 and size. */
-int checksum_file_open(const struct store_at *at, const char *md5, uint64_t size) MUST_CHECK;
+int checksum_file_open(const struct store_at *op, const char *md5, uint64_t size) MUST_CHECK;
 
 /* Call this after removing the object. `root` is the open directory of its subvolume. */
-void checksum_file_remove(const struct store_at *at, int root);
+void checksum_file_remove(const struct store_at *op, int root);
 
 /* Removes the subvolume's checksum files that were last written before `before_ms` (Unix time).
  * Calls `proceed` regularly, and stops if it returns false. */
-void checksum_files_remove_older(const struct store_at *at, uint64_t before_ms,
+void checksum_files_remove_older(const struct store_at *op, uint64_t before_ms,
                                  bool (*proceed)(void *arg), void *arg);
 
 #endif

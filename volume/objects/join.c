@@ -11,16 +11,16 @@
 #include "volume/objects/writing.h"
 
 /* Appends the part to the joined object and adds its bytes to `md5`. */
-static enum status copy_part(struct join *join, const struct store_at *at,
+static enum status copy_part(struct join *join, const struct store_at *op,
                              const struct store_value *part, struct md5 *md5)
 {
-    struct subvolume *sub = subvolumes_find(at->all, at->subvolume);
+    struct subvolume *sub = subvolumes_find(op->all, op->subvolume);
     for (uint64_t offset = 0; offset < part->size;) {
         ssize_t got = subvolume_disk(sub)->read(part->fd, join->chunk, join->chunk_bytes, offset);
         if (got < 0 && errno == EINTR)
             continue;
         if (got <= 0)
-            return got ? subvolume_error(sub, at->request, "read", at->file, errno) : ST_DIGEST;
+            return got ? subvolume_error(sub, op->request, "read", op->file, errno) : ST_DIGEST;
         md5_update(md5, join->chunk, (size_t)got);
         enum status st = writing_copy(join->value, part->fd, offset, join->chunk, (size_t)got);
         offset += (uint64_t)got;
@@ -32,13 +32,13 @@ static enum status copy_part(struct join *join, const struct store_at *at,
 
 /* The joined object gets its own MD5, which would hide a corrupt part from every later check. Each
  * part is therefore compared with its expected MD5 while it is copied. */
-static enum status add_bytes(struct join *join, const struct store_at *at,
+static enum status add_bytes(struct join *join, const struct store_at *op,
                              const struct store_value *part, const char *expected)
 {
     unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
     struct md5 *md5 = md5_new();
-    enum status st = md5 ? copy_part(join, at, part, md5) : ST_NO_MEMORY;
+    enum status st = md5 ? copy_part(join, op, part, md5) : ST_NO_MEMORY;
     if (!st)
         st = md5_finish(md5, digest);
     md5_free(md5);
@@ -48,32 +48,32 @@ static enum status add_bytes(struct join *join, const struct store_at *at,
     return strncmp(hex, expected, MD5_HEX) ? ST_DIGEST : ST_OK;
 }
 
-static enum status add_size(struct join *join, UNUSED const struct store_at *at,
+static enum status add_size(struct join *join, UNUSED const struct store_at *op,
                             const struct store_value *part, UNUSED const char *expected)
 {
     join->size += part->size;
     return ST_OK;
 }
 
-typedef enum status part_action(struct join *join, const struct store_at *at,
+typedef enum status part_action(struct join *join, const struct store_at *op,
                                 const struct store_value *part, const char *expected);
 
 static enum status with_part(struct join *join, const char *line, size_t len, part_action *action)
 {
-    struct store_at at = *join->at;
+    struct store_at op = *join->at;
     struct store_value part;
     struct path path;
     if (len <= MD5_HEX || line[MD5_HEX] != ' ' ||
         path_parse(&path, line + MD5_HEX + 1, len - MD5_HEX - 1))
         return ST_BAD_REQUEST;
-    at.file = path.file;
-    enum status st = store_open(&at, &part);
+    op.file = path.file;
+    enum status st = store_open(&op, &part);
     if (!st) {
-        st = action(join, &at, &part, line);
-        (void)subvolume_disk(subvolumes_find(at.all, at.subvolume))->close(part.fd);
+        st = action(join, &op, &part, line);
+        (void)subvolume_disk(subvolumes_find(op.all, op.subvolume))->close(part.fd);
     }
     if (st == ST_DIGEST || part.damaged)
-        join->suspect(join->arg, at.file);
+        join->suspect(join->arg, op.file);
     return st;
 }
 

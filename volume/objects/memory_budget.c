@@ -14,27 +14,27 @@ struct memory_budget {
 
 struct memory_budget *memory_budget_new(size_t bytes)
 {
-    struct memory_budget *room = malloc(sizeof *room);
-    if (room)
-        atomic_init(&room->left, bytes);
-    return room;
+    struct memory_budget *budget = malloc(sizeof *budget);
+    if (budget)
+        atomic_init(&budget->left, bytes);
+    return budget;
 }
 
-void memory_budget_free(struct memory_budget *room)
+void memory_budget_free(struct memory_budget *budget)
 {
-    free(room);
+    free(budget);
 }
 
-bool memory_budget_take(struct memory_budget *room, size_t bytes)
+bool memory_budget_take(struct memory_budget *budget, size_t bytes)
 {
-    size_t left = atomic_load(&room->left);
+    size_t left = atomic_load(&budget->left);
     while (left >= bytes)
-        if (atomic_compare_exchange_weak(&room->left, &left, left - bytes))
+        if (atomic_compare_exchange_weak(&budget->left, &left, left - bytes))
             return true;
     return false;
 }
 
-void memory_budget_give_back(struct memory_budget *room, size_t bytes)
+void memory_budget_give_back(struct memory_budget *budget, size_t bytes)
 {
-    (void)atomic_fetch_add(&room->left, bytes);
+    (void)atomic_fetch_add(&budget->left, bytes);
 }

@@ -15,11 +15,11 @@ struct memory_budget;
 
 /* NULL: no memory. Nothing is allocated by it but itself: it only counts. */
 struct memory_budget *memory_budget_new(size_t bytes) MUST_CHECK;
-void memory_budget_free(struct memory_budget *room);
+void memory_budget_free(struct memory_budget *budget);
 
 /* False, at once, where less than `bytes` are left; then nothing was taken. */
-bool memory_budget_take(struct memory_budget *room, size_t bytes) MUST_CHECK;
+bool memory_budget_take(struct memory_budget *budget, size_t bytes) MUST_CHECK;
 /* What was taken. */
-void memory_budget_give_back(struct memory_budget *room, size_t bytes);
+void memory_budget_give_back(struct memory_budget *budget, size_t bytes);
 
 #endif

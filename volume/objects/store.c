@@ -32,25 +32,25 @@
 #include "volume/objects/verified_cache.h"
 
 /* The descriptor is the caller's, who closes it by the subvolume's disk. */
-int store_enter(const struct store_at *at, int use, struct subvolume **sub, enum status *st)
+int store_enter(const struct store_at *op, int use, struct subvolume **sub, enum status *st)
 {
-    *sub = subvolumes_get(at->all, at->subvolume);
+    *sub = subvolumes_get(op->all, op->subvolume);
     if (*sub)
-        return subvolume_enter(*sub, (enum subvolume_use)use, at->request, st);
+        return subvolume_enter(*sub, (enum subvolume_use)use, op->request, st);
     *st = ST_NO_MEMORY;
     return -1;
 }
 
 /* The fence is for masters that know of no turns. */
-enum status store_begin_change(const struct store_at *at, int root)
+enum status store_begin_change(const struct store_at *op, int root)
 {
-    const struct owners_change change = {.all = at->all,
-                                         .subvolume = at->subvolume,
+    const struct owners_change change = {.all = op->all,
+                                         .subvolume = op->subvolume,
                                          .root = root,
-                                         .by = &at->by,
-                                         .file = at->file,
-                                         .request = at->request};
-    if (at->fence && !fence_holds(at->fence, at->term, loop_now_ms()))
+                                         .by = &op->by,
+                                         .file = op->file,
+                                         .request = op->request};
+    if (op->fence && !fence_holds(op->fence, op->term, loop_now_ms()))
         return ST_NOT_LEADER;
     return owners_begin_change(&change);
 }
@@ -60,7 +60,7 @@ enum status store_begin_change(const struct store_at *at, int root)
 /* One attribute as text; "" where there is none. None is also one that is longer than any of ours
  * (ERANGE), or that this file system or its rights do not give: a value that was put there by other
  * means is one all the same. */
-static enum status read_attribute(struct subvolume *sub, int fd, const struct store_at *at,
+static enum status read_attribute(struct subvolume *sub, int fd, const struct store_at *op,
                                   const char *name, char *to, size_t max)
 {
     to[0] = '\0';
@@ -71,7 +71,7 @@ static enum status read_attribute(struct subvolume *sub, int fd, const struct st
     }
     if (errno == ENODATA || errno == EOPNOTSUPP || errno == ERANGE || errno == EPERM)
         return ST_OK;
-    return subvolume_error(sub, at->request, "read attributes", at->file, errno);
+    return subvolume_error(sub, op->request, "read attributes", op->file, errno);
 }
 
 /* Digits to the end; a sign, or white space, as strtoull() would take it, is no number of ours. Nor
@@ -90,16 +90,16 @@ bool store_is_header_value(const char *text)
 }
 
 /* `broken` is for the scrub: a digest that cannot be one is damage, where none at all is not. */
-enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_at *at,
+enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_at *op,
                                   struct store_attributes *attributes)
 {
     char md5[64], size[64], created[64], unlinked[64];
     enum status st;
     memset(attributes, 0, sizeof *attributes);
-    if ((st = read_attribute(sub, fd, at, "user.larder.md5", md5, sizeof md5)) ||
-        (st = read_attribute(sub, fd, at, "user.larder.size", size, sizeof size)) ||
-        (st = read_attribute(sub, fd, at, "user.larder.created", created, sizeof created)) ||
-        (st = read_attribute(sub, fd, at, "user.larder.unlinked", unlinked, sizeof unlinked)))
+    if ((st = read_attribute(sub, fd, op, "user.larder.md5", md5, sizeof md5)) ||
+        (st = read_attribute(sub, fd, op, "user.larder.size", size, sizeof size)) ||
+        (st = read_attribute(sub, fd, op, "user.larder.created", created, sizeof created)) ||
+        (st = read_attribute(sub, fd, op, "user.larder.unlinked", unlinked, sizeof unlinked)))
         return st;
     if (strlen(md5) != MD5_HEX || md5_parse(md5, attributes->md5))
         attributes->md5[0] = '\0';
@@ -114,41 +114,42 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
 
 /* Apart, because a listing does without: reading an attribute costs as much as opening the file.
  * What the fields are worth is judged when they are sent (answer.c). */
-static enum status read_header(struct subvolume *sub, int fd, const struct store_at *at,
-                               struct store_value *value)
+static enum status read_stored_headers(struct subvolume *sub, int fd, const struct store_at *op,
+                                       struct store_value *object)
 {
-    char *type = value->attributes.type;
-    enum status st = read_attribute(sub, fd, at, "user.larder.type", type, META_TYPE_MAX + 1);
+    char *type = object->attributes.type;
+    enum status st = read_attribute(sub, fd, op, "user.larder.type", type, META_TYPE_MAX + 1);
     if (!st && !store_is_header_value(type))
         type[0] = '\0';
     if (!st)
-        st = read_attribute(sub, fd, at, "user.larder.fields", value->fields, sizeof value->fields);
-    value->attributes.has_fields = !st && value->fields[0];
+        st = read_attribute(sub, fd, op, "user.larder.fields", object->fields,
+                            sizeof object->fields);
+    object->attributes.has_fields = !st && object->fields[0];
     return st;
 }
 
 /* --- Reading --- */
 
 /* Opens the file, if it is one. -1 and *st. A link is not followed, and a pipe not waited for. */
-static int open_file(struct subvolume *sub, int root, const struct store_at *at, struct stat *is,
+static int open_file(struct subvolume *sub, int root, const struct store_at *op, struct stat *info,
                      enum status *st)
 {
     const struct disk *disk = subvolume_disk(sub);
-    *st = at->file[0] ? ST_OK : ST_CONFLICT;
+    *st = op->file[0] ? ST_OK : ST_CONFLICT;
     if (*st)
         return -1;
-    int fd = disk->open(root, at->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY, 0);
+    int fd = disk->open(root, op->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY, 0);
     if (fd < 0) {
-        bool nothing =
+        bool missing =
             errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == ENAMETOOLONG;
-        *st = nothing ? ST_NOT_FOUND : subvolume_error(sub, at->request, "open", at->file, errno);
+        *st = missing ? ST_NOT_FOUND : subvolume_error(sub, op->request, "open", op->file, errno);
         return -1;
     }
-    if (disk->stat(fd, is))
-        *st = subvolume_error(sub, at->request, "stat", at->file, errno);
-    else if (S_ISDIR(is->st_mode))
+    if (disk->stat(fd, info))
+        *st = subvolume_error(sub, op->request, "stat", op->file, errno);
+    else if (S_ISDIR(info->st_mode))
         *st = ST_CONFLICT;
-    else if (!S_ISREG(is->st_mode))
+    else if (!S_ISREG(info->st_mode))
         *st = ST_NOT_FOUND;
     if (!*st)
         return fd;
@@ -158,35 +159,35 @@ static int open_file(struct subvolume *sub, int root, const struct store_at *at,
 
 /* A file of another size than its attribute says was torn by a crash or cut by a file system. It is
  * shown as missing, so that a reader is sent to another copy, and told to the log each time. */
-static bool has_right_size(const struct store_at *at, const struct store_value *value)
+static bool has_right_size(const struct store_at *op, const struct store_value *object)
 {
-    const struct store_attributes *attributes = &value->attributes;
-    if (!attributes->has_size || attributes->size == value->size)
+    const struct store_attributes *attributes = &object->attributes;
+    if (!attributes->has_size || attributes->size == object->size)
         return true;
     log_event(LOG_ERROR, "store",
               "request=%s subvolume=%u path=\"%s\" size=%" PRIu64 " expected=%" PRIu64
               " error=\"the value is damaged, and treated as missing\"",
-              at->request, at->subvolume, at->file, value->size, attributes->size);
+              op->request, op->subvolume, op->file, object->size, attributes->size);
     return false;
 }
 
 /* What identifies the file, and this state of it, is taken from the descriptor and not from its
  * name, which may be another's by now. */
-static void describe(struct store_value *value, const struct stat *is)
+static void copy_stat(struct store_value *object, const struct stat *info)
 {
-    value->size = (uint64_t)is->st_size;
-    value->modified = is->st_mtime;
-    value->device = is->st_dev;
-    value->inode = is->st_ino;
-    value->changed = is->st_ctim;
+    object->size = (uint64_t)info->st_size;
+    object->modified = info->st_mtime;
+    object->device = info->st_dev;
+    object->inode = info->st_ino;
+    object->changed = info->st_ctim;
 }
 
-struct verified_file store_identify(const struct store_value *value)
+struct verified_file store_identify(const struct store_value *object)
 {
-    const struct stat file = {.st_dev = value->device,
-                              .st_ino = value->inode,
-                              .st_ctim = value->changed,
-                              .st_size = (off_t)value->size};
+    const struct stat file = {.st_dev = object->device,
+                              .st_ino = object->inode,
+                              .st_ctim = object->changed,
+                              .st_size = (off_t)object->size};
     return store_identify_file(&file);
 }
 
@@ -202,58 +203,58 @@ struct verified_file store_identify_file(const struct stat *file)
 }
 
 /* A damaged value is not open afterwards, though `value` describes it. */
-enum status store_open(const struct store_at *at, struct store_value *value)
+enum status store_open(const struct store_at *op, struct store_value *object)
 {
     struct subvolume *sub;
     enum status st;
-    value->damaged = false;
-    int root = store_enter(at, SUBVOLUME_READ, &sub, &st);
+    object->damaged = false;
+    int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return st;
-    struct stat is;
-    value->fd = open_file(sub, root, at, &is, &st);
+    struct stat info;
+    object->fd = open_file(sub, root, op, &info, &st);
     (void)subvolume_disk(sub)->close(root);
-    if (value->fd < 0)
+    if (object->fd < 0)
         return st;
-    describe(value, &is);
-    st = store_read_attributes(sub, value->fd, at, &value->attributes);
+    copy_stat(object, &info);
+    st = store_read_attributes(sub, object->fd, op, &object->attributes);
     if (!st)
-        st = read_header(sub, value->fd, at, value);
-    value->damaged = !st && !has_right_size(at, value);
-    if (value->damaged)
+        st = read_stored_headers(sub, object->fd, op, object);
+    object->damaged = !st && !has_right_size(op, object);
+    if (object->damaged)
         st = ST_NOT_FOUND;
     if (st)
-        (void)subvolume_disk(sub)->close(value->fd);
+        (void)subvolume_disk(sub)->close(object->fd);
     return st;
 }
 
 /* The attributes are those of the file in this very state, or it is not found. It was opened by way
  * of the right disk once, and its device and inode say that it is that file still. */
-static bool is_known(const struct disk *disk, struct verified_cache *trusted,
-                     struct store_value *value)
+static bool is_in_cache(const struct disk *disk, struct verified_cache *cache,
+                        struct store_value *object)
 {
-    struct stat is;
-    if (disk->stat(value->fd, &is) || !S_ISREG(is.st_mode))
+    struct stat info;
+    if (disk->stat(object->fd, &info) || !S_ISREG(info.st_mode))
         return false;
-    describe(value, &is);
-    struct verified_file file = store_identify(value);
-    return verified_cache_attributes(trusted, &file, &value->attributes);
+    copy_stat(object, &info);
+    struct verified_file file = store_identify(object);
+    return verified_cache_attributes(cache, &file, &object->attributes);
 }
 
-bool store_open_now(const struct store_at *at, struct verified_cache *trusted,
-                    struct store_value *value)
+bool store_open_now(const struct store_at *op, struct verified_cache *cache,
+                    struct store_value *object)
 {
-    struct subvolume *sub = subvolumes_find(at->all, at->subvolume);
+    struct subvolume *sub = subvolumes_find(op->all, op->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
-    value->damaged = false;
-    value->fields[0] = '\0'; /* `trusted` does not know values that have some */
-    value->fd = sub && at->file[0] ? subvolume_open_now(sub, at->file, flags) : -1;
-    if (value->fd < 0)
+    object->damaged = false;
+    object->fields[0] = '\0'; /* `trusted` does not know values that have some */
+    object->fd = sub && op->file[0] ? subvolume_open_now(sub, op->file, flags) : -1;
+    if (object->fd < 0)
         return false;
     const struct disk *disk = subvolume_disk(sub);
-    if (is_known(disk, trusted, value))
+    if (is_in_cache(disk, cache, object))
         return true;
-    (void)disk->close(value->fd);
+    (void)disk->close(object->fd);
     return false;
 }
 
@@ -267,28 +268,28 @@ static bool write_attribute(const struct disk *disk, int fd, const char *name, c
 /* The MD5 comes last, and nothing is synced: after a failure or a crash the file still lacks its
  * MD5, so the master is asked again. `created` stays absent, because it decides who may change the
  * file and whether it can be an orphan. */
-void store_restore_attributes(const struct store_at *at, const struct store_value *value)
+void store_restore_attributes(const struct store_at *op, const struct store_value *object)
 {
-    const struct verified_file verified = store_identify(value);
+    const struct verified_file verified = store_identify(object);
     struct subvolume *sub;
-    struct stat is;
+    struct stat info;
     enum status st;
     char size[32];
-    int root = store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return;
     const struct disk *disk = subvolume_disk(sub);
-    int fd = open_file(sub, root, at, &is, &st);
+    int fd = open_file(sub, root, op, &info, &st);
     (void)disk->close(root);
     if (fd < 0)
         return;
-    const struct verified_file now = store_identify_file(&is);
-    (void)snprintf(size, sizeof size, "%" PRIu64, value->size);
+    const struct verified_file now = store_identify_file(&info);
+    (void)snprintf(size, sizeof size, "%" PRIu64, object->size);
     if (!memcmp(&now, &verified, sizeof now) &&
         write_attribute(disk, fd, "user.larder.size", size) &&
-        write_attribute(disk, fd, "user.larder.type", value->attributes.type) &&
-        write_attribute(disk, fd, "user.larder.fields", value->fields))
-        (void)write_attribute(disk, fd, "user.larder.md5", value->attributes.md5);
+        write_attribute(disk, fd, "user.larder.type", object->attributes.type) &&
+        write_attribute(disk, fd, "user.larder.fields", object->fields))
+        (void)write_attribute(disk, fd, "user.larder.md5", object->attributes.md5);
     (void)disk->close(fd);
 }
 
@@ -297,31 +298,31 @@ void store_restore_attributes(const struct store_at *at, const struct store_valu
 /* By the last part of the name within its open directory. EISDIR is what Linux says of a directory;
  * other systems say EPERM. */
 static enum status remove_in(struct subvolume *sub, const struct parents *p,
-                             const struct store_at *at)
+                             const struct store_at *op)
 {
-    if (subvolume_disk(sub)->unlink(p->fd, parents_name(at->file)) == 0)
+    if (subvolume_disk(sub)->unlink(p->fd, parents_name(op->file)) == 0)
         return ST_OK;
     if (errno == ENOENT || errno == ENAMETOOLONG)
         return ST_NOT_FOUND;
     return errno == EISDIR ? ST_CONFLICT
-                           : subvolume_error(sub, at->request, "unlink", at->file, errno);
+                           : subvolume_error(sub, op->request, "unlink", op->file, errno);
 }
 
 /* The directory is synced before it is told: a value that comes back after a power failure would be
  * one that a client has seen deleted. */
-enum status store_delete(const struct store_at *at)
+enum status store_delete(const struct store_at *op)
 {
     struct subvolume *sub;
     struct parents p;
     enum status st;
-    int root = store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return st;
-    st = at->file[0] ? parents_open(&p, sub, root, at->file, false, at->request) : ST_CONFLICT;
+    st = op->file[0] ? parents_open(&p, sub, root, op->file, false, op->request) : ST_CONFLICT;
     if (!st) {
-        st = store_begin_change(at, root);
+        st = store_begin_change(op, root);
         if (!st) {
-            st = remove_in(sub, &p, at);
+            st = remove_in(sub, &p, op);
             owners_end_change(sub);
         }
         /* Also where it was gone already: another may have removed it without an fsync yet. */
@@ -330,41 +331,41 @@ enum status store_delete(const struct store_at *at)
             st = closed;
     }
     if (!st)
-        checksum_file_remove(at, root);
+        checksum_file_remove(op, root);
     (void)subvolume_disk(sub)->close(root);
     return st;
 }
 
 /* Durably. */
-static enum status mark_unlinked(struct subvolume *sub, int fd, const struct store_at *at)
+static enum status mark_unlinked(struct subvolume *sub, int fd, const struct store_at *op)
 {
     const struct disk *disk = subvolume_disk(sub);
     if (disk->set_attribute(fd, "user.larder.unlinked", "1", 1))
         return errno == EOPNOTSUPP
                    ? ST_NOT_IMPLEMENTED
-                   : subvolume_error(sub, at->request, "set attribute", at->file, errno);
+                   : subvolume_error(sub, op->request, "set attribute", op->file, errno);
     if (disk->sync(fd))
-        return subvolume_sync_error(sub, at->request, "fsync", at->file, errno);
+        return subvolume_sync_error(sub, op->request, "fsync", op->file, errno);
     return ST_OK;
 }
 
 /* The mark is for an index made anew from volumes; the file stays. An fsync that failed earlier on
  * this disk is a failure here as well: what it has synced since may be lost (subvolume_failed()).
  */
-enum status store_unlink(const struct store_at *at)
+enum status store_unlink(const struct store_at *op)
 {
     struct subvolume *sub;
-    struct stat is;
+    struct stat info;
     enum status st;
-    int root = store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return st;
     const struct disk *disk = subvolume_disk(sub);
-    int fd = open_file(sub, root, at, &is, &st);
+    int fd = open_file(sub, root, op, &info, &st);
     if (fd >= 0) {
-        st = store_begin_change(at, root);
+        st = store_begin_change(op, root);
         if (!st) {
-            st = mark_unlinked(sub, fd, at);
+            st = mark_unlinked(sub, fd, op);
             owners_end_change(sub);
         }
         (void)disk->close(fd);

@@ -67,12 +67,12 @@ struct store_value {
 };
 
 /* Which file it is, and in which state, to the table of those that were verified. */
-struct verified_file store_identify(const struct store_value *value);
+struct verified_file store_identify(const struct store_value *object);
 struct verified_file store_identify_file(const struct stat *file);
 
 /* Enters the subvolume of `at`, see subvolume_enter(). A subvolume that is not known is made (in
  * memory). */
-int store_enter(const struct store_at *at, int use, struct subvolume **sub,
+int store_enter(const struct store_at *op, int use, struct subvolume **sub,
                 enum status *st) MUST_CHECK;
 
 /*
@@ -83,11 +83,11 @@ int store_enter(const struct store_at *at, int use, struct subvolume **sub,
  * be made for a master that another has followed meanwhile; ST_FORBIDDEN: the value is another's.
  * Nothing is to be changed then. Blocks.
  */
-enum status store_begin_change(const struct store_at *at, int root) MUST_CHECK;
+enum status store_begin_change(const struct store_at *op, int root) MUST_CHECK;
 
 /* Reads what attributes there are, but for the type, which stays ""; what cannot be read or
  * understood counts as not there, but for an I/O error. */
-enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_at *at,
+enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_at *op,
                                   struct store_attributes *attributes) MUST_CHECK;
 
 /* True for what may stand in a header field: attributes may have been written by anybody. */
@@ -95,24 +95,24 @@ bool store_is_header_value(const char *text) MUST_CHECK;
 
 /* Opens a value. ST_NOT_FOUND without one, or where its size is not the one that it must have
  * (logged, and value->damaged); ST_CONFLICT where it is a directory. */
-enum status store_open(const struct store_at *at, struct store_value *value) MUST_CHECK;
+enum status store_open(const struct store_at *op, struct store_value *object) MUST_CHECK;
 
 /* The same without waiting for a disk, for a loop: a value that `trusted` knows with its
  * attributes. False where anything is missing for that; nothing is open then. */
-bool store_open_now(const struct store_at *at, struct verified_cache *trusted,
-                    struct store_value *value) MUST_CHECK;
+bool store_open_now(const struct store_at *op, struct verified_cache *cache,
+                    struct store_value *object) MUST_CHECK;
 
 /* Writes the MD5, size and stored headers in `value` to a file that lacked the MD5 attribute and
  * has been verified. It does nothing if the file has changed since it was opened, or cannot be
  * written. It does not use value->fd. */
-void store_restore_attributes(const struct store_at *at, const struct store_value *value);
+void store_restore_attributes(const struct store_at *op, const struct store_value *object);
 
 /* Removes it, durably. ST_NOT_FOUND (that, too, is durable); ST_CONFLICT for a directory;
  * ST_NOT_LEADER. */
-enum status store_delete(const struct store_at *at) MUST_CHECK;
+enum status store_delete(const struct store_at *op) MUST_CHECK;
 
 /* Marks it as unlinked, durably. ST_NOT_FOUND; ST_NOT_IMPLEMENTED without attributes;
  * ST_NOT_LEADER. */
-enum status store_unlink(const struct store_at *at) MUST_CHECK;
+enum status store_unlink(const struct store_at *op) MUST_CHECK;
 
 #endif

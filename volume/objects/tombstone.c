@@ -49,8 +49,8 @@ static enum status read_generation(int root, const char *path, uint64_t *generat
 /* --- One key's --- */
 
 /* What is done to the tombstone of one key; on the stack. */
-struct work {
-    const struct store_at *at;
+struct update {
+    const struct store_at *op;
     struct subvolume *sub;
     int root; /* the subvolume's directory */
     const char *path;
@@ -59,79 +59,81 @@ struct work {
 };
 
 /* Notes and logs an error; the status for the client. */
-static enum status failed(const struct work *work, const char *doing, int err)
+static enum status failed(const struct update *update, const char *action, int err)
 {
-    return subvolume_error(work->sub, work->at->request, doing, work->path, err);
+    return subvolume_error(update->sub, update->op->request, action, update->path, err);
 }
 
 /* The new one as a temp file, with its content on the disk. */
-static enum status write_temp(struct work *work)
+static enum status write_temp(struct update *update)
 {
-    const struct disk *disk = subvolume_disk(work->sub);
+    const struct disk *disk = subvolume_disk(update->sub);
     char line[32];
-    size_t len = (size_t)snprintf(line, sizeof line, "%" PRIu64 "\n", work->generation);
+    size_t len = (size_t)snprintf(line, sizeof line, "%" PRIu64 "\n", update->generation);
     enum status st = ST_OK;
-    int fd = subvolume_make_temp(work->sub, work->root, work->temp);
+    int fd = subvolume_make_temp(update->sub, update->root, update->temp);
     if (fd < 0) {
-        work->temp[0] = '\0';
-        return failed(work, "make a temp file", errno);
+        update->temp[0] = '\0';
+        return failed(update, "make a temp file", errno);
     }
     for (size_t done = 0; done < len && !st;) {
         ssize_t n = disk->write(fd, line + done, len - done);
         if (n > 0)
             done += (size_t)n;
         else if (n == 0 || errno != EINTR)
-            st = failed(work, "write", n < 0 ? errno : EIO);
+            st = failed(update, "write", n < 0 ? errno : EIO);
     }
     if (!st && disk->sync(fd))
-        st = subvolume_sync_error(work->sub, work->at->request, "fsync", work->path, errno);
+        st = subvolume_sync_error(update->sub, update->op->request, "fsync", update->path, errno);
     if (disk->close(fd) && !st)
-        st = failed(work, "close", errno);
+        st = failed(update, "close", errno);
     return st;
 }
 
 /* With subvolume_lock(). One that says nothing (damaged) is replaced: what is asked for now is
  * known for certain. */
-static enum status replace(struct work *work, int dir)
+static enum status replace(struct update *update, int dir)
 {
-    uint64_t before;
-    enum status st = read_generation(work->root, work->path, &before);
-    if (!st && before >= work->generation)
+    uint64_t current;
+    enum status st = read_generation(update->root, update->path, &current);
+    if (!st && current >= update->generation)
         return ST_OK;
     if (st && st != ST_NOT_FOUND && st != ST_CORRUPT) {
         log_event(LOG_ERROR, "tombstone", "request=%s path=\"%s\" doing=read error=\"%s\"",
-                  work->at->request, work->path, status_text(st));
+                  update->op->request, update->path, status_text(st));
         return st;
     }
-    if (subvolume_disk(work->sub)->rename(work->root, work->temp, dir, parents_name(work->path)))
-        return failed(work, "rename", errno);
-    work->temp[0] = '\0';
+    if (subvolume_disk(update->sub)
+            ->rename(update->root, update->temp, dir, parents_name(update->path)))
+        return failed(update, "rename", errno);
+    update->temp[0] = '\0';
     return ST_OK;
 }
 
 /* With subvolume_lock(). */
-static enum status drop(struct work *work, int dir)
+static enum status drop(struct update *update, int dir)
 {
-    if (subvolume_disk(work->sub)->unlink(dir, parents_name(work->path)) == 0)
+    if (subvolume_disk(update->sub)->unlink(dir, parents_name(update->path)) == 0)
         return ST_OK;
-    return errno == ENOENT ? ST_NOT_FOUND : failed(work, "unlink", errno);
+    return errno == ENOENT ? ST_NOT_FOUND : failed(update, "unlink", errno);
 }
 
 /* The directory is synced also where nothing was changed: another may have done so without an fsync
  * yet. Directories stay, as those of values. */
-static enum status change(struct work *work, enum status (*how)(struct work *work, int dir),
-                          bool make)
+static enum status change(struct update *update,
+                          enum status (*action)(struct update *update, int dir), bool create)
 {
     struct parents p;
-    enum status st = parents_open(&p, work->sub, work->root, work->path, make, work->at->request);
+    enum status st =
+        parents_open(&p, update->sub, update->root, update->path, create, update->op->request);
     if (st)
         return st;
-    st = store_begin_change(work->at, work->root);
+    st = store_begin_change(update->op, update->root);
     if (!st) {
-        subvolume_lock(work->sub);
-        st = how(work, p.fd);
-        subvolume_unlock(work->sub);
-        owners_end_change(work->sub);
+        subvolume_lock(update->sub);
+        st = action(update, p.fd);
+        subvolume_unlock(update->sub);
+        owners_end_change(update->sub);
     }
     enum status closed = parents_close(&p, st == ST_OK || st == ST_NOT_FOUND);
     return closed ? closed : st;
@@ -139,41 +141,41 @@ static enum status change(struct work *work, enum status (*how)(struct work *wor
 
 /* Where a key's tombstone stands: under the name of its generation 0, whatever was deleted. So
  * there is one a key, and its name tells the key after the loss of an index. */
-static enum status work_on(const struct store_at *at, const struct key *key, bool puts,
-                           uint64_t generation)
+static enum status update_tombstone(const struct store_at *op, const struct key *key, bool writes,
+                                    uint64_t generation)
 {
     struct buf path = BUF_INIT;
-    struct work work = {.at = at, .root = -1, .generation = generation};
+    struct update update = {.op = op, .root = -1, .generation = generation};
     buf_adds(&path, TOMBSTONES);
     enum status st = name_path(&path, key, 0, NAMING_LARDER);
     if (!st && !buf_ok(&path))
         st = ST_NO_MEMORY;
-    work.path = buf_text(&path);
+    update.path = buf_text(&path);
     if (!st)
-        work.root = store_enter(at, SUBVOLUME_DELETE, &work.sub, &st);
+        update.root = store_enter(op, SUBVOLUME_DELETE, &update.sub, &st);
     /* A disk that has no directory yet gets one: the deletion must be kept all the same. */
-    if (work.root < 0 && st == ST_NOT_FOUND && puts)
-        work.root = store_enter(at, SUBVOLUME_WRITE, &work.sub, &st);
-    if (work.root >= 0) {
-        st = puts ? write_temp(&work) : ST_OK;
+    if (update.root < 0 && st == ST_NOT_FOUND && writes)
+        update.root = store_enter(op, SUBVOLUME_WRITE, &update.sub, &st);
+    if (update.root >= 0) {
+        st = writes ? write_temp(&update) : ST_OK;
         if (!st)
-            st = change(&work, puts ? replace : drop, puts);
-        if (work.temp[0] && subvolume_disk(work.sub)->unlink(work.root, work.temp))
-            (void)failed(&work, "remove the temp file", errno);
-        (void)subvolume_disk(work.sub)->close(work.root);
+            st = change(&update, writes ? replace : drop, writes);
+        if (update.temp[0] && subvolume_disk(update.sub)->unlink(update.root, update.temp))
+            (void)failed(&update, "remove the temp file", errno);
+        (void)subvolume_disk(update.sub)->close(update.root);
     }
     buf_free(&path);
     return st;
 }
 
-enum status tombstone_put(const struct store_at *at, const struct key *key, uint64_t generation)
+enum status tombstone_put(const struct store_at *op, const struct key *key, uint64_t generation)
 {
-    return planted("forget-tombstone") ? ST_OK : work_on(at, key, true, generation);
+    return planted("forget-tombstone") ? ST_OK : update_tombstone(op, key, true, generation);
 }
 
-enum status tombstone_drop(const struct store_at *at, const struct key *key)
+enum status tombstone_drop(const struct store_at *op, const struct key *key)
 {
-    return work_on(at, key, false, 0);
+    return update_tombstone(op, key, false, 0);
 }
 
 /* --- All of a subvolume --- */
@@ -181,7 +183,7 @@ enum status tombstone_drop(const struct store_at *at, const struct key *key)
 /* Directories are kept open while the answer leaves, as that of a listing is. Nothing is sorted.
  * Not by fts(3): glibc's takes a readdir that fails for the end of the directory. */
 struct tombstone_walk {
-    const struct store_at *at; /* the caller's */
+    const struct store_at *op; /* the caller's */
     struct subvolume *sub;
     int root;        /* the subvolume's directory; -1: nothing was ever written there */
     struct buf path; /* of the entry at hand, below `root` */
@@ -190,16 +192,16 @@ struct tombstone_walk {
         size_t len; /* of its path */
     } open[DEPTH_MAX];
     unsigned depth;     /* so many are open; 0 at the end */
-    const char *before; /* what comes before the next one */
+    const char *prefix; /* what comes before the next one */
 };
 
 /* What cannot be read ends the walk with an error, so the connection is cut: a rebuild that missed
  * a tombstone would bring a deleted key back. What is not there was dropped meanwhile. */
-static enum status unlisted(const struct tombstone_walk *walk, int err)
+static enum status list_error(const struct tombstone_walk *walk, int err)
 {
     return err == ENOENT
                ? ST_OK
-               : subvolume_error(walk->sub, walk->at->request, "list", buf_text(&walk->path), err);
+               : subvolume_error(walk->sub, walk->op->request, "list", buf_text(&walk->path), err);
 }
 
 static enum status descend(struct tombstone_walk *walk)
@@ -208,21 +210,21 @@ static enum status descend(struct tombstone_walk *walk)
         return ST_OK; /* no key has such a name */
     DIR *dir = disk_list(walk->root, buf_text(&walk->path), 0);
     if (!dir)
-        return unlisted(walk, errno);
+        return list_error(walk, errno);
     walk->open[walk->depth].dir = dir;
     walk->open[walk->depth++].len = walk->path.len;
     return ST_OK;
 }
 
-enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct store_at *at)
+enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct store_at *op)
 {
     enum status st;
     struct tombstone_walk *w = calloc(1, sizeof *w);
     if (!w)
         return ST_NO_MEMORY;
-    w->at = at;
-    w->before = "{\"tombstones\": [\n";
-    w->root = store_enter(at, SUBVOLUME_READ, &w->sub, &st);
+    w->op = op;
+    w->prefix = "{\"tombstones\": [\n";
+    w->root = store_enter(op, SUBVOLUME_READ, &w->sub, &st);
     if (w->root >= 0) {
         buf_adds(&w->path, TOMBSTONES);
         st = buf_ok(&w->path) ? descend(w) : ST_NO_MEMORY;
@@ -237,15 +239,15 @@ enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct stor
 
 static enum status visit(struct tombstone_walk *walk, struct buf *out, const char *name)
 {
-    struct stat is;
+    struct stat info;
     uint64_t generation = 0;
     buf_addf(&walk->path, "/%s", name);
     if (!buf_ok(&walk->path))
         return ST_NO_MEMORY;
-    if (fstatat(walk->root, buf_text(&walk->path), &is, AT_SYMLINK_NOFOLLOW))
-        return unlisted(walk, errno);
-    if (!S_ISREG(is.st_mode))
-        return S_ISDIR(is.st_mode) ? descend(walk) : ST_OK;
+    if (fstatat(walk->root, buf_text(&walk->path), &info, AT_SYMLINK_NOFOLLOW))
+        return list_error(walk, errno);
+    if (!S_ISREG(info.st_mode))
+        return S_ISDIR(info.st_mode) ? descend(walk) : ST_OK;
     const char *path = buf_text(&walk->path) + sizeof TOMBSTONES; /* "aa/bb/NAME" */
     enum status st = read_generation(walk->root, buf_text(&walk->path), &generation);
     if (st == ST_CORRUPT) {
@@ -256,10 +258,10 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
     } else if (st) {
         return st == ST_NOT_FOUND ? ST_OK : st;
     }
-    buf_addf(out, "%s{\"path\": ", walk->before);
+    buf_addf(out, "%s{\"path\": ", walk->prefix);
     json_add_string(out, path, strlen(path));
     buf_addf(out, ", \"generation\": %" PRIu64 "}", generation);
-    walk->before = ",\n";
+    walk->prefix = ",\n";
     return ST_OK;
 }
 
@@ -272,7 +274,7 @@ enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bo
         errno = 0;
         const struct dirent *entry = readdir(walk->open[walk->depth - 1].dir);
         if (!entry) {
-            st = errno ? unlisted(walk, errno) : ST_OK;
+            st = errno ? list_error(walk, errno) : ST_OK;
             (void)closedir(walk->open[--walk->depth].dir);
         } else if (entry->d_name[0] != '.') {
             st = visit(walk, out, entry->d_name);
@@ -280,7 +282,7 @@ enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bo
     }
     *more = walk->depth > 0;
     if (!st && !*more)
-        buf_adds(out, walk->before[0] == ',' ? "]}\n" : "{\"tombstones\": []}\n");
+        buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"tombstones\": []}\n");
     return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
 

@@ -14,14 +14,14 @@
 
 /* A value with a longer Content-Type, or with header fields that are kept, is known without its
  * attributes. */
-enum { WAYS = 8, SETS = VERIFIED_CACHE_ENTRIES / WAYS, LOCKS = 64, TYPE = 38 };
+enum { WAYS = 8, SETS = VERIFIED_CACHE_ENTRIES / WAYS, LOCKS = 64, TYPE_SIZE = 38 };
 
 struct entry {
     struct verified_file file;
-    uint64_t until; /* loop_now_ms(); 0: empty */
-    bool described; /* what follows is known */
+    uint64_t expires;    /* loop_now_ms(); 0: empty */
+    bool has_attributes; /* what follows is known */
     char md5[MD5_HEX + 1];
-    char type[TYPE];
+    char type[TYPE_SIZE];
 };
 
 struct verified_cache {
@@ -31,17 +31,17 @@ struct verified_cache {
 
 struct verified_cache *verified_cache_new(void)
 {
-    struct verified_cache *trusted = calloc(1, sizeof *trusted);
-    for (unsigned i = 0; trusted && i < LOCKS; i++)
-        (void)pthread_mutex_init(&trusted->locks[i], NULL);
-    return trusted;
+    struct verified_cache *cache = calloc(1, sizeof *cache);
+    for (unsigned i = 0; cache && i < LOCKS; i++)
+        (void)pthread_mutex_init(&cache->locks[i], NULL);
+    return cache;
 }
 
-void verified_cache_free(struct verified_cache *trusted)
+void verified_cache_free(struct verified_cache *cache)
 {
-    for (unsigned i = 0; trusted && i < LOCKS; i++)
-        (void)pthread_mutex_destroy(&trusted->locks[i]);
-    free(trusted);
+    for (unsigned i = 0; cache && i < LOCKS; i++)
+        (void)pthread_mutex_destroy(&cache->locks[i]);
+    free(cache);
 }
 
 /* Inodes come in rows, and devices are few: a multiplication spreads them (Knuth's, 2^64 / phi). */
@@ -53,101 +53,101 @@ static unsigned set_of(const struct verified_file *file)
 
 /* Locks the file's set, until leave(). The entry of the file, in whatever state; where there is
  * none *first is the one whose place it may take. */
-static struct entry *enter(struct verified_cache *trusted, const struct verified_file *file,
-                           struct entry **first)
+static struct entry *lock_and_find(struct verified_cache *cache, const struct verified_file *file,
+                                   struct entry **victim)
 {
     unsigned number = set_of(file);
-    struct entry *set = trusted->sets[number];
-    (void)pthread_mutex_lock(&trusted->locks[number % LOCKS]);
-    *first = set;
+    struct entry *set = cache->sets[number];
+    (void)pthread_mutex_lock(&cache->locks[number % LOCKS]);
+    *victim = set;
     for (struct entry *entry = set; entry < set + WAYS; entry++) {
         if (entry->file.inode == file->inode && entry->file.device == file->device)
             return entry;
-        if (entry->until < (*first)->until)
-            *first = entry;
+        if (entry->expires < (*victim)->expires)
+            *victim = entry;
     }
     return NULL;
 }
 
 /* The same, but only where the entry is of the file in this very state, and holds still. */
-static struct entry *enter_good(struct verified_cache *trusted, const struct verified_file *file,
-                                uint64_t now_ms)
+static struct entry *lock_and_find_valid(struct verified_cache *cache,
+                                         const struct verified_file *file, uint64_t now_ms)
 {
-    struct entry *first;
-    struct entry *entry = enter(trusted, file, &first);
-    bool good = entry && entry->until > now_ms && entry->file.size == file->size &&
+    struct entry *victim;
+    struct entry *entry = lock_and_find(cache, file, &victim);
+    bool good = entry && entry->expires > now_ms && entry->file.size == file->size &&
                 entry->file.changed_ns == file->changed_ns;
     return good ? entry : NULL;
 }
 
-static void leave(struct verified_cache *trusted, const struct verified_file *file)
+static void unlock(struct verified_cache *cache, const struct verified_file *file)
 {
-    (void)pthread_mutex_unlock(&trusted->locks[set_of(file) % LOCKS]);
+    (void)pthread_mutex_unlock(&cache->locks[set_of(file) % LOCKS]);
 }
 
 /* What an answer needs of them, where it fits. */
-static void describe(struct entry *entry, const struct store_attributes *attributes)
+static void set_attributes(struct entry *entry, const struct store_attributes *attributes)
 {
     if (!attributes || attributes->broken || attributes->has_fields ||
-        strlen(attributes->type) >= TYPE)
+        strlen(attributes->type) >= TYPE_SIZE)
         return;
     memcpy(entry->md5, attributes->md5, sizeof entry->md5);
-    memcpy(entry->type, attributes->type, TYPE);
-    entry->described = true;
+    memcpy(entry->type, attributes->type, TYPE_SIZE);
+    entry->has_attributes = true;
 }
 
-void verified_cache_add(struct verified_cache *trusted, const struct verified_file *file,
+void verified_cache_add(struct verified_cache *cache, const struct verified_file *file,
                         const struct store_attributes *attributes, uint64_t now_ms)
 {
-    struct entry *first;
+    struct entry *victim;
     if (file->inode == 0)
         return;
-    struct entry *entry = enter(trusted, file, &first);
-    entry = entry ? entry : first;
-    *entry = (struct entry){.file = *file, .until = now_ms + VERIFIED_CACHE_MS};
-    describe(entry, attributes);
-    leave(trusted, file);
+    struct entry *entry = lock_and_find(cache, file, &victim);
+    entry = entry ? entry : victim;
+    *entry = (struct entry){.file = *file, .expires = now_ms + VERIFIED_CACHE_MS};
+    set_attributes(entry, attributes);
+    unlock(cache, file);
 }
 
-bool verified_cache_has(struct verified_cache *trusted, const struct verified_file *file,
+bool verified_cache_has(struct verified_cache *cache, const struct verified_file *file,
                         uint64_t now_ms)
 {
-    bool has = enter_good(trusted, file, now_ms) != NULL;
-    leave(trusted, file);
+    bool has = lock_and_find_valid(cache, file, now_ms) != NULL;
+    unlock(cache, file);
     return has;
 }
 
-bool verified_cache_attributes(struct verified_cache *trusted, const struct verified_file *file,
+bool verified_cache_attributes(struct verified_cache *cache, const struct verified_file *file,
                                struct store_attributes *attributes)
 {
-    const struct entry *entry = enter_good(trusted, file, loop_now_ms());
-    bool described = entry && entry->described;
-    if (described) {
+    const struct entry *entry = lock_and_find_valid(cache, file, loop_now_ms());
+    bool has_attributes = entry && entry->has_attributes;
+    if (has_attributes) {
         memcpy(attributes->md5, entry->md5, sizeof entry->md5);
-        memcpy(attributes->type, entry->type, TYPE);
+        memcpy(attributes->type, entry->type, TYPE_SIZE);
         attributes->size = file->size;
         attributes->has_size = true;
         attributes->created = 0;
         attributes->unlinked = attributes->has_fields = attributes->broken = false;
     }
-    leave(trusted, file);
-    return described;
+    unlock(cache, file);
+    return has_attributes;
 }
 
-void verified_cache_describe(struct verified_cache *trusted, const struct verified_file *file,
+void verified_cache_describe(struct verified_cache *cache, const struct verified_file *file,
                              const struct store_attributes *attributes)
 {
-    struct entry *entry = enter_good(trusted, file, loop_now_ms());
-    if (entry && !entry->described)
-        describe(entry, attributes);
-    leave(trusted, file);
+    struct entry *entry = lock_and_find_valid(cache, file, loop_now_ms());
+    if (entry && !entry->has_attributes)
+        set_attributes(entry, attributes);
+    unlock(cache, file);
 }
 
-void verified_cache_remove(struct verified_cache *trusted, const struct verified_file *file)
+void verified_cache_remove(struct verified_cache *cache, const struct verified_file *file)
 {
-    struct entry *first;
-    struct entry *entry = enter(trusted, file, &first);
+    struct entry *victim;
+    struct entry *entry = lock_and_find(cache, file, &victim);
     if (entry)
-        *entry = (struct entry){.until = 0};
-    leave(trusted, file);
+        *entry = (struct entry){.expires = 0};
+    unlock(cache, file);
 }

@@ -39,13 +39,13 @@
 /* A big value goes to the disk while it arrives, so that the fsync at its end does not take long.
  */
 enum {
-    SPREAD_BYTES = 2 * 1024 * 1024,
+    WRITEBACK_BYTES = 2 * 1024 * 1024,
     LARGE = 256 * 1024, /* what is larger keeps others from waiting for it: see disk_queue.h */
     RENAME_TRIES = 3
 };
 
 struct writing {
-    const struct store_at *at; /* the caller's */
+    const struct store_at *op; /* the caller's */
     struct subvolume *sub;
     const struct disk *disk;
     int root; /* the subvolume's directory */
@@ -60,27 +60,27 @@ struct writing {
     uint64_t written;
     uint64_t counted;       /* bytes that were subtracted from the free space of the disk */
     uint64_t spread;        /* bytes that are on their way to the disk */
-    struct stat is;         /* of the temp file, when it was complete; st_ino 0: not known */
+    struct stat info;       /* of the temp file, when it was complete; st_ino 0: not known */
     bool ready;             /* complete, synced and closed: may be put in its place */
     struct parents parents; /* while it is being put there: */
-    bool placing;           /* they are open */
+    bool has_parents;       /* they are open */
 };
 
-static enum status failed(struct writing *w, const char *doing, int err)
+static enum status failed(struct writing *w, const char *action, int err)
 {
-    return subvolume_error(w->sub, w->at->request, doing, w->at->file, err);
+    return subvolume_error(w->sub, w->op->request, action, w->op->file, err);
 }
 
 /* --- Beginning --- */
 
-enum status writing_begin(struct writing **writing, const struct store_at *at)
+enum status writing_begin(struct writing **writing, const struct store_at *op)
 {
     enum status st = ST_NO_MEMORY;
     struct writing *w = malloc(sizeof *w);
     if (!w)
         return ST_NO_MEMORY;
-    *w = (struct writing){.at = at, .fd = -1, .md5 = md5_new(), .sums = checksums_new()};
-    w->root = w->md5 && w->sums ? store_enter(at, SUBVOLUME_WRITE, &w->sub, &st) : -1;
+    *w = (struct writing){.op = op, .fd = -1, .md5 = md5_new(), .sums = checksums_new()};
+    w->root = w->md5 && w->sums ? store_enter(op, SUBVOLUME_WRITE, &w->sub, &st) : -1;
     if (w->root >= 0) {
         w->disk = subvolume_disk(w->sub);
         w->sums_file.root = &w->root;
@@ -135,7 +135,7 @@ static void hash(struct writing *w, const void *data, size_t len)
 {
     md5_update(w->md5, data, len);
     checksums_add(w->sums, data, len);
-    checksum_file_spill(&w->sums_file, w->at, checksums_output(w->sums));
+    checksum_file_spill(&w->sums_file, w->op, checksums_output(w->sums));
 }
 
 static void count_on_same_disk(void *arg, struct subvolume *sub)
@@ -147,13 +147,13 @@ static void count_on_same_disk(void *arg, struct subvolume *sub)
 
 /* Free space is measured only once per second. Counting a large object while it grows, for every
  * subvolume on its file system, keeps fast writers from running through the reserve in between. */
-static enum status wrote(struct writing *w)
+static enum status after_write(struct writing *w)
 {
-    if (w->written - w->counted >= SPREAD_BYTES) {
-        subvolumes_each(w->at->all, count_on_same_disk, w);
+    if (w->written - w->counted >= WRITEBACK_BYTES) {
+        subvolumes_each(w->op->all, count_on_same_disk, w);
         w->counted = w->written;
     }
-    if (w->direct || w->written - w->spread < SPREAD_BYTES)
+    if (w->direct || w->written - w->spread < WRITEBACK_BYTES)
         return ST_OK;
     if (w->disk->spread(w->fd, w->spread, w->written - w->spread) && errno != ENOSYS &&
         errno != EINVAL && errno != ESPIPE && errno != EOPNOTSUPP && errno != EPERM)
@@ -168,7 +168,7 @@ enum status writing_add(struct writing *w, const void *data, size_t len)
         disk_queue_large(subvolume_queue(w->sub));
     hash(w, data, len);
     enum status st = write_all(w, data, len);
-    return st ? st : wrote(w);
+    return st ? st : after_write(w);
 }
 
 /* What the kernel does not copy, for whatever reason, is written: that tells of a bad disk. */
@@ -181,7 +181,7 @@ enum status writing_copy(struct writing *w, int fd, uint64_t offset, const void 
     size_t copied = n > 0 ? (size_t)n : 0;
     w->written += copied;
     enum status st = write_all(w, (const char *)data + copied, len - copied);
-    return st ? st : wrote(w);
+    return st ? st : after_write(w);
 }
 
 /* --- Finishing --- */
@@ -201,15 +201,15 @@ static enum status set_attribute(struct writing *w, const char *name, const char
 /* Without them the value would be another one to its readers, so they are kept or it is refused.
  * ext4 has 4 KiB at most for all attributes of a file, and says ENOSPC as for a full disk: which is
  * noticed by the next write. */
-static enum status set_fields(struct writing *w, const char *fields)
+static enum status set_headers(struct writing *w, const char *headers)
 {
-    if (w->disk->set_attribute(w->fd, "user.larder.fields", fields, strlen(fields)) == 0)
+    if (w->disk->set_attribute(w->fd, "user.larder.fields", headers, strlen(headers)) == 0)
         return ST_OK;
     switch (errno) {
     /* Without its encoding a value is no use to anybody; the others are good to have. */
     case EOPNOTSUPP:
     case ENOSYS:
-        return strstr(fields, "Content-Encoding: ") ? ST_NOT_IMPLEMENTED : ST_OK;
+        return strstr(headers, "Content-Encoding: ") ? ST_NOT_IMPLEMENTED : ST_OK;
     case ENOSPC:
     case E2BIG:
     case ERANGE:
@@ -229,7 +229,7 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     (void)snprintf(number, sizeof number, "%" PRIu64, w->written);
     enum status st = set_attribute(w, "user.larder.size", number, &supported);
     if (!st) { /* with a 0 before it where no store's master sent it (volume/disk/owner.h) */
-        (void)snprintf(number, sizeof number, "%s%" PRIu64, w->at->by.id[0] ? "" : "0",
+        (void)snprintf(number, sizeof number, "%s%" PRIu64, w->op->by.id[0] ? "" : "0",
                        loop_wall_ms());
         st = set_attribute(w, "user.larder.created", number, &supported);
     }
@@ -240,7 +240,7 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     if (!st && end->type && strcmp(end->type, META_TYPE_DEFAULT) != 0 &&
         strlen(end->type) <= META_TYPE_MAX)
         st = set_attribute(w, "user.larder.type", end->type, &supported);
-    return st || !end->fields ? st : set_fields(w, end->fields);
+    return st || !end->fields ? st : set_headers(w, end->fields);
 }
 
 static enum status check_digest(struct writing *w, struct writing_end *end)
@@ -256,8 +256,8 @@ static enum status check_digest(struct writing *w, struct writing_end *end)
 /* What is to be moved is all on the disk by now; which file it is, for identify(). */
 static enum status close_file(struct writing *w)
 {
-    if (fstat(w->fd, &w->is))
-        w->is.st_ino = 0;
+    if (fstat(w->fd, &w->info))
+        w->info.st_ino = 0;
     int fd = w->fd;
     w->fd = -1;
     return w->disk->close(fd) ? failed(w, "close", errno) : ST_OK;
@@ -267,32 +267,32 @@ static enum status close_file(struct writing *w)
 static void sync_files(struct writing_last *list, unsigned count)
 {
     struct disk_sync files[WRITING_MANY];
-    struct writing_last *whose[WRITING_MANY];
+    struct writing_last *items[WRITING_MANY];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
         if (!list[i].result) {
             files[n] = (struct disk_sync){.fd = list[i].value->fd};
-            whose[n++] = &list[i];
+            items[n++] = &list[i];
         }
     if (n > 0 && !planted("skip-fsync"))
-        disk_queue_sync(subvolume_queue(whose[0]->value->sub), whose[0]->value->disk, files, n);
+        disk_queue_sync(subvolume_queue(items[0]->value->sub), items[0]->value->disk, files, n);
     for (unsigned i = 0; i < n; i++) {
-        struct writing *w = whose[i]->value;
-        whose[i]->result = files[i].err ? subvolume_sync_error(w->sub, w->at->request, "fsync",
-                                                               w->at->file, files[i].err)
+        struct writing *w = items[i]->value;
+        items[i]->result = files[i].err ? subvolume_sync_error(w->sub, w->op->request, "fsync",
+                                                               w->op->file, files[i].err)
                                         : close_file(w);
-        w->ready = whose[i]->result == ST_OK;
+        w->ready = items[i]->result == ST_OK;
     }
 }
 
 /* Moves the temp file into the open directory. */
 static enum status rename_into(struct writing *w, const struct parents *p, bool *replaced)
 {
-    const char *name = parents_name(w->at->file);
-    struct stat is;
+    const char *name = parents_name(w->op->file);
+    struct stat info;
     *replaced = false;
-    if (w->disk->stat_at(p->fd, name, &is) == 0) {
-        if (S_ISDIR(is.st_mode))
+    if (w->disk->stat_at(p->fd, name, &info) == 0) {
+        if (S_ISDIR(info.st_mode))
             return ST_CONFLICT;
         *replaced = true;
     } else if (errno != ENOENT) {
@@ -313,22 +313,22 @@ static enum status rename_into(struct writing *w, const struct parents *p, bool 
  * rename has changed its ctime. Plain calls: nothing durable depends on them. */
 static void identify(const struct writing *w, const struct parents *p, struct verified_file *stored)
 {
-    struct stat is;
+    struct stat info;
     stored->inode = 0;
-    if (w->is.st_ino != 0 &&
-        fstatat(p->fd, parents_name(w->at->file), &is, AT_SYMLINK_NOFOLLOW) == 0 &&
-        is.st_ino == w->is.st_ino && is.st_dev == w->is.st_dev)
-        *stored = store_identify_file(&is);
+    if (w->info.st_ino != 0 &&
+        fstatat(p->fd, parents_name(w->op->file), &info, AT_SYMLINK_NOFOLLOW) == 0 &&
+        info.st_ino == w->info.st_ino && info.st_dev == w->info.st_dev)
+        *stored = store_identify_file(&info);
 }
 
 /* ST_NOT_FOUND: somebody has removed the directory between the open and the rename. Whatever it
  * is, w->parents is to be closed if w->placing is set. */
-static enum status put_in_place(struct writing *w, struct writing_end *end)
+static enum status publish(struct writing *w, struct writing_end *end)
 {
-    enum status st = parents_open(&w->parents, w->sub, w->root, w->at->file, true, w->at->request);
-    w->placing = st == ST_OK;
+    enum status st = parents_open(&w->parents, w->sub, w->root, w->op->file, true, w->op->request);
+    w->has_parents = st == ST_OK;
     if (!st)
-        st = store_begin_change(w->at, w->root);
+        st = store_begin_change(w->op, w->root);
     if (!st) {
         st = rename_into(w, &w->parents, &end->replaced);
         owners_end_change(w->sub);
@@ -344,7 +344,7 @@ static void close_parents(struct writing_last *list, unsigned count)
     struct parents *placed[WRITING_MANY];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
-        if (list[i].value->placing) {
+        if (list[i].value->has_parents) {
             placed[n] = &list[i].value->parents;
             placed[n++]->changed = list[i].result == ST_OK;
         }
@@ -352,19 +352,19 @@ static void close_parents(struct writing_last *list, unsigned count)
         parents_close_many(placed, n);
     for (unsigned i = 0; i < count; i++) {
         struct writing *w = list[i].value;
-        if (w->placing && w->parents.result)
+        if (w->has_parents && w->parents.result)
             list[i].result = w->parents.result;
-        w->placing = false;
+        w->has_parents = false;
     }
 }
 
 /* Those that are synced, to their places. */
-static void put_all_in_place(struct writing_last *list, unsigned count)
+static void publish_all(struct writing_last *list, unsigned count)
 {
     for (int tries = 0; tries < RENAME_TRIES; tries++) {
         for (unsigned i = 0; i < count; i++)
             if (list[i].value->ready && (tries == 0 || list[i].result == ST_NOT_FOUND))
-                list[i].result = put_in_place(list[i].value, list[i].end);
+                list[i].result = publish(list[i].value, list[i].end);
         close_parents(list, count);
     }
     for (unsigned i = 0; i < count; i++)
@@ -378,9 +378,9 @@ static void save_checksums(struct writing *w, const struct writing_end *end)
 {
     if (w->written > CHECKSUMS_ABOVE && w->has_md5) {
         checksums_finish(w->sums, end->md5);
-        (void)checksum_file_commit(&w->sums_file, w->at, checksums_output(w->sums));
+        (void)checksum_file_commit(&w->sums_file, w->op, checksums_output(w->sums));
     } else if (end->replaced) {
-        checksum_file_remove(w->at, w->root);
+        checksum_file_remove(w->op, w->root);
     }
 }
 
@@ -394,7 +394,7 @@ void writing_abort(struct writing *w)
         (void)failed(w, "remove the temp file", errno);
     if (w->root >= 0)
         (void)w->disk->close(w->root);
-    checksum_file_discard(&w->sums_file, w->at);
+    checksum_file_discard(&w->sums_file, w->op);
     checksums_free(w->sums);
     md5_free(w->md5);
     free(w);
@@ -403,14 +403,14 @@ void writing_abort(struct writing *w)
 void writing_finish_many(struct writing_last *list, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
-        struct writing_last *last = &list[i];
-        last->end->stored.inode = 0;
-        last->result = check_digest(last->value, last->end);
-        if (!last->result)
-            last->result = set_attributes(last->value, last->end);
+        struct writing_last *item = &list[i];
+        item->end->stored.inode = 0;
+        item->result = check_digest(item->value, item->end);
+        if (!item->result)
+            item->result = set_attributes(item->value, item->end);
     }
     sync_files(list, count);
-    put_all_in_place(list, count);
+    publish_all(list, count);
     for (unsigned i = 0; i < count; i++) {
         struct writing *w = list[i].value;
         if (!list[i].result) {
@@ -424,7 +424,7 @@ void writing_finish_many(struct writing_last *list, unsigned count)
 
 enum status writing_finish(struct writing *w, struct writing_end *end)
 {
-    struct writing_last last = {.value = w, .end = end};
-    writing_finish_many(&last, 1);
-    return last.result;
+    struct writing_last item = {.value = w, .end = end};
+    writing_finish_many(&item, 1);
+    return item.result;
 }

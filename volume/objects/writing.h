@@ -22,7 +22,7 @@ struct writing;
 
 /* Enters the subvolume and makes the temp file. `at` must outlive it. ST_UNAVAILABLE,
  * ST_READ_ONLY, ST_NO_SPACE, ST_IO … */
-enum status writing_begin(struct writing **writing, const struct store_at *at) MUST_CHECK;
+enum status writing_begin(struct writing **writing, const struct store_at *op) MUST_CHECK;
 
 /* The value goes to the disk past the page cache, where the file system can do that, as long as
  * whole blocks come, in memory that begins at one. For copies that nobody is going to read soon. */

@@ -84,7 +84,7 @@ struct health_check {
         *owners;    /* to be told, too (`?owners`; it would be too long for older masters) */
     unsigned shard; /* that asks */
     unsigned count; /* of subvolumes so far */
-    struct subvolume_report own; /* of DIR itself */
+    struct subvolume_report top; /* of DIR itself */
     uint64_t free, total;        /* of the file systems that hold objects, each once */
     dev_t devices[64];           /* that were counted; beyond, one may be counted twice */
     unsigned device_count;
@@ -103,7 +103,7 @@ static bool is_counted(struct health_check *health, dev_t device)
 
 /* The same for every volume on this machine that is on this file system, until the next boot: so
  * that a master counts its room once. */
-static uint64_t device_mark(dev_t device)
+static uint64_t device_id(dev_t device)
 {
     char text[64] = "";
     int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
@@ -127,7 +127,7 @@ static void add_owner(struct buf *text, const char *name, const struct owner *ow
 }
 
 /* The turns that own some disk, each once, with its highest number. */
-struct turns {
+struct epoch_set {
     struct seen_epoch {
         unsigned shard;
         bool heard;
@@ -137,46 +137,46 @@ struct turns {
     bool failed;
 };
 
-static void note_turn(void *arg, const struct shard_owner *one, bool heard)
+static void collect_epoch(void *arg, const struct shard_owner *entry, bool heard)
 {
-    struct turns *turns = arg;
+    struct epoch_set *epochs = arg;
     size_t i = 0;
-    for (; i < turns->count && turns->list[i].shard <= one->shard; i++) {
-        struct seen_epoch *seen = &turns->list[i];
-        if (seen->shard != one->shard || strcmp(seen->owner.turn.id, one->owner.turn.id) != 0)
+    for (; i < epochs->count && epochs->list[i].shard <= entry->shard; i++) {
+        struct seen_epoch *seen = &epochs->list[i];
+        if (seen->shard != entry->shard || strcmp(seen->owner.turn.id, entry->owner.turn.id) != 0)
             continue;
         seen->heard = seen->heard || heard;
-        if (one->owner.turn.number > seen->owner.turn.number)
-            seen->owner = one->owner;
+        if (entry->owner.turn.number > seen->owner.turn.number)
+            seen->owner = entry->owner;
         return;
     }
-    struct seen_epoch *more = realloc(turns->list, (turns->count + 1) * sizeof *more);
-    if (!more) {
-        turns->failed = true;
+    struct seen_epoch *grown = realloc(epochs->list, (epochs->count + 1) * sizeof *grown);
+    if (!grown) {
+        epochs->failed = true;
         return;
     }
-    memmove(more + i + 1, more + i, (turns->count++ - i) * sizeof *more);
-    more[i] = (struct seen_epoch){.shard = one->shard, .heard = heard, .owner = one->owner};
-    turns->list = more;
+    memmove(grown + i + 1, grown + i, (epochs->count++ - i) * sizeof *grown);
+    grown[i] = (struct seen_epoch){.shard = entry->shard, .heard = heard, .owner = entry->owner};
+    epochs->list = grown;
 }
 
 /* larder-protocol(7), 'Owners with shards'. */
 static void add_shards(struct service *service, const struct http_request *req, struct buf *text)
 {
-    struct turns turns = {.count = 0};
+    struct epoch_set epochs = {.count = 0};
     struct buf list = BUF_INIT;
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++)
-        owners_each(service->all, i, note_turn, &turns);
+        owners_each(service->all, i, collect_epoch, &epochs);
     buf_addf(text, ",\"shard\":%u,\"shards\":[", flow_shard(req));
-    for (size_t i = 0; i < turns.count; i++)
-        if (i == 0 || turns.list[i].shard != turns.list[i - 1].shard)
-            buf_addf(text, "%s%u", i ? "," : "", turns.list[i].shard);
+    for (size_t i = 0; i < epochs.count; i++)
+        if (i == 0 || epochs.list[i].shard != epochs.list[i - 1].shard)
+            buf_addf(text, "%s%u", i ? "," : "", epochs.list[i].shard);
     buf_addc(text, ']');
-    size_t others = 0, count = http_request_header(req, "Larder-Shard") ? 0 : turns.count;
+    size_t others = 0, count = http_request_header(req, "Larder-Shard") ? 0 : epochs.count;
     for (size_t i = 0; i < count; i++)
-        if (turns.list[i].shard != 1) {
+        if (epochs.list[i].shard != 1) {
             buf_adds(text, others++ ? "},{" : ",\"others\":[{");
-            add_owner(text, "owner", &turns.list[i].owner, turns.list[i].heard);
+            add_owner(text, "owner", &epochs.list[i].owner, epochs.list[i].heard);
         }
     buf_adds(text, others ? "}]" : "");
     if (shard_list_get(service->shards, &list) &&
@@ -186,8 +186,8 @@ static void add_shards(struct service *service, const struct http_request *req, 
         buf_adds(text, ",\"list\":");
         json_add_string(text, list.data, list.len);
     }
-    text->failed = text->failed || turns.failed || !buf_ok(&list);
-    free(turns.list);
+    text->failed = text->failed || epochs.failed || !buf_ok(&list);
+    free(epochs.list);
     buf_free(&list);
 }
 
@@ -218,13 +218,13 @@ static void add_health(void *arg, struct subvolume *sub)
         bool other =
             !owners_report(health->owners, disk, health->shard, &owner, &heard) && owner.store[0];
         buf_addf(&health->text, ",\"id\":\"%s\",\"device\":\"%" PRIx64 "\",%s", report.id,
-                 device_mark(report.device), other ? "\"owner\":\"\"," : "");
+                 device_id(report.device), other ? "\"owner\":\"\"," : "");
         add_owner(&health->text, other ? "other" : "owner", &owner, heard);
     }
     buf_addc(&health->text, '}');
     /* The volume's own state is that of DIR: without it nothing can be identified or locked. */
     if (report.name[0] == '\0') {
-        health->own = report;
+        health->top = report;
     } else if (report.state != SUBVOLUME_MISSING && !is_counted(health, report.device)) {
         health->free += report.free;
         health->total += report.total;
@@ -247,12 +247,12 @@ void admin_health_start(struct service *service, struct http_request *req)
     struct health_check health = {.text = BUF_INIT,
                                   .shard = flow_shard(req),
                                   .owners = http_request_has(req, "owners") ? service->all : NULL};
-    const char *asker = http_request_header(req, "Larder-Master");
+    const char *sender = http_request_header(req, "Larder-Master");
     char master[ACCESS_LIST_ADDRESS];
     char name[VOLUME_NAME_MAX + 1];
     struct buf *text = &health.text;
-    if (asker)
-        access_list_heard(service->masters, http_request_peer(req), asker);
+    if (sender)
+        access_list_heard(service->masters, http_request_peer(req), sender);
     if (!access_list_living(service->masters, master))
         master[0] = '\0';
     store_name_get(service->called, name);
@@ -268,12 +268,12 @@ void admin_health_start(struct service *service, struct http_request *req)
     subvolumes_each(service->all, add_health, &health);
     /* DIR's own disk holds objects only if there are no subvolumes, or if some of them are on it.
      */
-    if (health.count == 1 && health.own.state != SUBVOLUME_MISSING) {
-        health.free = health.own.free;
-        health.total = health.own.total;
+    if (health.count == 1 && health.top.state != SUBVOLUME_MISSING) {
+        health.free = health.top.free;
+        health.total = health.top.total;
     }
     buf_addf(text, "},\"state\":\"%s\",\"free\":%" PRIu64 ",\"total\":%" PRIu64 ",\"scrub\":",
-             subvolume_state_text(health.own.state), health.free, health.total);
+             subvolume_state_text(health.top.state), health.free, health.total);
     add_scrub(text, service->scrub);
     if (health.owners)
         add_shards(service, req, text);
@@ -284,7 +284,7 @@ void admin_health_start(struct service *service, struct http_request *req)
 /* --- /admin/name: a POST goes by way of the pool, since names of masters may be resolved, and
  * files written --- */
 
-struct naming {
+struct name_request {
     struct flow flow;
     char name[VOLUME_NAME_MAX + 1];
 };
@@ -301,26 +301,26 @@ static void reply_name(struct service *service, struct http_request *req)
 }
 
 /* Who tells the name is a master, or pretends to be one; access_list.c has what comes of either. */
-static void name_kept(void *arg)
+static void save_name(void *arg)
 {
-    struct naming *naming = arg;
-    struct service *service = naming->flow.service;
-    access_list_named(service->masters, http_request_peer(naming->flow.req));
-    naming->flow.result = store_name_set(service->called, naming->name);
+    struct name_request *request = arg;
+    struct service *service = request->flow.service;
+    access_list_named(service->masters, http_request_peer(request->flow.req));
+    request->flow.result = store_name_set(service->called, request->name);
 }
 
-static void name_answered(void *arg)
+static void name_saved(void *arg)
 {
-    struct naming *naming = arg;
-    enum status st = naming->flow.result;
+    struct name_request *request = arg;
+    enum status st = request->flow.result;
     if (st && st != ST_BUSY)
         log_event(LOG_WARN, "called", "name=%s doing=\"write .larder/name\" error=\"%s\"",
-                  naming->name, status_text(st));
+                  request->name, status_text(st));
     if (st)
-        http_reply_status(naming->flow.req, st, NULL);
+        http_reply_status(request->flow.req, st, NULL);
     else
-        reply_name(naming->flow.service, naming->flow.req);
-    flow_free(&naming->flow);
+        reply_name(request->flow.service, request->flow.req);
+    flow_free(&request->flow);
 }
 
 void admin_name_start(struct service *service, struct http_request *req)
@@ -335,37 +335,38 @@ void admin_name_start(struct service *service, struct http_request *req)
         http_reply_status(req, ST_BAD_REQUEST, "expected ?name=host:port[/path], percent-encoded");
         return;
     }
-    struct naming *naming = flow_new(sizeof *naming, service, req, NULL);
-    if (!naming)
+    struct name_request *request = flow_new(sizeof *request, service, req, NULL);
+    if (!request)
         return;
-    memcpy(naming->name, name, sizeof name);
-    flow_run(&naming->flow, ST_OK, name_kept, name_answered);
+    memcpy(request->name, name, sizeof name);
+    flow_run(&request->flow, ST_OK, save_name, name_saved);
 }
 
 /* --- /admin/owner: a master wants to own a disk, or, with `Larder-Owner: gone` or `none`, lets go
  * of all disks of the volume (larder-protocol(7), 'Owners') --- */
 
-struct claiming {
+struct claim_request {
     struct flow flow;
     struct owner_claim claim;
-    bool ends; /* the owner lets go of all */
+    bool releases; /* the owner lets go of all */
     char why[OWNERS_WHY];
 };
 
-static bool read_claim(const struct http_request *req, struct claiming *claiming)
+static bool read_claim(const struct http_request *req, struct claim_request *request)
 {
-    struct owner_claim *claim = &claiming->claim;
+    struct owner_claim *claim = &request->claim;
     const char *owner = http_request_header(req, "Larder-Owner");
     const char *saw = http_request_header(req, "Larder-Saw");
-    const char *by = http_request_header(req, "Larder-Turn");
+    const char *epoch_header = http_request_header(req, "Larder-Turn");
     bool gone = owner && strcmp(owner, "gone") == 0;
     claim->shard = owner_parse_shard(http_request_header(req, "Larder-Shard"));
     claim->empty = http_request_header(req, "Larder-Empty") != NULL;
-    claiming->ends = gone || (owner && strcmp(owner, "none") == 0);
+    request->releases = gone || (owner && strcmp(owner, "none") == 0);
     if (gone)
         claim->owner.store[0] = '-'; /* some store's still */
-    return owner && (claiming->ends || owner_parse(&claim->owner, owner)) &&
-           (!saw || owner_parse_epoch(&claim->saw, saw)) && by && owner_parse_epoch(&claim->by, by);
+    return owner && (request->releases || owner_parse(&claim->owner, owner)) &&
+           (!saw || owner_parse_epoch(&claim->saw, saw)) && epoch_header &&
+           owner_parse_epoch(&claim->by, epoch_header);
 }
 
 static void reply_owner(struct service *service, struct http_request *req, unsigned subvolume)
@@ -380,27 +381,27 @@ static void reply_owner(struct service *service, struct http_request *req, unsig
     reply(req, "text/plain", &text);
 }
 
-static void owner_claimed(void *arg)
+static void apply_claim(void *arg)
 {
-    struct claiming *claiming = arg;
-    struct flow *flow = &claiming->flow;
+    struct claim_request *request = arg;
+    struct flow *flow = &request->flow;
     struct subvolumes *owners = flow->service->all;
-    if (claiming->ends)
-        flow->result = owners_end(owners, &claiming->claim, claiming->why);
-    else if (shard_list_admits(flow->service->shards, &claiming->claim, claiming->why))
-        flow->result = owners_claim(owners, flow->at.subvolume, &claiming->claim, claiming->why);
+    if (request->releases)
+        flow->result = owners_end(owners, &request->claim, request->why);
+    else if (shard_list_admits(flow->service->shards, &request->claim, request->why))
+        flow->result = owners_claim(owners, flow->at.subvolume, &request->claim, request->why);
     else
         flow->result = ST_CONFLICT;
     if (!flow->result && flow->at.subvolume == 0)
         shard_list_follow_owner(flow->service->shards);
 }
 
-static void owner_answered(void *arg)
+static void claim_applied(void *arg)
 {
-    struct claiming *claiming = arg;
-    struct flow *flow = &claiming->flow;
+    struct claim_request *request = arg;
+    struct flow *flow = &request->flow;
     if (flow->result)
-        http_reply_status(flow->req, flow->result, claiming->why[0] ? claiming->why : NULL);
+        http_reply_status(flow->req, flow->result, request->why[0] ? request->why : NULL);
     else
         reply_owner(flow->service, flow->req, flow->at.subvolume);
     flow_free(flow);
@@ -420,17 +421,17 @@ void admin_owner_start(struct service *service, struct http_request *req)
         reply_owner(service, req, subvolume);
         return;
     }
-    struct claiming *claiming = flow_new(sizeof *claiming, service, req, NULL);
-    if (!claiming)
+    struct claim_request *request = flow_new(sizeof *request, service, req, NULL);
+    if (!request)
         return;
-    claiming->flow.at.subvolume = subvolume;
-    flow_run(&claiming->flow, read_claim(req, claiming) ? ST_OK : ST_BAD_REQUEST, owner_claimed,
-             owner_answered);
+    request->flow.at.subvolume = subvolume;
+    flow_run(&request->flow, read_claim(req, request) ? ST_OK : ST_BAD_REQUEST, apply_claim,
+             claim_applied);
 }
 
 /* --- /admin/shards --- */
 
-struct telling {
+struct shards_request {
     struct flow flow;
     char why[OWNERS_WHY];
 };
@@ -443,20 +444,20 @@ static void reply_shards(struct service *service, struct http_request *req)
     reply(req, "text/plain", &text);
 }
 
-static void shards_kept(void *arg)
+static void save_shards(void *arg)
 {
-    struct telling *telling = arg;
-    struct flow *flow = &telling->flow;
+    struct shards_request *request = arg;
+    struct flow *flow = &request->flow;
     flow->result = shard_list_set(flow->service->shards, buf_text(&flow->body), &flow->at.by,
-                                  http_request_peer(flow->req), telling->why);
+                                  http_request_peer(flow->req), request->why);
 }
 
-static void shards_answered(void *arg)
+static void shards_saved(void *arg)
 {
-    struct telling *telling = arg;
-    struct flow *flow = &telling->flow;
+    struct shards_request *request = arg;
+    struct flow *flow = &request->flow;
     if (flow->result)
-        http_reply_status(flow->req, flow->result, telling->why[0] ? telling->why : NULL);
+        http_reply_status(flow->req, flow->result, request->why[0] ? request->why : NULL);
     else
         reply_shards(flow->service, flow->req);
     flow_free(flow);
@@ -464,7 +465,7 @@ static void shards_answered(void *arg)
 
 static void shards_read(void *flow, enum status st)
 {
-    flow_run(flow, st, shards_kept, shards_answered);
+    flow_run(flow, st, save_shards, shards_saved);
 }
 
 void admin_shards_start(struct service *service, struct http_request *req)
@@ -473,7 +474,7 @@ void admin_shards_start(struct service *service, struct http_request *req)
         reply_shards(service, req);
         return;
     }
-    struct telling *telling = flow_new(sizeof *telling, service, req, NULL);
-    if (telling)
-        flow_read_body(&telling->flow, OWNER_LIST_MAX, shards_read);
+    struct shards_request *request = flow_new(sizeof *request, service, req, NULL);
+    if (request)
+        flow_read_body(&request->flow, OWNER_LIST_MAX, shards_read);
 }

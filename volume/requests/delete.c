@@ -14,8 +14,7 @@
 #include "volume/requests/flow.h"
 #include "volume/service.h"
 
-struct delete
-{
+struct delete_request {
     struct flow flow;
     uint64_t generation; /* of the tombstone; so is the key */
     struct key key;
@@ -23,7 +22,7 @@ struct delete
 
 static void delete_finish(void *arg)
 {
-    struct delete *del = arg;
+    struct delete_request *del = arg;
     struct http_request *req = del->flow.req;
     if (del->flow.result == ST_NOT_IMPLEMENTED)
         http_reply_status(req, ST_NOT_IMPLEMENTED, "this file system keeps no attributes");
@@ -34,9 +33,9 @@ static void delete_finish(void *arg)
     flow_free(&del->flow);
 }
 
-static void delete_value(void *arg)
+static void delete_object(void *arg)
 {
-    struct delete *del = arg;
+    struct delete_request *del = arg;
     del->flow.result = store_delete(&del->flow.at);
 }
 
@@ -45,7 +44,7 @@ static void delete_value(void *arg)
  * for. */
 static void delete_with_tombstone(void *arg)
 {
-    struct delete *del = arg;
+    struct delete_request *del = arg;
     enum status st = tombstone_put(&del->flow.at, &del->key, del->generation);
     if (st == ST_NOT_FOUND) /* its temp file or a directory has vanished: there is no tombstone */
         st = ST_IO;
@@ -56,17 +55,17 @@ static void delete_with_tombstone(void *arg)
 
 static void delete_tombstone(void *arg)
 {
-    struct delete *del = arg;
+    struct delete_request *del = arg;
     del->flow.result = tombstone_drop(&del->flow.at, &del->key);
 }
 
 void delete_start(struct service *service, struct http_request *req, struct path *path)
 {
     const char *tombstone = http_request_header(req, "Larder-Tombstone");
-    void (*run)(void *arg) = delete_value;
+    void (*run)(void *arg) = delete_object;
     enum status st = ST_OK;
     size_t prefix;
-    struct delete *del = flow_new(sizeof *del, service, req, path);
+    struct delete_request *del = flow_new(sizeof *del, service, req, path);
     if (!del)
         return;
     atomic_fetch_add(&service->counters.deletes, 1);
@@ -80,24 +79,24 @@ void delete_start(struct service *service, struct http_request *req, struct path
         st = ST_BAD_REQUEST;
     else
         st = flow_admit(&del->flow, SUBVOLUME_DELETE, 0);
-    if (!st && !pull_give_up(&del->flow))
+    if (!st && !pull_cancel(&del->flow))
         st = ST_BUSY;
     flow_run(&del->flow, st, run, delete_finish);
 }
 
-static void unlink_value(void *arg)
+static void unlink_object(void *arg)
 {
-    struct delete *del = arg;
+    struct delete_request *del = arg;
     del->flow.result = store_unlink(&del->flow.at);
 }
 
 void unlink_start(struct service *service, struct http_request *req, struct path *path)
 {
-    struct delete *del = flow_new(sizeof *del, service, req, path);
+    struct delete_request *del = flow_new(sizeof *del, service, req, path);
     if (!del)
         return;
     atomic_fetch_add(&service->counters.unlinks, 1);
     flow_run(&del->flow,
              path->directory ? ST_NOT_FOUND : flow_admit(&del->flow, SUBVOLUME_DELETE, 0),
-             unlink_value, delete_finish);
+             unlink_object, delete_finish);
 }

@@ -51,9 +51,9 @@ enum {
 
 struct get {
     struct flow flow;
-    struct store_value value; /* its file is ours until it is -1 */
-    struct lookup lookup;     /* `found` is cleared after the attempt to restore attributes */
-    struct answer answer;
+    struct store_value object; /* its file is ours until it is -1 */
+    struct lookup lookup;      /* `found` is cleared after the attempt to restore attributes */
+    struct response_plan plan;
     struct block_reader *blocks; /* only for a large object that is verified */
     struct loop_timer *retry;    /* only after CHECK_WAIT */
     char *chunk;                 /* NULL if the response needs no verification */
@@ -67,7 +67,7 @@ struct get {
     bool started;                /* the response headers have been sent */
 };
 
-static bool get_now(struct get *get);
+static bool get_cached(struct get *get);
 static void get_open(void *arg); /* on the pool */
 static void get_opened(void *arg);
 static void get_plan(void *arg); /* on the pool */
@@ -77,7 +77,7 @@ static void get_wait(struct get *get);
 static void get_send_chunk(struct get *get);
 static void get_send_file(struct get *get);
 static void get_send(void *arg, bool alive);
-static void get_left(void *arg, int err);
+static void get_sent(void *arg, int err);
 static void get_fail(struct get *get);
 static void get_free(struct get *get);
 
@@ -86,10 +86,10 @@ void get_start(struct service *service, struct http_request *req, struct path *p
     struct get *get = flow_new(sizeof *get, service, req, path);
     if (!get)
         return;
-    get->value.fd = -1;
+    get->object.fd = -1;
     atomic_fetch_add(&service->counters.gets, 1);
     enum status st = flow_admit(&get->flow, SUBVOLUME_READ, 0);
-    if (st || !get_now(get))
+    if (st || !get_cached(get))
         flow_run(&get->flow, st, get_open, get_opened);
 }
 
@@ -100,9 +100,9 @@ static const struct disk *get_disk(const struct get *get)
 
 static void get_close(struct get *get)
 {
-    if (get->value.fd >= 0)
-        (void)close(get->value.fd);
-    get->value.fd = -1;
+    if (get->object.fd >= 0)
+        (void)close(get->object.fd);
+    get->object.fd = -1;
     block_reader_free(get->blocks);
     get->blocks = NULL;
 }
@@ -113,7 +113,7 @@ static void get_close(struct get *get)
  * the page cache, and be read from the disk again, in the middle of the response. */
 static bool is_large(const struct get *get)
 {
-    return get->value.size > CHECKSUMS_ABOVE;
+    return get->object.size > CHECKSUMS_ABOVE;
 }
 
 /* It was verified lately, and nothing of it has left the page cache since: that is what was
@@ -123,36 +123,36 @@ static bool is_large(const struct get *get)
  * GET may have found it gone, removed the entry, and be reading it from the disk, unverified, just
  * now.
  */
-static bool is_trusted(const struct get *get)
+static bool is_still_verified(const struct get *get)
 {
-    struct verified_cache *trusted = get->flow.service->trusted;
-    struct verified_file file = store_identify(&get->value);
-    return get_disk(get)->cached(get->value.fd, 0, get->value.size) == 1 &&
-           verified_cache_has(trusted, &file, loop_now_ms());
+    struct verified_cache *cache = get->flow.service->trusted;
+    struct verified_file file = store_identify(&get->object);
+    return get_disk(get)->cached(get->object.fd, 0, get->object.size) == 1 &&
+           verified_cache_has(cache, &file, loop_now_ms());
 }
 
 /* Without waiting for anything, and with half of the system calls. False: it takes the long way. */
-static bool get_now(struct get *get)
+static bool get_cached(struct get *get)
 {
-    const struct answer *answer = &get->answer;
-    struct store_value *value = &get->value;
+    const struct response_plan *plan = &get->plan;
+    struct store_value *object = &get->object;
     char bytes[COPY_MAX];
     size_t len;
-    if (!store_open_now(&get->flow.at, get->flow.service->trusted, value)) {
-        value->fd = -1;
+    if (!store_open_now(&get->flow.at, get->flow.service->trusted, object)) {
+        object->fd = -1;
         return false;
     }
-    answer_plan(&get->answer, get->flow.req, value);
-    len = (size_t)answer->length;
-    if (answer->sends && !is_trusted(get)) {
+    plan_response(&get->plan, get->flow.req, object);
+    len = (size_t)plan->length;
+    if (plan->sends && !is_still_verified(get)) {
         get_close(get);
         return false;
     }
     /* A small part leaves with its head in one piece. */
-    if (answer->sends && answer->length <= COPY_MAX &&
-        get_disk(get)->read_cached(value->fd, bytes, len, answer->offset) == (ssize_t)len) {
-        response_headers(answer, get->flow.req, value);
-        http_reply(get->flow.req, answer->status, bytes, len);
+    if (plan->sends && plan->length <= COPY_MAX &&
+        get_disk(get)->read_cached(object->fd, bytes, len, plan->offset) == (ssize_t)len) {
+        response_headers(plan, get->flow.req, object);
+        http_reply(get->flow.req, plan->status, bytes, len);
         get_free(get);
     } else {
         get_send_file(get);
@@ -169,19 +169,19 @@ static bool declines_check(const struct get *get)
 
 /* What is not trusted any more is forgotten before anybody reads it from the disk again, so that
  * nobody takes what comes from there for verified. */
-static bool has_to_be_verified(const struct get *get)
+static bool needs_verification(const struct get *get)
 {
-    const struct store_value *value = &get->value;
-    struct verified_cache *trusted = get->flow.service->trusted;
-    struct verified_file file = store_identify(value);
-    if (!get->answer.sends || !(value->attributes.md5[0] || value->attributes.broken))
+    const struct store_value *object = &get->object;
+    struct verified_cache *cache = get->flow.service->trusted;
+    struct verified_file file = store_identify(object);
+    if (!get->plan.sends || !(object->attributes.md5[0] || object->attributes.broken))
         return false;
-    if (verified_cache_has(trusted, &file, loop_now_ms())) {
-        if (is_trusted(get)) {
-            verified_cache_describe(trusted, &file, &value->attributes);
+    if (verified_cache_has(cache, &file, loop_now_ms())) {
+        if (is_still_verified(get)) {
+            verified_cache_describe(cache, &file, &object->attributes);
             return false;
         }
-        verified_cache_remove(trusted, &file);
+        verified_cache_remove(cache, &file);
     }
     return !declines_check(get);
 }
@@ -196,14 +196,14 @@ static uint64_t block_start(uint64_t offset)
 /* The number of bytes in all the blocks that the rest of the response touches. */
 static uint64_t blocks_left(const struct get *get)
 {
-    uint64_t end = block_start(get->answer.offset + get->answer.length + CHECKSUM_BLOCK - 1);
-    return (end < get->value.size ? end : get->value.size) -
-           block_start(get->answer.offset + get->sent);
+    uint64_t end = block_start(get->plan.offset + get->plan.length + CHECKSUM_BLOCK - 1);
+    return (end < get->object.size ? end : get->object.size) -
+           block_start(get->plan.offset + get->sent);
 }
 
 static bool allocate_chunk(struct get *get)
 {
-    get->capacity = (size_t)get->value.size;
+    get->capacity = (size_t)get->object.size;
     if (is_large(get))
         get->capacity = blocks_left(get) < CHUNK ? (size_t)blocks_left(get) : CHUNK;
     if (memory_budget_take(get->flow.service->room, get->capacity))
@@ -217,19 +217,19 @@ static bool allocate_chunk(struct get *get)
 static void get_open(void *arg)
 {
     struct get *get = arg;
-    get->flow.result = store_open(&get->flow.at, &get->value);
+    get->flow.result = store_open(&get->flow.at, &get->object);
     if (get->flow.result) {
-        get->suspect = get->flow.result == ST_IO || get->value.damaged;
-        get->value.fd = -1;
+        get->suspect = get->flow.result == ST_IO || get->object.damaged;
+        get->object.fd = -1;
         return;
     }
-    get->lookup = (struct lookup){.at = &get->flow.at, .value = &get->value};
+    get->lookup = (struct lookup){.at = &get->flow.at, .value = &get->object};
     get->needs_lookup = lookup_is_needed(get->flow.service->lookups, &get->lookup);
     if (!get->needs_lookup)
         get_plan(get);
 }
 
-static void note_check(struct get *get, enum check_result check)
+static void apply_check_result(struct get *get, enum check_result check)
 {
     get->check = check;
     get->suspect = check == CHECK_CORRUPT || check == CHECK_UNREADABLE;
@@ -241,7 +241,7 @@ static void note_check(struct get *get, enum check_result check)
         get->flow.result = ST_NO_MEMORY;
     if (check == CHECK_GOOD && get->lookup.found &&
         (!get->blocks || block_reader_verified_all(get->blocks))) {
-        store_restore_attributes(&get->flow.at, &get->value);
+        store_restore_attributes(&get->flow.at, &get->object);
         get->lookup.found = false;
     }
 }
@@ -252,24 +252,25 @@ static void note_check(struct get *get, enum check_result check)
 static void check_size(struct get *get)
 {
     if (!is_large(get)) {
-        note_check(get, allocate_chunk(get) ? check_small(&get->flow.at, &get->value, get->chunk)
-                                            : CHECK_FAILED);
+        apply_check_result(get, allocate_chunk(get)
+                                    ? check_small(&get->flow.at, &get->object, get->chunk)
+                                    : CHECK_FAILED);
     } else if (get->lookup.other_size) {
-        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.at, &get->value);
-        note_check(get, get->blocks ? CHECK_AGAIN : CHECK_FAILED);
+        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.at, &get->object);
+        apply_check_result(get, get->blocks ? CHECK_AGAIN : CHECK_FAILED);
     }
 }
 
 static void get_plan(void *arg)
 {
     struct get *get = arg;
-    answer_plan(&get->answer, get->flow.req, &get->value);
-    if (get->lookup.found && !get->answer.sends)
+    plan_response(&get->plan, get->flow.req, &get->object);
+    if (get->lookup.found && !get->plan.sends)
         check_size(get);
-    if (!has_to_be_verified(get))
+    if (!needs_verification(get))
         return;
     if (is_large(get))
-        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.at, &get->value);
+        get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.at, &get->object);
     if ((get->blocks || !is_large(get)) && allocate_chunk(get))
         get_read(get);
     else
@@ -278,23 +279,23 @@ static void get_plan(void *arg)
 
 static enum check_result read_small(struct get *get)
 {
-    struct verified_file file = store_identify(&get->value);
-    enum check_result result = check_small(&get->flow.at, &get->value, get->chunk);
+    struct verified_file file = store_identify(&get->object);
+    enum check_result result = check_small(&get->flow.at, &get->object, get->chunk);
     if (result == CHECK_GOOD)
-        verified_cache_add(get->flow.service->trusted, &file, &get->value.attributes,
+        verified_cache_add(get->flow.service->trusted, &file, &get->object.attributes,
                            loop_now_ms());
-    get->from = (size_t)get->answer.offset;
-    get->to = get->from + (size_t)get->answer.length;
+    get->from = (size_t)get->plan.offset;
+    get->to = get->from + (size_t)get->plan.length;
     return result;
 }
 
 static enum check_result read_blocks(struct get *get)
 {
     /* Block checksums exist only for the right size, so there is no need to read a block. */
-    if (!get->answer.sends)
+    if (!get->plan.sends)
         return block_reader_read(get->blocks, 0, NULL, 0);
-    uint64_t next = get->answer.offset + get->sent, start = block_start(next);
-    uint64_t wanted = get->answer.offset + get->answer.length - start;
+    uint64_t next = get->plan.offset + get->sent, start = block_start(next);
+    uint64_t wanted = get->plan.offset + get->plan.length - start;
     size_t len = blocks_left(get) < get->capacity ? (size_t)blocks_left(get) : get->capacity;
     get->from = (size_t)(next - start);
     get->to = wanted < len ? (size_t)wanted : len;
@@ -304,7 +305,7 @@ static enum check_result read_blocks(struct get *get)
 static void get_read(void *arg)
 {
     struct get *get = arg;
-    note_check(get, get->blocks ? read_blocks(get) : read_small(get));
+    apply_check_result(get, get->blocks ? read_blocks(get) : read_small(get));
     if (get->check == CHECK_GOOD && !get->started)
         atomic_fetch_add(&get->flow.service->counters.reads_verified, 1);
 }
@@ -339,10 +340,10 @@ static void read_again(void *arg)
  * this redirect, a client whose download broke off could hit the same block on every retry. */
 static bool redirect_if_suspect(struct get *get)
 {
-    const struct store_at *at = &get->flow.at;
+    const struct store_at *op = &get->flow.at;
     return get->blocks && !get->started &&
-           scrub_is_suspect(get->flow.service->scrub, at->subvolume, at->file) &&
-           answer_elsewhere(&get->flow);
+           scrub_is_suspect(get->flow.service->scrub, op->subvolume, op->file) &&
+           redirect_to_replica(&get->flow);
 }
 
 static void get_next(void *arg)
@@ -358,7 +359,7 @@ static void get_next(void *arg)
         get_wait(get);
     else if (get->started)
         get_send(get, true);
-    else if (get->answer.sends && (get->blocks || get->held))
+    else if (get->plan.sends && (get->blocks || get->held))
         get_send_chunk(get);
     else
         get_send_file(get);
@@ -388,17 +389,17 @@ static void get_wait(struct get *get)
 static void get_send_chunk(struct get *get)
 {
     struct http_request *req = get->flow.req;
-    const struct answer *answer = &get->answer;
-    response_headers(answer, req, &get->value);
+    const struct response_plan *plan = &get->plan;
+    response_headers(plan, req, &get->object);
     if (get->blocks) /* tells a master that it may continue with another replica after a failure */
         http_reply_header(req, "Larder-Verified", "blocks");
-    if (get->to - get->from == answer->length) {
+    if (get->to - get->from == plan->length) {
         get_close(get);
-        http_reply_block(req, answer->status, get->chunk + get->from, get->to - get->from, get_left,
+        http_reply_block(req, plan->status, get->chunk + get->from, get->to - get->from, get_sent,
                          get);
         return;
     }
-    http_reply_start_length(req, answer->status, answer->length);
+    http_reply_start_length(req, plan->status, plan->length);
     get->started = true;
     get_send(get, true);
 }
@@ -415,7 +416,7 @@ static void get_send(void *arg, bool alive)
         if (get->from < get->to)
             return;
     }
-    if (alive && get->sent < get->answer.length) {
+    if (alive && get->sent < get->plan.length) {
         read_again(get);
         return;
     }
@@ -426,27 +427,27 @@ static void get_send(void *arg, bool alive)
 /* By sendfile; or only its head. */
 static void get_send_file(struct get *get)
 {
-    const struct answer *answer = &get->answer;
+    const struct response_plan *plan = &get->plan;
     struct http_request *req = get->flow.req;
-    int fd = get->value.fd;
-    response_headers(answer, req, &get->value);
+    int fd = get->object.fd;
+    response_headers(plan, req, &get->object);
     /* This keeps a master from recording the size of a file that may be truncated. */
     if (get->lookup.failed || (get->lookup.found && !get->lookup.has_size))
         http_reply_header(req, "Larder-Unverified", "size");
-    if (answer->status / 100 == 2) {
-        get->value.fd = -1;
-        http_reply_file(req, answer->status, fd, answer->offset, answer->length, get_left, get);
+    if (plan->status / 100 == 2) {
+        get->object.fd = -1;
+        http_reply_file(req, plan->status, fd, plan->offset, plan->length, get_sent, get);
         return;
     }
-    if (answer->status == 416)
+    if (plan->status == 416)
         http_reply_status(req, ST_RANGE, NULL);
     else
-        http_reply(req, answer->status, NULL, 0);
+        http_reply(req, plan->status, NULL, 0);
     get_free(get);
 }
 
 /* Its bytes have left, or the reader has. A read that failed meanwhile has cut the connection. */
-static void get_left(void *arg, int err)
+static void get_sent(void *arg, int err)
 {
     struct get *get = arg;
     if (err)
@@ -487,7 +488,7 @@ static void get_fail(struct get *get)
         http_reply_end(get->flow.req, false);
     else if (st == ST_CONFLICT)
         get_redirect_to_directory(get);
-    else if ((st != ST_NOT_FOUND && !get->suspect) || !answer_elsewhere(&get->flow))
+    else if ((st != ST_NOT_FOUND && !get->suspect) || !redirect_to_replica(&get->flow))
         flow_refuse(get->flow.req, st);
     get_free(get);
 }

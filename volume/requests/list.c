@@ -61,7 +61,7 @@ void list_start(struct service *service, struct http_request *req, struct path *
 }
 
 /* `place` is a path of a volume, as "/svXX"; without one, DIR itself. */
-static void begin_at_place(struct service *service, struct http_request *req, enum list_kind kind)
+static void begin_for_disk(struct service *service, struct http_request *req, enum list_kind kind)
 {
     char place[PATH_LIMIT] = "";
     long place_len = flow_query(req, "place", place, sizeof place);
@@ -80,12 +80,12 @@ static void begin_at_place(struct service *service, struct http_request *req, en
 
 void admin_tombstones_start(struct service *service, struct http_request *req)
 {
-    begin_at_place(service, req, LIST_TOMBSTONES);
+    begin_for_disk(service, req, LIST_TOMBSTONES);
 }
 
 void admin_quarantine_start(struct service *service, struct http_request *req)
 {
-    begin_at_place(service, req, LIST_QUARANTINE);
+    begin_for_disk(service, req, LIST_QUARANTINE);
 }
 
 /* The directory stays open between two pieces, until list_close(): a client that takes its time
@@ -93,25 +93,25 @@ void admin_quarantine_start(struct service *service, struct http_request *req)
 static void list_fill(void *arg)
 {
     struct list *list = arg;
-    const struct store_at *at = &list->flow.at;
+    const struct store_at *op = &list->flow.at;
     enum status st = ST_OK;
     buf_clear(&list->piece);
     switch (list->kind) {
     case LIST_DIRECTORY:
         if (!list->listing)
-            st = listing_begin(&list->listing, at, list->form);
+            st = listing_begin(&list->listing, op, list->form);
         if (!st)
             st = listing_next(list->listing, &list->piece, &list->more);
         break;
     case LIST_TOMBSTONES:
         if (!list->tombstones)
-            st = tombstone_walk_begin(&list->tombstones, at);
+            st = tombstone_walk_begin(&list->tombstones, op);
         if (!st)
             st = tombstone_walk_next(list->tombstones, &list->piece, &list->more);
         break;
     case LIST_QUARANTINE:
         if (!list->quarantine)
-            st = quarantine_walk_begin(&list->quarantine, at);
+            st = quarantine_walk_begin(&list->quarantine, op);
         if (!st)
             st = quarantine_walk_next(list->quarantine, &list->piece, &list->more);
         break;

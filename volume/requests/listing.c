@@ -48,43 +48,43 @@ struct level {
     DIR *dir;          /* NULL: none is open */
     struct entry *run; /* grows up to RUN_ENTRIES: most directories have a few */
     struct buf names;  /* of the run, each with its NUL */
-    size_t room;       /* entries that the run could hold */
+    size_t capacity;   /* entries that the run could hold */
     size_t count;      /* entries in it */
     size_t next;       /* whose text comes next */
     bool last_run;
-    bool any; /* entry has been written: a comma is due before the next */
+    bool has_output; /* entry has been written: a comma is due before the next */
 };
 
 struct listing {
-    const struct store_at *at; /* the caller's */
+    const struct store_at *op; /* the caller's */
     struct subvolume *sub;
     enum listing_form form;
     struct level outer, inner; /* the directory; the one in it whose listing its entry holds */
     bool begun;                /* the head of the text is out */
     uint64_t entries;          /* that were written, of both levels */
     bool warned;               /* of a file that may not be opened */
-    uint64_t since_ms;         /* when the listing was begun */
+    uint64_t started_ms;       /* when the listing was begun */
 };
 
 /* What is told of an entry, as it is found when its turn has come. */
-struct seen {
-    struct stat is;
+struct details {
+    struct stat info;
     struct store_attributes attributes; /* of files, where they are asked for */
     bool unreadable;                    /* it may not be opened */
 };
 
 /* Takes `fd` over, also where it fails. */
-static enum status enter(struct level *level, int fd)
+static enum status level_open(struct level *level, int fd)
 {
     level->dir = fdopendir(fd);
     if (!level->dir)
         (void)close(fd);
     level->count = level->next = 0;
-    level->last_run = level->any = false;
+    level->last_run = level->has_output = false;
     return level->dir ? ST_OK : ST_NO_MEMORY;
 }
 
-static void leave(struct level *level)
+static void level_close(struct level *level)
 {
     if (level->dir)
         (void)closedir(level->dir);
@@ -93,7 +93,7 @@ static void leave(struct level *level)
 
 static void level_free(struct level *level)
 {
-    leave(level);
+    level_close(level);
     free(level->run);
     buf_free(&level->names);
 }
@@ -101,31 +101,31 @@ static void level_free(struct level *level)
 /* A link to a directory is followed here, as when values are served from below it. */
 static enum status open_outer(struct listing *l)
 {
-    const struct store_at *at = l->at;
+    const struct store_at *op = l->op;
     enum status st;
-    int root = store_enter(at, SUBVOLUME_READ, &l->sub, &st);
+    int root = store_enter(op, SUBVOLUME_READ, &l->sub, &st);
     if (root < 0)
         return st;
     const struct disk *disk = subvolume_disk(l->sub);
-    int fd = disk->open(root, at->file[0] ? at->file : ".", O_RDONLY | O_DIRECTORY, 0);
+    int fd = disk->open(root, op->file[0] ? op->file : ".", O_RDONLY | O_DIRECTORY, 0);
     int err = errno;
     (void)disk->close(root);
     if (fd >= 0)
-        return enter(&l->outer, fd);
+        return level_open(&l->outer, fd);
     return err == ENOENT || err == ENOTDIR || err == ELOOP || err == ENAMETOOLONG
                ? ST_NOT_FOUND
-               : subvolume_error(l->sub, at->request, "open", at->file, err);
+               : subvolume_error(l->sub, op->request, "open", op->file, err);
 }
 
-enum status listing_begin(struct listing **listing, const struct store_at *at,
+enum status listing_begin(struct listing **listing, const struct store_at *op,
                           enum listing_form form)
 {
     struct listing *l = calloc(1, sizeof *l);
     if (!l)
         return ST_NO_MEMORY;
-    l->at = at;
+    l->op = op;
     l->form = form;
-    l->since_ms = loop_now_ms();
+    l->started_ms = loop_now_ms();
     enum status st = open_outer(l);
     if (st)
         listing_free(l);
@@ -150,15 +150,18 @@ static const char *name_of(const struct level *level, const struct entry *entry)
     return level->names.data + entry->name;
 }
 
-static enum kind kind_of(const struct stat *is)
+static enum kind kind_of(const struct stat *info)
 {
-    return S_ISDIR(is->st_mode) ? KIND_DIRECTORY : S_ISREG(is->st_mode) ? KIND_FILE : KIND_OTHER;
+    return S_ISDIR(info->st_mode)   ? KIND_DIRECTORY
+           : S_ISREG(info->st_mode) ? KIND_FILE
+                                    : KIND_OTHER;
 }
 
 /* Whether a link leads to a directory: of that is spoken then. One that leads nowhere does not.
  * ST_IO where it cannot be seen, since who walks here would go on without all that is below it. The
  * disk that it leads to is another one, so this one is not said to have failed. */
-static enum status follow_link(const struct listing *l, int dir, const char *name, struct stat *is)
+static enum status follow_link(const struct listing *l, int dir, const char *name,
+                               struct stat *info)
 {
     const struct disk *disk = subvolume_disk(l->sub);
     struct stat target;
@@ -167,40 +170,40 @@ static enum status follow_link(const struct listing *l, int dir, const char *nam
     if (fd >= 0)
         (void)disk->close(fd);
     if (!err)
-        *is = target;
+        *info = target;
     if (!err || err == ENOENT || err == ENOTDIR || err == ELOOP || err == ENAMETOOLONG)
         return ST_OK;
     log_event(LOG_WARN, "listing",
               "request=%s path=\"%s\" error=\"%s\" advice=\"a link in this directory cannot be "
               "followed: is its disk mounted, and readable?\"",
-              l->at->request, l->at->file, strerror(err));
+              l->op->request, l->op->file, strerror(err));
     return ST_IO;
 }
 
 /* A link to a directory is one (a disk may be put in its place so); any other is not followed, as
  * it would not be served. ST_NOT_FOUND where the entry is gone. */
-static enum status look(struct listing *l, int dir, const char *name, struct stat *is)
+static enum status stat_entry(struct listing *l, int dir, const char *name, struct stat *info)
 {
-    if (subvolume_disk(l->sub)->stat_at(dir, name, is))
+    if (subvolume_disk(l->sub)->stat_at(dir, name, info))
         return errno == ENOENT
                    ? ST_NOT_FOUND
-                   : subvolume_error(l->sub, l->at->request, "stat", l->at->file, errno);
-    return S_ISLNK(is->st_mode) ? follow_link(l, dir, name, is) : ST_OK;
+                   : subvolume_error(l->sub, l->op->request, "stat", l->op->file, errno);
+    return S_ISLNK(info->st_mode) ? follow_link(l, dir, name, info) : ST_OK;
 }
 
 /* Adds what is there; one that is gone by now is no error. What it is decides about the order; most
  * file systems say so with the name. */
 static enum status add_entry(struct listing *l, struct level *level, const struct dirent *found)
 {
-    struct stat is;
+    struct stat info;
     enum kind kind = found->d_type == DT_REG ? KIND_FILE : KIND_DIRECTORY;
     if (found->d_type != DT_REG && found->d_type != DT_DIR) {
-        enum status st = look(l, dirfd(level->dir), found->d_name, &is);
+        enum status st = stat_entry(l, dirfd(level->dir), found->d_name, &info);
         if (st)
             return st == ST_NOT_FOUND ? ST_OK : st;
-        kind = kind_of(&is);
+        kind = kind_of(&info);
     }
-    struct entry *run = grow_list(level->run, level->count, &level->room, sizeof level->run[0]);
+    struct entry *run = grow_list(level->run, level->count, &level->capacity, sizeof level->run[0]);
     if (!run)
         return ST_NO_MEMORY;
     level->run = run;
@@ -229,7 +232,7 @@ static enum status read_run(struct listing *l, struct level *level)
         errno = 0;
         const struct dirent *found = readdir(level->dir);
         if (!found && errno)
-            return subvolume_error(l->sub, l->at->request, "readdir", l->at->file, errno);
+            return subvolume_error(l->sub, l->op->request, "readdir", l->op->file, errno);
         if (!found) {
             level->last_run = true;
             break;
@@ -247,34 +250,35 @@ static enum status read_run(struct listing *l, struct level *level)
 /* Attributes of one file. One that belongs to somebody else is there all the same, and no reason to
  * hide the others. Opened without following a link and without waiting for a pipe's other end: it
  * may have become something else since it was looked at, and is left out then. */
-static enum status read_attributes(struct listing *l, int dir, const char *name, struct seen *seen)
+static enum status read_attributes(struct listing *l, int dir, const char *name,
+                                   struct details *details)
 {
     const struct disk *disk = subvolume_disk(l->sub);
     int fd = disk->open(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
     if (fd >= 0) {
-        enum status st = store_read_attributes(l->sub, fd, l->at, &seen->attributes);
+        enum status st = store_read_attributes(l->sub, fd, l->op, &details->attributes);
         (void)disk->close(fd);
         return st;
     }
     if (errno == ENOENT || errno == ELOOP)
         return ST_NOT_FOUND;
     if (errno != EACCES && errno != EPERM)
-        return subvolume_error(l->sub, l->at->request, "open", name, errno);
+        return subvolume_error(l->sub, l->op->request, "open", name, errno);
     if (!l->warned)
         log_event(LOG_WARN, "listing",
                   "request=%s subvolume=%u path=\"%s\" file=\"%s\" error=\"may not be read\" "
                   "advice=\"give it to the user that this volume runs as\"",
-                  l->at->request, l->at->subvolume, l->at->file, name);
-    l->warned = seen->unreadable = true;
+                  l->op->request, l->op->subvolume, l->op->file, name);
+    l->warned = details->unreadable = true;
     return ST_OK;
 }
 
 /* --- Writing the text --- */
 
-static void add_meta(const struct seen *seen, struct buf *out)
+static void add_meta(const struct details *details, struct buf *out)
 {
-    const struct store_attributes *attributes = &seen->attributes;
-    if (seen->unreadable)
+    const struct store_attributes *attributes = &details->attributes;
+    if (details->unreadable)
         buf_adds(out, ", \"unreadable\":true");
     if (attributes->md5[0])
         buf_addf(out, ", \"md5\":\"%s\"", attributes->md5);
@@ -292,8 +296,8 @@ static void add_meta(const struct seen *seen, struct buf *out)
  * errors are not this one's. */
 static bool may_show_below(const struct listing *l, const struct level *level)
 {
-    return l->form == LISTING_BELOW && level == &l->outer && l->at->file[0] &&
-           l->entries < BELOW_ENTRIES && loop_now_ms() - l->since_ms < BELOW_MS;
+    return l->form == LISTING_BELOW && level == &l->outer && l->op->file[0] &&
+           l->entries < BELOW_ENTRIES && loop_now_ms() - l->started_ms < BELOW_MS;
 }
 
 /* Opens the directory's own listing. The first run is read before anything is written of it, so
@@ -302,31 +306,31 @@ static void begin_below(struct listing *l, const char *name, struct buf *out)
 {
     const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW;
     int fd = subvolume_disk(l->sub)->open(dirfd(l->outer.dir), name, flags, 0);
-    if (fd < 0 || enter(&l->inner, fd))
+    if (fd < 0 || level_open(&l->inner, fd))
         return;
     if (read_run(l, &l->inner))
-        leave(&l->inner);
+        level_close(&l->inner);
     else
         buf_adds(out, ", \"below\":[\r\n");
 }
 
 /* One entry, as nginx writes it, but for the brace at its end. What is asked for beyond comes
  * behind what nginx has. */
-static void add_seen(struct listing *l, struct level *level, const char *name,
-                     const struct seen *seen, struct buf *out)
+static void add_details(struct listing *l, struct level *level, const char *name,
+                        const struct details *details, struct buf *out)
 {
     static const char *const kinds[] = {"directory", "file", "other"};
-    enum kind kind = kind_of(&seen->is);
+    enum kind kind = kind_of(&details->info);
     char date[DATE_SIZE];
-    date_format(seen->is.st_mtime, date);
-    buf_adds(out, level->any ? ",\r\n{ \"name\":" : "{ \"name\":");
+    date_format(details->info.st_mtime, date);
+    buf_adds(out, level->has_output ? ",\r\n{ \"name\":" : "{ \"name\":");
     json_add_string(out, name, strlen(name));
     buf_addf(out, ", \"type\":\"%s\", \"mtime\":\"%s\"", kinds[kind], date);
     if (kind == KIND_FILE)
-        buf_addf(out, ", \"size\":%" PRIu64, (uint64_t)seen->is.st_size);
+        buf_addf(out, ", \"size\":%" PRIu64, (uint64_t)details->info.st_size);
     if (kind == KIND_FILE && l->form != LISTING_PLAIN)
-        add_meta(seen, out);
-    level->any = true;
+        add_meta(details, out);
+    level->has_output = true;
     l->entries++;
 }
 
@@ -336,14 +340,14 @@ static enum status add_text(struct listing *l, struct level *level, const struct
 {
     const char *name = name_of(level, entry);
     int dir = dirfd(level->dir);
-    struct seen seen = {.attributes = {.has_size = false}};
-    enum status st = look(l, dir, name, &seen.is);
-    if (!st && l->form != LISTING_PLAIN && S_ISREG(seen.is.st_mode))
-        st = read_attributes(l, dir, name, &seen);
+    struct details details = {.attributes = {.has_size = false}};
+    enum status st = stat_entry(l, dir, name, &details.info);
+    if (!st && l->form != LISTING_PLAIN && S_ISREG(details.info.st_mode))
+        st = read_attributes(l, dir, name, &details);
     if (st)
         return st == ST_NOT_FOUND ? ST_OK : st;
-    add_seen(l, level, name, &seen, out);
-    if (S_ISDIR(seen.is.st_mode) && may_show_below(l, level))
+    add_details(l, level, name, &details, out);
+    if (S_ISDIR(details.info.st_mode) && may_show_below(l, level))
         begin_below(l, name, out);
     if (!l->inner.dir || level == &l->inner)
         buf_adds(out, " }");
@@ -369,10 +373,10 @@ enum status listing_next(struct listing *l, struct buf *out, bool *more)
             *more = false;
         } else {
             buf_adds(out, "\r\n] }");
-            leave(level);
+            level_close(level);
         }
     }
     if (!st && !*more)
-        buf_adds(out, l->outer.any ? "\r\n]" : "]");
+        buf_adds(out, l->outer.has_output ? "\r\n]" : "]");
     return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }

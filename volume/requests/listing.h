@@ -20,7 +20,7 @@ enum listing_form { LISTING_PLAIN, LISTING_META, LISTING_BELOW };
 
 /* Opens the directory `at`, which stays open until listing_free(). `at` must outlive the listing.
  * ST_NOT_FOUND where it is missing, or no directory; ST_UNAVAILABLE, ST_IO …; ST_NO_MEMORY. */
-enum status listing_begin(struct listing **listing, const struct store_at *at,
+enum status listing_begin(struct listing **listing, const struct store_at *op,
                           enum listing_form form) MUST_CHECK;
 
 /* Appends the next part of the text, of about 64 KiB; *more is false when that was the end. After

@@ -105,8 +105,8 @@ static void add_latency(struct buf *text, const struct service_lane *lanes)
  * through once a metric, and not once. */
 static const struct {
     const char *name, *type, *help;
-    size_t value; /* where it is in the report; 0: the state */
-} of_subvolumes[] = {
+    size_t offset; /* where it is in the report; 0: the state */
+} disk_metrics[] = {
     {"subvolume_free_bytes", "gauge", "Room for new values.",
      offsetof(struct subvolume_report, free)},
     {"subvolume_total_bytes", "gauge", "Size of the file system.",
@@ -131,17 +131,17 @@ struct pass {
 static void add_subvolume(void *arg, struct subvolume *sub)
 {
     const struct pass *pass = arg;
-    const char *name = of_subvolumes[pass->metric].name;
-    size_t value = of_subvolumes[pass->metric].value;
+    const char *name = disk_metrics[pass->metric].name;
+    size_t offset = disk_metrics[pass->metric].offset;
     struct subvolume_report report;
     subvolume_report(sub, &report);
     if (!report.present)
         return;
     report.stalled_ms /= 1000; /* The metric is in seconds. */
-    if (value)
+    if (offset)
         buf_addf(pass->text, "larder_volume_%s{subvolume=\"%s\"} %" PRIu64 "\n", name, report.name,
-                 *(const uint64_t *)((const char *)&report + value));
-    for (int state = SUBVOLUME_UP; !value && state <= SUBVOLUME_MISSING; state++)
+                 *(const uint64_t *)((const char *)&report + offset));
+    for (int state = SUBVOLUME_UP; !offset && state <= SUBVOLUME_MISSING; state++)
         buf_addf(pass->text, "larder_volume_%s{subvolume=\"%s\",state=\"%s\"} %d\n", name,
                  report.name, subvolume_state_text((enum subvolume_state)state),
                  (int)report.state == state);
@@ -157,9 +157,9 @@ void admin_metrics_start(struct service *service, struct http_request *req)
     add_requests(&text, &service->counters);
     add_http(&text, service->lanes);
     add_latency(&text, service->lanes);
-    for (size_t i = 0; i < sizeof of_subvolumes / sizeof *of_subvolumes; i++) {
+    for (size_t i = 0; i < sizeof disk_metrics / sizeof *disk_metrics; i++) {
         struct pass pass = {&text, i};
-        add_head(&text, of_subvolumes[i].name, of_subvolumes[i].type, of_subvolumes[i].help);
+        add_head(&text, disk_metrics[i].name, disk_metrics[i].type, disk_metrics[i].help);
         subvolumes_each(service->all, add_subvolume, &pass);
     }
     add_metric(&text, "scrub_running", "gauge", "1 while values are read to be compared.",

@@ -50,24 +50,24 @@ enum {
     IDLE_CONNECTIONS = 4,           /* of a thread, to other volumes */
     /* As the master has it when the bytes pass through it: a source that is silent for so long is
      * given up. It is also the time to connect in. */
-    SILENCE_MS = 3000,
+    STALL_MS = 3000,
     /* For all of it, so that a source which trickles holds no thread for long: so much, and a
      * millisecond for each so many bytes. The master waits a little longer (larder-protocol(7),
      * 'Copies'). */
     DEADLINE_MS = 30000,
-    BYTES_A_MS = 1024
+    BYTES_PER_MS = 1024
 };
 
 enum pull_state {
-    PULL_RUNS,
+    PULL_RUNNING,
     PULL_FINISHING, /* the value is about to get its name, and nobody can stop it */
-    PULL_GIVEN_UP   /* by a DELETE, which can rely on it that nothing turns up afterwards */
+    PULL_CANCELLED  /* by a DELETE, which can rely on it that nothing turns up afterwards */
 };
 
 /* What a thread asks sources with; kept from copy to copy, with its connections. */
-struct asker {
-    struct asker *next; /* of those that nobody uses */
-    struct pull *pull;  /* that uses it */
+struct fetcher {
+    struct fetcher *next; /* of those that nobody uses */
+    struct pull *pull;    /* that uses it */
     struct http_call *call;
     struct loop *loop;
     struct http_client *client;
@@ -79,7 +79,7 @@ struct pulls {
     pthread_mutex_t lock; /* guards the rest, and the pulls' states; held for a moment only */
     bool stopped;
     struct pull *first; /* of those under way */
-    struct asker *askers;
+    struct fetcher *fetchers;
 };
 
 struct pull {
@@ -88,30 +88,30 @@ struct pull {
     struct pull *next;
     char expected[MD5_HEX + 1];
     const char *url; /* into the request's field */
-    bool known;      /* who asks is a master of ours; else the thread looks */
+    bool authorized; /* who asks is a master of ours; else the thread looks */
     /* The thread's: */
-    struct asker *asker;
-    struct writing *value;
+    struct fetcher *fetcher;
+    struct writing *writing;
     char *chunk;
     size_t filled;
     uint64_t length; /* of the value */
     char type[META_TYPE_MAX + 1];
-    struct buf fields; /* that are kept with it */
+    struct buf headers; /* that are kept with it */
     struct writing_end end;
 };
 
-static enum status pull_check_head(struct pull *pull);
+static enum status pull_check_headers(struct pull *pull);
 static void pull_work(void *arg); /* on a thread of its own */
 static void pull_finish(void *arg);
 
 /* --- Those under way --- */
 
-static void asker_free(struct asker *asker)
+static void fetcher_free(struct fetcher *fetcher)
 {
-    http_client_free(asker->client);
-    loop_timer_free(asker->deadline);
-    loop_free(asker->loop);
-    free(asker);
+    http_client_free(fetcher->client);
+    loop_timer_free(fetcher->deadline);
+    loop_free(fetcher->loop);
+    free(fetcher);
 }
 
 struct pulls *pulls_new(void)
@@ -140,10 +140,10 @@ void pulls_free(struct pulls *pulls)
         return;
     pulls_stop(pulls);
     disk_queues_free(pulls->queues);
-    while (pulls->askers) {
-        struct asker *asker = pulls->askers;
-        pulls->askers = asker->next;
-        asker_free(asker);
+    while (pulls->fetchers) {
+        struct fetcher *fetcher = pulls->fetchers;
+        pulls->fetchers = fetcher->next;
+        fetcher_free(fetcher);
     }
     (void)pthread_mutex_destroy(&pulls->lock);
     free(pulls);
@@ -151,33 +151,33 @@ void pulls_free(struct pulls *pulls)
 
 /* From one state to the other in one look at both: a DELETE comes before it or after it. ST_CLOSED:
  * it was given up. */
-static enum status go_on(struct pull *pull, enum pull_state state)
+static enum status advance(struct pull *pull, enum pull_state state)
 {
     struct pulls *pulls = pull->flow.service->pulls;
     (void)pthread_mutex_lock(&pulls->lock);
-    bool on = !pulls->stopped && pull->state == PULL_RUNS;
-    if (on)
+    bool running = !pulls->stopped && pull->state == PULL_RUNNING;
+    if (running)
         pull->state = state;
     (void)pthread_mutex_unlock(&pulls->lock);
-    return on ? ST_OK : ST_CLOSED;
+    return running ? ST_OK : ST_CLOSED;
 }
 
 /* All of that path: two masters may have asked for the same. */
-bool pull_give_up(const struct flow *flow)
+bool pull_cancel(const struct flow *flow)
 {
     struct pulls *pulls = flow->service->pulls;
-    bool gone = true;
+    bool cancelled = true;
     (void)pthread_mutex_lock(&pulls->lock);
-    for (struct pull *at = pulls->first; at; at = at->next) {
-        if (at->flow.at.subvolume != flow->at.subvolume ||
-            strcmp(at->flow.at.file, flow->at.file) != 0)
+    for (struct pull *pull = pulls->first; pull; pull = pull->next) {
+        if (pull->flow.at.subvolume != flow->at.subvolume ||
+            strcmp(pull->flow.at.file, flow->at.file) != 0)
             continue;
-        if (at->state == PULL_RUNS)
-            at->state = PULL_GIVEN_UP;
-        gone = gone && at->state == PULL_GIVEN_UP;
+        if (pull->state == PULL_RUNNING)
+            pull->state = PULL_CANCELLED;
+        cancelled = cancelled && pull->state == PULL_CANCELLED;
     }
     (void)pthread_mutex_unlock(&pulls->lock);
-    return gone;
+    return cancelled;
 }
 
 /* --- The head --- */
@@ -187,12 +187,12 @@ static void parts_ended(void *arg, enum status st)
     struct pull *pull = arg;
     const char *type = http_request_header(pull->flow.req, "Content-Type");
     (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
-    pull->known = true; /* who may PUT may join: no connection is opened for him */
+    pull->authorized = true; /* who may PUT may join: no connection is opened for him */
     if (pull->flow.body.len > PARTS_BYTES ||
         (!st && (pull->flow.path->directory || !pull->flow.path->file[0])))
         st = ST_BAD_REQUEST;
     if (!st)
-        st = flow_headers(&pull->flow, &pull->fields);
+        st = flow_headers(&pull->flow, &pull->headers);
     if (!st)
         st = flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
     flow_run(&pull->flow, st, pull_work, pull_finish);
@@ -213,7 +213,7 @@ void pull_start(struct service *service, struct http_request *req, struct path *
     if (http_request_method(req) == HTTP_POST)
         flow_read_body(&pull->flow, PARTS_BYTES, parts_ended);
     else
-        flow_run(&pull->flow, pull_check_head(pull), pull_work, pull_finish);
+        flow_run(&pull->flow, pull_check_headers(pull), pull_work, pull_finish);
 }
 
 /* The path in the URL; NULL where it is none. It is sent on in a request of ours: no blank may end
@@ -228,87 +228,88 @@ static const char *target_of(const char *url)
 }
 
 /* "MD5 URL". A copy has the same name everywhere; only what is before it may differ. */
-static enum status read_field(struct pull *pull)
+static enum status parse_copy_from(struct pull *pull)
 {
-    const char *field = http_request_header(pull->flow.req, "Larder-Copy-From");
+    const char *header = http_request_header(pull->flow.req, "Larder-Copy-From");
     char md5[MD5_HEX + 1] = "";
     struct key key;
-    size_t ours_at, theirs_at;
-    if (strcspn(field, " ") != MD5_HEX || field[MD5_HEX] != ' ')
+    size_t prefix, source_prefix;
+    if (strcspn(header, " ") != MD5_HEX || header[MD5_HEX] != ' ')
         return ST_BAD_REQUEST;
-    memcpy(md5, field, MD5_HEX);
-    pull->url = field + MD5_HEX + 1;
+    memcpy(md5, header, MD5_HEX);
+    pull->url = header + MD5_HEX + 1;
     const char *target = target_of(pull->url);
     if (!target || md5_parse(md5, pull->expected))
         return ST_BAD_REQUEST;
-    struct path *theirs = malloc(sizeof *theirs);
-    if (!theirs)
+    struct path *source = malloc(sizeof *source);
+    if (!source)
         return ST_NO_MEMORY;
-    enum status st = path_parse(theirs, target, strlen(target));
-    if (!st && (path_key(pull->flow.path, &key, &ours_at) || path_key(theirs, &key, &theirs_at) ||
-                strcmp(pull->flow.path->text + ours_at, theirs->text + theirs_at) != 0))
+    enum status st = path_parse(source, target, strlen(target));
+    if (!st &&
+        (path_key(pull->flow.path, &key, &prefix) || path_key(source, &key, &source_prefix) ||
+         strcmp(pull->flow.path->text + prefix, source->text + source_prefix) != 0))
         st = ST_BAD_REQUEST;
-    free(theirs);
+    free(source);
     return st;
 }
 
-static enum status pull_check_head(struct pull *pull)
+static enum status pull_check_headers(struct pull *pull)
 {
     struct http_request *req = pull->flow.req;
     const struct path *path = pull->flow.path;
     struct access_list *masters = pull->flow.service->masters;
     /* Else anybody could have us open connections to whomever he likes. With a secret, only what is
      * signed comes here. */
-    pull->known = secret_is_set() || access_list_know(masters, http_request_peer(req));
-    if (!pull->known && !access_list_may_look(masters))
+    pull->authorized = secret_is_set() || access_list_know(masters, http_request_peer(req));
+    if (!pull->authorized && !access_list_may_look(masters))
         return ST_FORBIDDEN;
     if (http_request_has_body(req) || path->directory || path->file[0] == '\0')
         return ST_BAD_REQUEST;
-    enum status st = read_field(pull);
+    enum status st = parse_copy_from(pull);
     return st ? st : flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
 }
 
 /* --- On the thread --- */
 
 /* The head of the source's answer is here: what only that tells. */
-static enum status begin_value(struct pull *pull, const struct http_call *source)
+static enum status begin_object(struct pull *pull, const struct http_call *source)
 {
-    unsigned long long most = pull->flow.service->config->max_value;
+    unsigned long long max_size = pull->flow.service->config->max_value;
     const char *type = http_call_header(source, "Content-Type");
     if (http_call_status(source) != 200 ||
         !decimal_parse(http_call_header(source, "Content-Length"), &pull->length))
         return ST_PEER;
-    if (most && pull->length > most)
+    if (max_size && pull->length > max_size)
         return ST_TOO_LARGE;
     enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, pull->length);
-    http_call_each_header(source, stored_headers_collect, &pull->fields);
+    http_call_each_header(source, stored_headers_collect, &pull->headers);
     if (!st)
-        st = buf_ok(&pull->fields) ? writing_begin(&pull->value, &pull->flow.at) : ST_NO_MEMORY;
+        st = buf_ok(&pull->headers) ? writing_begin(&pull->writing, &pull->flow.at) : ST_NO_MEMORY;
     if (!st)
         st = flow_check_space(&pull->flow, pull->length);
     if (st)
         return st;
     (void)snprintf(pull->type, sizeof pull->type, "%s", type ? type : "");
-    loop_timer_set(pull->asker->deadline, DEADLINE_MS + pull->length / BYTES_A_MS);
+    loop_timer_set(pull->fetcher->deadline, DEADLINE_MS + pull->length / BYTES_PER_MS);
     /* Copying it into the page cache took more of a processor than hashing it, and drove out what
      * readers ask for. So it is not `trusted` either: that counts only for what is there. */
-    writing_bypass_cache(pull->value);
+    writing_bypass_cache(pull->writing);
     return ST_OK;
 }
 
 static enum status write_chunk(struct pull *pull)
 {
-    enum status st = writing_add(pull->value, pull->chunk, pull->filled);
+    enum status st = writing_add(pull->writing, pull->chunk, pull->filled);
     pull->filled = 0;
-    return st ? st : go_on(pull, PULL_RUNS);
+    return st ? st : advance(pull, PULL_RUNNING);
 }
 
-static bool pull_take(void *arg, const char *data, size_t len)
+static bool source_data(void *arg, const char *data, size_t len)
 {
     struct pull *pull = arg;
     enum status *st = &pull->flow.result;
-    if (!pull->value)
-        *st = begin_value(pull, pull->asker->call);
+    if (!pull->writing)
+        *st = begin_object(pull, pull->fetcher->call);
     while (len && !*st) {
         size_t more = CHUNK_BYTES - pull->filled;
         more = more < len ? more : len;
@@ -328,85 +329,85 @@ static void source_ended(void *arg, struct http_call *source, enum status st)
     struct pull *pull = arg;
     if (!pull->flow.result && st)
         pull->flow.result = st == ST_PEER_TIMEOUT || st == ST_NO_MEMORY ? st : ST_PEER;
-    else if (!pull->flow.result && !pull->value)
-        pull->flow.result = begin_value(pull, source);
-    pull->asker->call = NULL;
-    loop_quit(pull->asker->loop);
+    else if (!pull->flow.result && !pull->writing)
+        pull->flow.result = begin_object(pull, source);
+    pull->fetcher->call = NULL;
+    loop_quit(pull->fetcher->loop);
 }
 
-static void source_is_late(void *arg)
+static void source_timed_out(void *arg)
 {
-    struct asker *asker = arg;
-    asker->pull->flow.result = ST_PEER_TIMEOUT;
-    loop_quit(asker->loop);
+    struct fetcher *fetcher = arg;
+    fetcher->pull->flow.result = ST_PEER_TIMEOUT;
+    loop_quit(fetcher->loop);
 }
 
 /* NULL: no memory. */
-static struct asker *take_asker(struct pulls *pulls)
+static struct fetcher *take_fetcher(struct pulls *pulls)
 {
     (void)pthread_mutex_lock(&pulls->lock);
-    struct asker *asker = pulls->askers;
-    if (asker)
-        pulls->askers = asker->next;
+    struct fetcher *fetcher = pulls->fetchers;
+    if (fetcher)
+        pulls->fetchers = fetcher->next;
     (void)pthread_mutex_unlock(&pulls->lock);
-    if (asker || !(asker = calloc(1, sizeof *asker)))
-        return asker;
-    asker->loop = loop_new();
-    if (asker->loop) {
-        asker->client = http_client_new(asker->loop, IDLE_CONNECTIONS);
-        asker->deadline = loop_timer_new(asker->loop, source_is_late, asker);
+    if (fetcher || !(fetcher = calloc(1, sizeof *fetcher)))
+        return fetcher;
+    fetcher->loop = loop_new();
+    if (fetcher->loop) {
+        fetcher->client = http_client_new(fetcher->loop, IDLE_CONNECTIONS);
+        fetcher->deadline = loop_timer_new(fetcher->loop, source_timed_out, fetcher);
     }
-    if (asker->client && asker->deadline)
-        return asker;
-    asker_free(asker);
+    if (fetcher->client && fetcher->deadline)
+        return fetcher;
+    fetcher_free(fetcher);
     return NULL;
 }
 
 /* Its bytes are compared with the MD5 here; the source need not do it, too. */
 static void fetch(struct pull *pull)
 {
-    static const char *const fields[] = {"Larder-Internal: 1", "Larder-Check: none", NULL};
+    static const char *const headers[] = {"Larder-Internal: 1", "Larder-Check: none", NULL};
     const struct http_call_spec spec = {
         .method = "GET",
         .url = pull->url,
-        .fields = fields,
-        .write = pull_take,
+        .fields = headers,
+        .write = source_data,
         .done = source_ended,
         .arg = pull,
-        .connect_timeout_ms = SILENCE_MS,
-        .stall_ms = SILENCE_MS,
+        .connect_timeout_ms = STALL_MS,
+        .stall_ms = STALL_MS,
     };
     struct pulls *pulls = pull->flow.service->pulls;
-    struct asker *asker = take_asker(pulls);
-    if (!asker) {
+    struct fetcher *fetcher = take_fetcher(pulls);
+    if (!fetcher) {
         pull->flow.result = ST_NO_MEMORY;
         return;
     }
-    pull->asker = asker;
-    asker->pull = pull;
-    asker->call = http_call_start(asker->client, &spec);
-    if (asker->call) {
-        loop_timer_set(asker->deadline, DEADLINE_MS);
-        loop_run(asker->loop);
-        loop_timer_clear(asker->deadline);
+    pull->fetcher = fetcher;
+    fetcher->pull = pull;
+    fetcher->call = http_call_start(fetcher->client, &spec);
+    if (fetcher->call) {
+        loop_timer_set(fetcher->deadline, DEADLINE_MS);
+        loop_run(fetcher->loop);
+        loop_timer_clear(fetcher->deadline);
     } else {
         pull->flow.result = ST_NO_MEMORY;
     }
-    if (asker->call)
-        http_call_cancel(asker->call);
+    if (fetcher->call)
+        http_call_cancel(fetcher->call);
     (void)pthread_mutex_lock(&pulls->lock);
-    asker->next = pulls->askers;
-    pulls->askers = asker;
+    fetcher->next = pulls->fetchers;
+    pulls->fetchers = fetcher;
     (void)pthread_mutex_unlock(&pulls->lock);
 }
 
 /* Other writers may use up the free space while the parts are copied. */
-static enum status join_goes_on(void *arg, size_t added)
+static enum status join_progress(void *arg, size_t added)
 {
     struct pull *pull = arg;
     pull->length += added;
     enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, added);
-    return st ? st : go_on(pull, PULL_RUNS);
+    return st ? st : advance(pull, PULL_RUNNING);
 }
 
 static void part_is_suspect(void *arg, const char *path)
@@ -416,23 +417,23 @@ static void part_is_suspect(void *arg, const char *path)
 }
 
 /* An object that cannot fit is refused before its first byte is written. */
-static enum status join_here(struct pull *pull)
+static enum status join_local_parts(struct pull *pull)
 {
-    unsigned long long most = pull->flow.service->config->max_value;
+    unsigned long long max_size = pull->flow.service->config->max_value;
     const char *parts = buf_text(&pull->flow.body);
     struct join join = {.at = &pull->flow.at,
                         .chunk = pull->chunk,
                         .chunk_bytes = CHUNK_BYTES,
-                        .goes_on = join_goes_on,
+                        .goes_on = join_progress,
                         .suspect = part_is_suspect,
                         .arg = pull};
     enum status st = join_measure(&join, parts);
     if (!st)
-        st = most && join.size > most ? ST_TOO_LARGE
-                                      : flow_admit(&pull->flow, SUBVOLUME_WRITE, join.size);
+        st = max_size && join.size > max_size ? ST_TOO_LARGE
+                                              : flow_admit(&pull->flow, SUBVOLUME_WRITE, join.size);
     if (!st)
-        st = writing_begin(&pull->value, &pull->flow.at);
-    join.value = pull->value;
+        st = writing_begin(&pull->writing, &pull->flow.at);
+    join.value = pull->writing;
     return st ? st : join_parts(&join, parts);
 }
 
@@ -441,28 +442,28 @@ static void pull_work(void *arg)
     struct pull *pull = arg;
     enum status *st = &pull->flow.result;
     const char *peer = http_request_peer(pull->flow.req); /* stays until it is answered */
-    if (!pull->known && !access_list_look_up(pull->flow.service->masters, peer)) {
+    if (!pull->authorized && !access_list_look_up(pull->flow.service->masters, peer)) {
         *st = ST_FORBIDDEN;
         return;
     }
     pull->chunk = aligned_alloc(WRITING_BLOCK, CHUNK_BYTES);
-    *st = pull->chunk ? go_on(pull, PULL_RUNS) : ST_NO_MEMORY;
+    *st = pull->chunk ? advance(pull, PULL_RUNNING) : ST_NO_MEMORY;
     if (!*st && pull->url)
         fetch(pull);
     else if (!*st)
-        *st = join_here(pull);
+        *st = join_local_parts(pull);
     if (!*st && pull->filled)
         *st = write_chunk(pull);
     if (!*st)
-        *st = go_on(pull, PULL_FINISHING);
+        *st = advance(pull, PULL_FINISHING);
     if (*st) {
-        writing_abort(pull->value);
+        writing_abort(pull->writing);
         return;
     }
     pull->end.type = pull->type[0] ? pull->type : NULL;
-    pull->end.fields = pull->fields.len ? buf_text(&pull->fields) : NULL;
+    pull->end.fields = pull->headers.len ? buf_text(&pull->headers) : NULL;
     pull->end.expected = pull->url ? pull->expected : NULL;
-    *st = writing_finish(pull->value, &pull->end);
+    *st = writing_finish(pull->writing, &pull->end);
 }
 
 /* --- The end --- */
@@ -472,7 +473,7 @@ static void pull_finish(void *arg)
     struct pull *pull = arg;
     struct http_request *req = pull->flow.req;
     struct service *service = pull->flow.service;
-    struct pull **at = &service->pulls->first;
+    struct pull **link = &service->pulls->first;
     if (pull->flow.result == ST_FORBIDDEN) {
         /* The master copies by itself then, and would do so for ever: so both sides are told what
          * to do. */
@@ -490,11 +491,11 @@ static void pull_finish(void *arg)
         http_reply(req, pull->end.replaced ? 204 : 201, NULL, 0);
     }
     (void)pthread_mutex_lock(&service->pulls->lock);
-    while (*at != pull)
-        at = &(*at)->next;
-    *at = pull->next;
+    while (*link != pull)
+        link = &(*link)->next;
+    *link = pull->next;
     (void)pthread_mutex_unlock(&service->pulls->lock);
-    buf_free(&pull->fields);
+    buf_free(&pull->headers);
     free(pull->chunk);
     flow_free(&pull->flow);
 }

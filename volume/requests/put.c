@@ -47,7 +47,7 @@ enum {
     DIRECT_MIN = 1024 * 1024,
     SPARE_CHUNKS = 64,
     MEMORY_BUDGET_BYTES = 64 * 1024 * 1024, /* for the chunks of all uploads */
-    LEAST = 16 * 1024                       /* so large a chunk can always be had */
+    CHUNK_MIN = 16 * 1024                   /* so large a chunk can always be had */
 };
 
 struct chunk {
@@ -57,23 +57,23 @@ struct chunk {
 
 struct put {
     struct flow flow;
-    enum status failure;     /* is to be answered as soon as no job is under way */
-    bool complete;           /* the body has ended; chunks may still have to be written */
-    struct chunk filling;    /* the loop's */
-    struct chunk writing;    /* the job's, while one is under way */
-    size_t chunk_bytes;      /* the most that one holds */
-    bool working;            /* a job is under way */
-    uint64_t received, room; /* bytes so far; at most so many may come */
-    int64_t length;          /* that was announced; -1: chunked */
+    enum status failure;         /* is to be answered as soon as no job is under way */
+    bool complete;               /* the body has ended; chunks may still have to be written */
+    struct chunk filling;        /* the loop's */
+    struct chunk flushing;       /* the job's, while one is under way */
+    size_t chunk_bytes;          /* the most that one holds */
+    bool working;                /* a job is under way */
+    uint64_t received, max_size; /* bytes so far; at most so many may come */
+    int64_t length;              /* that was announced; -1: chunked */
     char expected[MD5_HEX + 1];
-    struct buf fields; /* that are kept with it */
+    struct buf headers; /* that are kept with it */
     /* The job's, while one is under way: */
-    struct writing *value; /* NULL before the first chunk */
+    struct writing *writing; /* NULL before the first chunk */
     struct writing_end end;
     bool last; /* this chunk ends the value */
 };
 
-static enum status put_check_head(struct put *put);
+static enum status put_check_headers(struct put *put);
 static size_t put_received(void *arg, const char *data, size_t len);
 static void put_body_ended(void *arg, enum status st);
 static void put_write_next(struct put *put, bool last);
@@ -99,7 +99,7 @@ void put_start(struct service *service, struct http_request *req, struct path *p
     if (!put)
         return;
     atomic_fetch_add(&service->counters.puts, 1);
-    enum status st = put_check_head(put);
+    enum status st = put_check_headers(put);
     if (st) {
         put->failure = st;
         put_finish(put);
@@ -122,7 +122,7 @@ static bool is_direct(const struct put *put)
     return put->length >= DIRECT_MIN;
 }
 
-static enum status put_check_head(struct put *put)
+static enum status put_check_headers(struct put *put)
 {
     const struct http_request *req = put->flow.req;
     const struct path *path = put->flow.path;
@@ -135,17 +135,17 @@ static enum status put_check_head(struct put *put)
         return ST_CONFLICT;
     if (digest && md5_parse(digest, put->expected))
         return ST_BAD_REQUEST;
-    enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_headers(&put->flow, &put->fields);
+    enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_headers(&put->flow, &put->headers);
     if (st)
         return st;
     put->end.type = http_request_header(req, "Content-Type");
-    put->end.fields = put->fields.len ? buf_text(&put->fields) : NULL;
+    put->end.fields = put->headers.len ? buf_text(&put->headers) : NULL;
     put->end.expected = digest ? put->expected : NULL;
     put->length = http_request_body_length(req);
     put->chunk_bytes = is_direct(put) ? DIRECT_CHUNK_BYTES : CHUNK_BYTES;
-    unsigned long long most = put->flow.service->config->max_value;
-    put->room = most ? most : UINT64_MAX;
-    if (put->length > 0 && (uint64_t)put->length > put->room)
+    unsigned long long max_size = put->flow.service->config->max_value;
+    put->max_size = max_size ? max_size : UINT64_MAX;
+    if (put->length > 0 && (uint64_t)put->length > put->max_size)
         return ST_TOO_LARGE;
     return flow_admit(&put->flow, SUBVOLUME_WRITE, put->length > 0 ? (uint64_t)put->length : 0);
 }
@@ -154,7 +154,7 @@ static enum status put_check_head(struct put *put)
 
 /* Memory for a chunk, no more than the rest of the body needs. Where other uploads have it all, the
  * chunk is a small one: the value is read more slowly, but it never stands still for them. */
-static bool have_chunk(struct put *put)
+static bool ensure_chunk(struct put *put)
 {
     struct chunk *chunk = &put->filling;
     if (chunk->data)
@@ -162,10 +162,10 @@ static bool have_chunk(struct put *put)
     chunk->size = put->chunk_bytes;
     if (!is_direct(put) && put->length >= 0 && (uint64_t)put->length - put->received < chunk->size)
         chunk->size = (size_t)((uint64_t)put->length - put->received);
-    if (chunk->size > LEAST)
+    if (chunk->size > CHUNK_MIN)
         chunk->data = buffer_pool_take(put->flow.service->chunks, chunk->size);
     if (!chunk->data) {
-        chunk->size = chunk->size < LEAST ? chunk->size : LEAST;
+        chunk->size = chunk->size < CHUNK_MIN ? chunk->size : CHUNK_MIN;
         chunk->data = malloc(chunk->size);
     }
     return chunk->data != NULL;
@@ -173,7 +173,7 @@ static bool have_chunk(struct put *put)
 
 static void drop_chunk(const struct put *put, struct chunk *chunk)
 {
-    if (chunk->size > LEAST)
+    if (chunk->size > CHUNK_MIN)
         buffer_pool_give(put->flow.service->chunks, chunk->data, chunk->size);
     else
         free(chunk->data);
@@ -190,15 +190,15 @@ static size_t put_received(void *arg, const char *data, size_t len)
                 break; /* both are full: the client waits until put_written */
             put_write_next(put, false);
         }
-        if (put->received == put->room || !have_chunk(put)) {
-            put_fail(put, put->received == put->room ? ST_TOO_LARGE : ST_NO_MEMORY);
+        if (put->received == put->max_size || !ensure_chunk(put)) {
+            put_fail(put, put->received == put->max_size ? ST_TOO_LARGE : ST_NO_MEMORY);
             break;
         }
         size_t more = put->filling.size - put->filling.len;
         if (more > len - taken)
             more = len - taken;
-        if (more > put->room - put->received)
-            more = (size_t)(put->room - put->received);
+        if (more > put->max_size - put->received)
+            more = (size_t)(put->max_size - put->received);
         memcpy(put->filling.data + put->filling.len, data + taken, more);
         put->filling.len += more;
         put->received += more;
@@ -224,13 +224,13 @@ static void put_body_ended(void *arg, enum status st)
 /* Hands the filled chunk to a job. */
 static void put_write_next(struct put *put, bool last)
 {
-    put->writing = put->filling;
+    put->flushing = put->filling;
     put->filling = (struct chunk){NULL, 0, 0};
     put->last = last;
     put->working = true;
-    if (put->value)
+    if (put->writing)
         flow_continue(&put->flow, put_write, put_written);
-    else if (!last || put->writing.len > SMALL || !flow_join(&put->flow, put_written))
+    else if (!last || put->flushing.len > SMALL || !flow_join(&put->flow, put_written))
         flow_run(&put->flow, ST_OK, put_write, put_written);
 }
 
@@ -238,28 +238,28 @@ static void put_write_next(struct put *put, bool last)
 static enum status put_write_chunk(struct put *put)
 {
     enum status st = ST_OK;
-    if (!put->value) {
-        st = writing_begin(&put->value, &put->flow.at);
+    if (!put->writing) {
+        st = writing_begin(&put->writing, &put->flow.at);
         if (!st && is_direct(put)) {
-            writing_bypass_cache(put->value);
+            writing_bypass_cache(put->writing);
             st = flow_check_space(&put->flow, (uint64_t)put->length);
         }
     }
     /* An upload of unknown length could not be refused at its start. */
     if (!st && put->length < 0)
-        st = flow_check_space(&put->flow, put->writing.len);
-    if (!st && put->writing.len > 0)
-        st = writing_add(put->value, put->writing.data, put->writing.len);
+        st = flow_check_space(&put->flow, put->flushing.len);
+    if (!st && put->flushing.len > 0)
+        st = writing_add(put->writing, put->flushing.data, put->flushing.len);
     if (st) {
-        writing_abort(put->value);
-        put->value = NULL;
+        writing_abort(put->writing);
+        put->writing = NULL;
     }
     return st;
 }
 
 /* What was written was hashed, and is in the page cache, but for what went past it: that has never
  * been read. Large objects are verified on every read. */
-static void trust(struct put *put)
+static void mark_verified(struct put *put)
 {
     if (!put->flow.result && !is_direct(put) && put->end.stored.size <= CHECKSUMS_ABOVE)
         verified_cache_add(put->flow.service->trusted, &put->end.stored, NULL, loop_now_ms());
@@ -271,9 +271,9 @@ static void put_write(void *arg)
     put->flow.result = put_write_chunk(put);
     if (put->flow.result || !put->last)
         return;
-    put->flow.result = writing_finish(put->value, &put->end);
-    put->value = NULL;
-    trust(put);
+    put->flow.result = writing_finish(put->writing, &put->end);
+    put->writing = NULL;
+    mark_verified(put);
 }
 
 /* On the pool: values that are one chunk each, of one disk. begin_work() hands them to the queue of
@@ -281,7 +281,7 @@ static void put_write(void *arg)
 void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
 {
     struct writing_last list[DISK_QUEUE_MANY];
-    struct put *whose[DISK_QUEUE_MANY];
+    struct put *items[DISK_QUEUE_MANY];
     unsigned n = 0;
     _Static_assert((int)DISK_QUEUE_MANY <= (int)WRITING_MANY, "they are finished at once");
     for (unsigned i = 0; i < count; i++) {
@@ -289,15 +289,15 @@ void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
         put->flow.result = put_write_chunk(put);
         if (put->flow.result)
             continue;
-        list[n] = (struct writing_last){.value = put->value, .end = &put->end};
-        whose[n++] = put;
+        list[n] = (struct writing_last){.value = put->writing, .end = &put->end};
+        items[n++] = put;
     }
     disk_queue_waits(queue);
     writing_finish_many(list, n);
     for (unsigned i = 0; i < n; i++) {
-        whose[i]->value = NULL;
-        whose[i]->flow.result = list[i].result;
-        trust(whose[i]);
+        items[i]->writing = NULL;
+        items[i]->flow.result = list[i].result;
+        mark_verified(items[i]);
     }
 }
 
@@ -305,7 +305,7 @@ static void put_written(void *arg)
 {
     struct put *put = arg;
     put->working = false;
-    drop_chunk(put, &put->writing); /* a client that pauses now holds none */
+    drop_chunk(put, &put->flushing); /* a client that pauses now holds none */
     if (put->failure || put->flow.result)
         put_fail(put, put->failure ? put->failure : put->flow.result);
     else if (put->last)
@@ -332,8 +332,8 @@ static void put_fail(struct put *put, enum status st)
 static void put_discard(void *arg)
 {
     struct put *put = arg;
-    writing_abort(put->value);
-    put->value = NULL;
+    writing_abort(put->writing);
+    put->writing = NULL;
 }
 
 static void put_refuse(const struct put *put)
@@ -366,7 +366,7 @@ static void put_finish(void *arg)
         http_reply(req, put->end.replaced ? 204 : 201, NULL, 0);
     }
     drop_chunk(put, &put->filling);
-    drop_chunk(put, &put->writing);
-    buf_free(&put->fields);
+    drop_chunk(put, &put->flushing);
+    buf_free(&put->headers);
     flow_free(&put->flow);
 }

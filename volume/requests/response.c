@@ -15,58 +15,59 @@
 #include "volume/requests/flow.h"
 #include "volume/service.h"
 
-void answer_plan(struct answer *answer, const struct http_request *req,
-                 const struct store_value *value)
+void plan_response(struct response_plan *plan, const struct http_request *req,
+                   const struct store_value *object)
 {
     const struct conditions conditions = conditions_of(http_request_head(req));
     /* The digest where it is known, else what nginx takes. */
-    if (value->attributes.md5[0])
-        (void)snprintf(answer->etag, ANSWER_ETAG, "\"%s\"", value->attributes.md5);
+    if (object->attributes.md5[0])
+        (void)snprintf(plan->etag, RESPONSE_ETAG, "\"%s\"", object->attributes.md5);
     else
-        (void)snprintf(answer->etag, ANSWER_ETAG, "\"%" PRIx64 "-%" PRIx64 "\"",
-                       (uint64_t)value->modified, value->size);
-    answer->offset = 0;
-    answer->length = value->size;
-    answer->status = conditions_status(&conditions, answer->etag, value->modified, value->size,
-                                       &answer->offset, &answer->length);
-    answer->sends = answer->status / 100 == 2 && http_request_method(req) == HTTP_GET;
+        (void)snprintf(plan->etag, RESPONSE_ETAG, "\"%" PRIx64 "-%" PRIx64 "\"",
+                       (uint64_t)object->modified, object->size);
+    plan->offset = 0;
+    plan->length = object->size;
+    plan->status = conditions_status(&conditions, plan->etag, object->modified, object->size,
+                                     &plan->offset, &plan->length);
+    plan->sends = plan->status / 100 == 2 && http_request_method(req) == HTTP_GET;
 }
 
 /* Only what is in the list goes out, and only whole lines: anybody may have written the attribute.
  * `cached`: those alone that tell a cache about what it has (RFC 9110, 15.4.5). */
-static void add_kept(struct http_request *req, const struct store_value *value, bool cached)
+static void add_stored_headers(struct http_request *req, const struct store_value *object,
+                               bool not_modified)
 {
-    char lines[sizeof value->fields];
-    char *at = memcpy(lines, value->fields, strlen(value->fields) + 1);
-    for (const char *name, *text; stored_headers_next(&at, &name, &text);) {
-        bool wanted = !cached || !strcmp(name, "Cache-Control") || !strcmp(name, "Expires");
+    char lines[sizeof object->fields];
+    char *cursor = memcpy(lines, object->fields, strlen(object->fields) + 1);
+    for (const char *name, *text; stored_headers_next(&cursor, &name, &text);) {
+        bool wanted = !not_modified || !strcmp(name, "Cache-Control") || !strcmp(name, "Expires");
         if (wanted && stored_headers_has(name) && store_is_header_value(name) &&
             store_is_header_value(text))
             http_reply_header(req, name, text);
     }
 }
 
-void response_headers(const struct answer *answer, struct http_request *req,
-                      const struct store_value *value)
+void response_headers(const struct response_plan *plan, struct http_request *req,
+                      const struct store_value *object)
 {
-    const struct store_attributes *attributes = &value->attributes;
+    const struct store_attributes *attributes = &object->attributes;
     char date[DATE_SIZE];
-    date_format(value->modified, date);
-    http_reply_header(req, "ETag", answer->etag);
+    date_format(object->modified, date);
+    http_reply_header(req, "ETag", plan->etag);
     http_reply_header(req, "Last-Modified", date);
-    if (answer->status == 206)
+    if (plan->status == 206)
         http_reply_headerf(req, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
-                           answer->offset, answer->offset + answer->length - 1, value->size);
-    if (answer->status == 416)
-        http_reply_headerf(req, "Content-Range", "bytes */%" PRIu64, value->size);
-    if (answer->status < 400 && value->fields[0])
-        add_kept(req, value, answer->status == 304);
-    if (answer->status >= 300)
+                           plan->offset, plan->offset + plan->length - 1, object->size);
+    if (plan->status == 416)
+        http_reply_headerf(req, "Content-Range", "bytes */%" PRIu64, object->size);
+    if (plan->status < 400 && object->fields[0])
+        add_stored_headers(req, object, plan->status == 304);
+    if (plan->status >= 300)
         return;
     http_reply_header(req, "Content-Type",
                       attributes->type[0] ? attributes->type : META_TYPE_DEFAULT);
     http_reply_header(req, "Accept-Ranges", "bytes");
-    if (attributes->md5[0] && answer->status == 200) /* of what is sent: a part's is not known */
+    if (attributes->md5[0] && plan->status == 200) /* of what is sent: a part's is not known */
         http_reply_header(req, "Content-MD5", attributes->md5);
 }
 
@@ -100,7 +101,7 @@ static bool add_avoided(struct buf *location, const char *avoid, const char *her
     return true;
 }
 
-bool answer_elsewhere(struct flow *flow)
+bool redirect_to_replica(struct flow *flow)
 {
     char master[ACCESS_LIST_ADDRESS];
     char avoid[AVOID_MAX];

@@ -35,19 +35,19 @@ struct pass {
 
 /* What a master has said about a file without an MD5. Both passes use the same response. */
 struct description {
-    struct store_value value;
+    struct store_value object;
     struct lookup lookup;
 };
 
 /* Returns false if the file cannot be verified now, because no master has responded. */
 static bool describe(struct description *description, const struct examine *examine,
-                     const struct store_value *value)
+                     const struct store_value *object)
 {
     struct lookup *lookup = &description->lookup;
     if (lookup->found || !examine->lookups)
         return true;
-    description->value = *value;
-    *lookup = (struct lookup){.at = examine->at, .value = &description->value};
+    description->object = *object;
+    *lookup = (struct lookup){.at = examine->at, .value = &description->object};
     if (lookup_is_needed(examine->lookups, lookup))
         lookup_run(examine->lookups, lookup);
     return !lookup->failed;
@@ -70,16 +70,16 @@ static enum examine_result unreadable(struct examine *examine, int err)
  * short (descriptors, memory) or away passes. ST_IO stands for many errors; the value's are those
  * that the disk has failed with. A file that we may not open, say, says nothing of its disk, and
  * must not make it read-only. */
-static enum examine_result not_opened(struct examine *examine, struct subvolume *sub,
-                                      const struct store_value *value, enum status st)
+static enum examine_result open_failed(struct examine *examine, struct subvolume *sub,
+                                       const struct store_value *object, enum status st)
 {
-    if (value->damaged) {
-        examine->device = value->device;
-        examine->inode = value->inode;
-        examine->bytes = value->size;
+    if (object->damaged) {
+        examine->device = object->device;
+        examine->inode = object->inode;
+        examine->bytes = object->size;
         (void)snprintf(examine->reason, sizeof examine->reason,
-                       "it has %" PRIu64 " bytes, and should have %" PRIu64, value->size,
-                       value->attributes.size);
+                       "it has %" PRIu64 " bytes, and should have %" PRIu64, object->size,
+                       object->attributes.size);
         return EXAMINE_DAMAGED;
     }
     if (st == ST_NOT_FOUND || st == ST_CONFLICT)
@@ -136,26 +136,28 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
                                     struct pass *pass, struct description *description, bool direct)
 {
     const struct disk *disk = subvolume_disk(sub);
-    struct store_value value;
+    struct store_value object;
     uint64_t offset = 0;
     do {
-        enum status st = store_open(examine->at, &value);
+        enum status st = store_open(examine->at, &object);
         if (st)
-            return not_opened(examine, sub, &value, st);
-        bool same = offset == 0 || (value.device == examine->device &&
-                                    value.inode == examine->inode && value.size == examine->bytes);
-        examine->device = value.device;
-        examine->inode = value.inode;
-        examine->bytes = value.size;
-        ssize_t n =
-            same && value.size > 0 ? read_some(disk, value.fd, examine->buffer, offset, direct) : 0;
+            return open_failed(examine, sub, &object, st);
+        bool same =
+            offset == 0 || (object.device == examine->device && object.inode == examine->inode &&
+                            object.size == examine->bytes);
+        examine->device = object.device;
+        examine->inode = object.inode;
+        examine->bytes = object.size;
+        ssize_t n = same && object.size > 0
+                        ? read_some(disk, object.fd, examine->buffer, offset, direct)
+                        : 0;
         int err = errno;
-        (void)disk->close(value.fd);
+        (void)disk->close(object.fd);
         if (n < 0)
             return err == ENOMEM || err == EINTR ? EXAMINE_LATER : unreadable(examine, err);
-        if (!same || (n == 0 && value.size > 0))
+        if (!same || (n == 0 && object.size > 0))
             return EXAMINE_GONE;
-        if (offset == 0 && !describe(description, examine, &value))
+        if (offset == 0 && !describe(description, examine, &object))
             return EXAMINE_LATER;
         md5_update(pass->md5, examine->buffer, (size_t)n);
         checksums_add(pass->sums, examine->buffer, (size_t)n);
@@ -163,17 +165,17 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         offset += (uint64_t)n;
         if (!examine->pause(examine->arg, (uint64_t)n))
             return EXAMINE_STOPPED;
-    } while (offset < value.size);
-    bool described = description->lookup.found && !value.attributes.md5[0];
-    if (described && !is_same_file(&value, &description->value))
+    } while (offset < object.size);
+    bool described = description->lookup.found && !object.attributes.md5[0];
+    if (described && !is_same_file(&object, &description->object))
         return EXAMINE_LATER;
     if (described)
-        value = description->value;
-    enum examine_result result = compare(examine, pass->md5, &value.attributes);
+        object = description->object;
+    enum examine_result result = compare(examine, pass->md5, &object.attributes);
     if (result == EXAMINE_GOOD && described)
-        store_restore_attributes(examine->at, &value);
-    if (result == EXAMINE_GOOD && value.size > CHECKSUMS_ABOVE && value.attributes.md5[0]) {
-        checksums_finish(pass->sums, value.attributes.md5);
+        store_restore_attributes(examine->at, &object);
+    if (result == EXAMINE_GOOD && object.size > CHECKSUMS_ABOVE && object.attributes.md5[0]) {
+        checksums_finish(pass->sums, object.attributes.md5);
         (void)checksum_file_commit(&pass->sums_file, examine->at, checksums_output(pass->sums));
     }
     return result;

@@ -28,9 +28,9 @@
 #include "volume/objects/checksum_file.h"
 #include "volume/scrub/examine.h"
 
-#define DIRECTORY ".larder/quarantine" /* below the subvolume */
-#define UNTOLD    ".untold"
-#define TOLD      ".reason"
+#define DIRECTORY  ".larder/quarantine" /* below the subvolume */
+#define UNREPORTED ".untold"
+#define REPORTED   ".reason"
 
 enum {
     PIECE_BYTES = 64 * 1024,
@@ -51,13 +51,13 @@ static size_t id_before(const char *name, const char *suffix)
 
 static size_t note_id(const char *name)
 {
-    size_t len = id_before(name, UNTOLD);
-    return len ? len : id_before(name, TOLD);
+    size_t len = id_before(name, UNREPORTED);
+    return len ? len : id_before(name, REPORTED);
 }
 
 /* "aa/bb/NAME" as "ID.aa%bb%NAME": '%' is not in the alphabet of names. The whole path is in the
  * note, so what is cut off is not lost. */
-static void value_name(const char *id, size_t id_len, const char *path, char name[FILE_NAME])
+static void object_name(const char *id, size_t id_len, const char *path, char name[FILE_NAME])
 {
     int len = snprintf(name, FILE_NAME, "%.*s.%.*s", (int)id_len, id, PATH_PART, path);
     for (int i = 0; i < len && name[i]; i++)
@@ -66,30 +66,30 @@ static void value_name(const char *id, size_t id_len, const char *path, char nam
 }
 
 /* The path of ID.untold below the subvolume. */
-static void untold_path(const char *id, char path[FILE_PATH])
+static void unreported_path(const char *id, char path[FILE_PATH])
 {
-    (void)snprintf(path, FILE_PATH, DIRECTORY "/%s" UNTOLD, id);
+    (void)snprintf(path, FILE_PATH, DIRECTORY "/%s" UNREPORTED, id);
 }
 
 /* --- Taking --- */
 
 /* Durable when it returns ST_OK, with the directories that were made for it. */
-static enum status write_note(const struct store_at *at, struct subvolume *sub, int root,
+static enum status write_note(const struct store_at *op, struct subvolume *sub, int root,
                               const char *note, const char *reason)
 {
     struct parents p;
     struct buf text = BUF_INIT;
     buf_adds(&text, "{\"path\": ");
-    json_add_string(&text, at->file, strlen(at->file));
+    json_add_string(&text, op->file, strlen(op->file));
     buf_adds(&text, ", \"reason\": ");
     json_add_string(&text, reason, strlen(reason));
     buf_addf(&text, ", \"found\": %" PRIu64 "}\n", loop_wall_ms());
     enum status st =
-        buf_ok(&text) ? parents_open(&p, sub, root, note, true, at->request) : ST_NO_MEMORY;
+        buf_ok(&text) ? parents_open(&p, sub, root, note, true, op->request) : ST_NO_MEMORY;
     if (!st) {
         st = durable_write(p.fd, parents_name(note), text.data, text.len);
         if (st == ST_IO) /* also a failed fsync, after which nothing is believed */
-            st = subvolume_sync_error(sub, at->request, "note the damage of", at->file, EIO);
+            st = subvolume_sync_error(sub, op->request, "note the damage of", op->file, EIO);
         enum status closed = parents_close(&p, false);
         st = st ? st : closed;
     }
@@ -98,47 +98,47 @@ static enum status write_note(const struct store_at *at, struct subvolume *sub, 
 }
 
 /* Moves the value, if it is still the one that was examined. */
-static enum status move_value(const struct store_at *at, struct subvolume *sub, int from, int to,
-                              const char *name, const struct examine *examine)
+static enum status move_object(const struct store_at *op, struct subvolume *sub, int from, int to,
+                               const char *name, const struct examine *examine)
 {
     const struct disk *disk = subvolume_disk(sub);
-    const char *file = parents_name(at->file);
-    struct stat is;
+    const char *file = parents_name(op->file);
+    struct stat info;
     /* From here to the end no PUT puts another file in its place. */
     owners_stop_changes(sub);
-    int failed = disk->stat_at(from, file, &is);
-    bool other =
-        !failed && examine->inode && (is.st_dev != examine->device || is.st_ino != examine->inode);
+    int failed = disk->stat_at(from, file, &info);
+    bool other = !failed && examine->inode &&
+                 (info.st_dev != examine->device || info.st_ino != examine->inode);
     if (!failed && !other)
         failed = disk->rename(from, file, to, name);
     int err = errno;
     owners_end_change(sub);
     if (other || (failed && err == ENOENT))
         return ST_NOT_FOUND;
-    return failed ? subvolume_error(sub, at->request, "move to the quarantine", at->file, err)
+    return failed ? subvolume_error(sub, op->request, "move to the quarantine", op->file, err)
                   : ST_OK;
 }
 
 /* The note is removed again where the value has not moved, by whatever failed or because another
  * has taken its place; once it has moved, the note stays with it. Where the removal fails, the next
  * scan has a value examined that is good, or gone: no harm. */
-static enum status take(const struct store_at *at, struct subvolume *sub, int root,
-                        const struct examine *examine, const char *id)
+static enum status move_with_note(const struct store_at *op, struct subvolume *sub, int root,
+                                  const struct examine *examine, const char *id)
 {
     char note[FILE_PATH], name[FILE_NAME];
     struct parents from, to;
-    untold_path(id, note);
-    value_name(id, strlen(id), at->file, name);
-    enum status st = write_note(at, sub, root, note, examine->reason);
+    unreported_path(id, note);
+    object_name(id, strlen(id), op->file, name);
+    enum status st = write_note(op, sub, root, note, examine->reason);
     if (st)
         return st;
-    st = parents_open(&to, sub, root, note, false, at->request);
+    st = parents_open(&to, sub, root, note, false, op->request);
     if (st)
         return st;
     bool moved = false;
-    st = parents_open(&from, sub, root, at->file, false, at->request);
+    st = parents_open(&from, sub, root, op->file, false, op->request);
     if (!st) {
-        st = move_value(at, sub, from.fd, to.fd, name, examine);
+        st = move_object(op, sub, from.fd, to.fd, name, examine);
         moved = !st;
         enum status closed = parents_close(&from, moved);
         st = st ? st : closed;
@@ -146,27 +146,27 @@ static enum status take(const struct store_at *at, struct subvolume *sub, int ro
     if (moved)
         subvolume_add_quarantined(sub);
     else if (subvolume_disk(sub)->unlink(to.fd, parents_name(note)))
-        (void)subvolume_error(sub, at->request, "remove the note on", at->file, errno);
+        (void)subvolume_error(sub, op->request, "remove the note on", op->file, errno);
     enum status closed = parents_close(&to, true);
     return st ? st : closed;
 }
 
 /* The time sorts ids, for people, and tells those of one process from another's; the count tells
  * two of one millisecond apart. */
-enum status quarantine_take(const struct store_at *at, const struct examine *examine,
+enum status quarantine_take(const struct store_at *op, const struct examine *examine,
                             char id[QUARANTINE_ID])
 {
     static atomic_uint count;
     struct subvolume *sub;
     enum status st;
-    int root = store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return st;
     (void)snprintf(id, QUARANTINE_ID, "%012" PRIx64 "-%x", loop_wall_ms(),
                    atomic_fetch_add(&count, 1));
-    st = take(at, sub, root, examine, id);
+    st = move_with_note(op, sub, root, examine, id);
     if (!st)
-        checksum_file_remove(at, root);
+        checksum_file_remove(op, root);
     (void)subvolume_disk(sub)->close(root);
     return st;
 }
@@ -174,22 +174,22 @@ enum status quarantine_take(const struct store_at *at, const struct examine *exa
 /* --- Afterwards --- */
 
 /* A rename, so there is always one of the two notes. */
-enum status quarantine_told(const struct store_at *at, const char *id)
+enum status quarantine_told(const struct store_at *op, const char *id)
 {
-    char path[FILE_PATH], told[FILE_NAME];
+    char path[FILE_PATH], reported[FILE_NAME];
     struct subvolume *sub;
     struct parents p;
     enum status st;
-    int root = store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return st;
-    untold_path(id, path);
-    (void)snprintf(told, sizeof told, "%s" TOLD, id);
-    st = parents_open(&p, sub, root, path, false, at->request);
+    unreported_path(id, path);
+    (void)snprintf(reported, sizeof reported, "%s" REPORTED, id);
+    st = parents_open(&p, sub, root, path, false, op->request);
     if (!st) {
-        if (subvolume_disk(sub)->rename(p.fd, parents_name(path), p.fd, told))
+        if (subvolume_disk(sub)->rename(p.fd, parents_name(path), p.fd, reported))
             st = errno == ENOENT ? ST_NOT_FOUND
-                                 : subvolume_error(sub, at->request, "mark as told", path, errno);
+                                 : subvolume_error(sub, op->request, "mark as told", path, errno);
         enum status closed = parents_close(&p, !st);
         st = st ? st : closed;
     }
@@ -198,9 +198,9 @@ enum status quarantine_told(const struct store_at *at, const char *id)
 }
 
 /* Opens the quarantine for reading. NULL with ST_OK: there is none. */
-static DIR *open_quarantine(const struct store_at *at, struct subvolume **sub, enum status *st)
+static DIR *open_quarantine(const struct store_at *op, struct subvolume **sub, enum status *st)
 {
-    int root = store_enter(at, SUBVOLUME_READ, sub, st);
+    int root = store_enter(op, SUBVOLUME_READ, sub, st);
     if (root < 0) {
         *st = *st == ST_NOT_FOUND ? ST_OK : *st; /* nothing was ever written there */
         return NULL;
@@ -208,17 +208,17 @@ static DIR *open_quarantine(const struct store_at *at, struct subvolume **sub, e
     DIR *dir = disk_list(root, DIRECTORY, 0);
     int err = dir ? 0 : errno;
     (void)subvolume_disk(*sub)->close(root);
-    *st = err && err != ENOENT ? subvolume_error(*sub, at->request, "open", DIRECTORY, err) : ST_OK;
+    *st = err && err != ENOENT ? subvolume_error(*sub, op->request, "open", DIRECTORY, err) : ST_OK;
     return dir;
 }
 
 /* The path that a note tells, and whether the value is there, under the name that id and path make.
  * False: it tells none. That is logged, and for people; it must not hide the others. */
 static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, struct buf *path,
-                      bool *there)
+                      bool *present)
 {
     char name[FILE_NAME];
-    struct stat is;
+    struct stat info;
     struct buf text = BUF_INIT;
     enum status st = durable_read(dirfd(dir), note, &text);
     struct json *json = st ? NULL : json_parse(buf_text(&text), text.len, NULL);
@@ -231,30 +231,30 @@ static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, s
                   subvolume_name(sub), note);
     json_free(json);
     buf_free(&text);
-    value_name(note, note_id(note), buf_text(path), name);
-    *there = fstatat(dirfd(dir), name, &is, AT_SYMLINK_NOFOLLOW) == 0;
+    object_name(note, note_id(note), buf_text(path), name);
+    *present = fstatat(dirfd(dir), name, &info, AT_SYMLINK_NOFOLLOW) == 0;
     return found && buf_ok(path);
 }
 
-void quarantine_scan(const struct store_at *at,
+void quarantine_scan(const struct store_at *op,
                      void (*found)(void *arg, const char *id, const char *path), void *arg)
 {
     struct subvolume *sub;
     struct buf path = BUF_INIT;
     enum status st;
-    DIR *dir = open_quarantine(at, &sub, &st);
+    DIR *dir = open_quarantine(op, &sub, &st);
     const struct dirent *entry;
     while (dir && (entry = readdir(dir))) {
         char id[QUARANTINE_ID] = "";
         size_t len = note_id(entry->d_name);
-        bool there;
-        if (!id_before(entry->d_name, UNTOLD) || len >= sizeof id ||
-            !read_note(sub, dir, entry->d_name, &path, &there))
+        bool present;
+        if (!id_before(entry->d_name, UNREPORTED) || len >= sizeof id ||
+            !read_note(sub, dir, entry->d_name, &path, &present))
             continue;
-        if (there)
+        if (present)
             memcpy(id, entry->d_name, len);
         found(arg, id, buf_text(&path));
-        if (!there && !subvolume_admit(sub, SUBVOLUME_DELETE, 0))
+        if (!present && !subvolume_admit(sub, SUBVOLUME_DELETE, 0))
             (void)subvolume_disk(sub)->unlink(dirfd(dir), entry->d_name);
     }
     if (dir)
@@ -262,11 +262,11 @@ void quarantine_scan(const struct store_at *at,
     buf_free(&path);
 }
 
-void quarantine_recount(const struct store_at *at)
+void quarantine_recount(const struct store_at *op)
 {
     struct subvolume *sub;
     enum status st;
-    int root = store_enter(at, SUBVOLUME_READ, &sub, &st);
+    int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return;
     subvolume_recount_quarantined(sub, root);
@@ -276,21 +276,21 @@ void quarantine_recount(const struct store_at *at)
 /* --- /admin/quarantine --- */
 
 struct quarantine_walk {
-    const struct store_at *at; /* the caller's */
+    const struct store_at *op; /* the caller's */
     struct subvolume *sub;
     DIR *dir;           /* NULL: there is none */
-    const char *before; /* what comes before the next value */
+    const char *prefix; /* what comes before the next value */
 };
 
-enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_at *at)
+enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_at *op)
 {
     enum status st = ST_NO_MEMORY;
     struct quarantine_walk *w = calloc(1, sizeof *w);
     if (!w)
         return st;
-    w->at = at;
-    w->before = "{\"quarantine\": [\n";
-    w->dir = open_quarantine(at, &w->sub, &st);
+    w->op = op;
+    w->prefix = "{\"quarantine\": [\n";
+    w->dir = open_quarantine(op, &w->sub, &st);
     if (st)
         free(w);
     else
@@ -303,21 +303,21 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
     struct buf path = BUF_INIT;
     enum status st = ST_OK;
     const struct dirent *entry = NULL;
-    bool there;
+    bool present;
     while (walk->dir && out->len < PIECE_BYTES && (errno = 0, entry = readdir(walk->dir))) {
         if (!note_id(entry->d_name) ||
-            !read_note(walk->sub, walk->dir, entry->d_name, &path, &there) || !there)
+            !read_note(walk->sub, walk->dir, entry->d_name, &path, &present) || !present)
             continue;
-        buf_addf(out, "%s{\"path\": ", walk->before);
+        buf_addf(out, "%s{\"path\": ", walk->prefix);
         json_add_string(out, path.data, path.len);
         buf_addc(out, '}');
-        walk->before = ",\n";
+        walk->prefix = ",\n";
     }
     *more = entry != NULL;
     if (walk->dir && !entry && errno)
-        st = subvolume_error(walk->sub, walk->at->request, "readdir", DIRECTORY, errno);
+        st = subvolume_error(walk->sub, walk->op->request, "readdir", DIRECTORY, errno);
     if (!*more)
-        buf_adds(out, walk->before[0] == ',' ? "]}\n" : "{\"quarantine\": []}\n");
+        buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"quarantine\": []}\n");
     buf_free(&path);
     return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }

@@ -31,29 +31,29 @@ enum { QUARANTINE_ID = 40 }; /* bytes, with the NUL */
  * ST_READ_ONLY and others: it stands where it was (or its move may not be durable), and is to be
  * reported all the same. Errors of the disk are noted (subvolume_error).
  */
-enum status quarantine_take(const struct store_at *at, const struct examine *examine,
+enum status quarantine_take(const struct store_at *op, const struct examine *examine,
                             char id[QUARANTINE_ID]) MUST_CHECK;
 
 /* Notes that a master knows of it, durably: ID.untold becomes ID.reason. ST_NOT_FOUND: somebody has
  * removed it. */
-enum status quarantine_told(const struct store_at *at, const char *id) MUST_CHECK;
+enum status quarantine_told(const struct store_at *op, const char *id) MUST_CHECK;
 
 /*
  * Calls `found` for each value of which no master knows, with its id and the path that it had. `id`
  * is "" where the value never came: it is to be examined where it stands, and its note is removed.
  * Not beside quarantine_take().
  */
-void quarantine_scan(const struct store_at *at,
+void quarantine_scan(const struct store_at *op,
                      void (*found)(void *arg, const char *id, const char *path), void *arg);
 
 /* Updates the subvolume's count of quarantined replicas, because an operator may have deleted some.
  * It must not run at the same time as quarantine_take(). */
-void quarantine_recount(const struct store_at *at);
+void quarantine_recount(const struct store_at *op);
 
 /* All values in the quarantine of a subvolume, as the JSON of /admin/quarantine, in pieces. `at`
  * must outlive the walk. On any result but ST_OK there is nothing to free. */
 enum status quarantine_walk_begin(struct quarantine_walk **walk,
-                                  const struct store_at *at) MUST_CHECK;
+                                  const struct store_at *op) MUST_CHECK;
 /* Appends the next part of {"quarantine": […]}, of about 64 KiB; *more is false when that was the
  * end. After an error the walk can only be freed. */
 enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out,

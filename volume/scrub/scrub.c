@@ -49,22 +49,22 @@
 #include "volume/service.h"
 
 enum {
-    LANES = 64,                /* threads at most: disks beyond share them */
-    FINDINGS = 1024,           /* suspects, and as many others; the next round finds the rest */
-    DEPTH = 16,                /* of directories: names of the longest keys need 8 */
-    TEND_EVERY_MS = 60 * 1000, /* the quarantine, for what could not be told before */
+    LANES = 64,                   /* threads at most: disks beyond share them */
+    FINDINGS = 1024,              /* suspects, and as many others; the next round finds the rest */
+    DEPTH = 16,                   /* of directories: names of the longest keys need 8 */
+    REFRESH_EVERY_MS = 60 * 1000, /* the quarantine, for what could not be told before */
     SAVE_EVERY_MS = 10 * 60 * 1000, /* so much is read again after a crash */
     RETRY_MS = 250,                 /* before what could not be read now is tried again */
     TRIES = 5,                      /* for a value, where memory is short or the like */
-    POLITE_MOST_US = 50 * 1000,     /* else a slow disk that is always busy would never be done */
-    TELL_FIRST_MS = 1000,           /* the pause after the first failure; then twice as long */
-    TELL_LONGEST_MS = 30 * 1000,
-    TELL_AGAIN_MS = 3600 * 1000
+    YIELD_MAX_US = 50 * 1000,       /* else a slow disk that is always busy would never be done */
+    REPORT_FIRST_MS = 1000,         /* the pause after the first failure; then twice as long */
+    REPORT_LONGEST_MS = 30 * 1000,
+    REPORT_AGAIN_MS = 3600 * 1000
 };
 
 /* A subvolume that was seen once. While it is `busy` a thread works on it: no other one touches its
  * position, and the thread itself may read it without the lock. */
-struct part {
+struct scrub_disk {
     unsigned subvolume;
     struct lane *lane;
     dev_t device;
@@ -72,8 +72,8 @@ struct part {
     bool present;
     bool loaded; /* its position was read since it is */
     bool busy;
-    bool wanted; /* a forced round is to begin, at `wanted_rate` */
-    uint64_t wanted_rate;
+    bool requested; /* a forced round is to begin, at `wanted_rate` */
+    uint64_t requested_rate;
     struct scrub_position position; /* but for the rate, which scrub_force() changes */
     uint64_t skipped;               /* files that this round could not examine */
     uint64_t retry_at;              /* loop_now_ms(); 0: now */
@@ -87,24 +87,24 @@ struct lane {
     pthread_t thread;
     bool running;
     dev_t device;
-    uint64_t tend_at; /* loop_now_ms() when it looks at positions and quarantines; 0: now */
+    uint64_t refresh_at; /* loop_now_ms() when it looks at positions and quarantines; 0: now */
     const struct finding *examining; /* the suspect that it has taken out of the list, or NULL */
     /* The thread's: */
-    char *buffer;      /* made before the thread, freed by scrub_free() */
-    struct part *part; /* whose round it reads, or whose quarantine */
+    char *buffer;            /* made before the thread, freed by scrub_free() */
+    struct scrub_disk *disk; /* whose round it reads, or whose quarantine */
     struct scrub_pace pace;
     uint64_t cost;     /* of finding the value, not paid yet */
     uint64_t step_us;  /* when the step began */
     uint64_t requests; /* that had come by then */
 };
 
-enum state { SUSPECT, UNTOLD, TELLING, TOLD, KNOWN };
+enum state { SUSPECT, UNREPORTED, REPORTING, REPORTED, REMEMBERED };
 
 struct finding {
     struct finding *next;
-    struct part *part;
+    struct scrub_disk *disk;
     enum state state;
-    uint64_t told_ms;       /* loop_now_ms() when it was, or that was tried */
+    uint64_t reported_ms;   /* loop_now_ms() when it was, or that was tried */
     unsigned pause_ms;      /* from a try that failed to the next */
     char id[QUARANTINE_ID]; /* "": it stands where it was */
     char path[];
@@ -113,15 +113,15 @@ struct finding {
 struct scrub {
     struct scrub_options options;
     struct report_damage report;
-    pthread_t teller;
-    bool telling;         /* the teller runs */
+    pthread_t reporter;
+    bool has_reporter;    /* the teller runs */
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t changed;
     bool stopping;
     uint64_t damaged_ever;
     struct finding *findings; /* the oldest first */
     struct lane lanes[LANES];
-    struct part *parts[PATH_SUBVOLUMES]; /* only added to */
+    struct scrub_disk *disks[PATH_SUBVOLUMES]; /* only added to */
 };
 
 static void *run_lane(void *arg);
@@ -133,10 +133,11 @@ static uint64_t now_us(void)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-static struct store_at at_of(const struct scrub *scrub, const struct part *part, const char *path)
+static struct store_at op_for(const struct scrub *scrub, const struct scrub_disk *disk,
+                              const char *path)
 {
     return (struct store_at){
-        .all = scrub->options.all, .subvolume = part->subvolume, .file = path, .request = "scrub"};
+        .all = scrub->options.all, .subvolume = disk->subvolume, .file = path, .request = "scrub"};
 }
 
 /* With the lock held. At most until then, on the clock of now_us(). */
@@ -169,37 +170,37 @@ static struct lane *lane_of(struct scrub *scrub, dev_t device)
 
 /* One that comes back may be on another disk, and further than it was: so its position is to be
  * read anew. */
-static void look_at(void *arg, struct subvolume *sub)
+static void update_disk(void *arg, struct subvolume *sub)
 {
     struct scrub *scrub = arg;
     struct subvolume_report report;
     subvolume_report(sub, &report);
     bool present = report.present && report.state != SUBVOLUME_MISSING && report.device != 0;
     unsigned subvolume = path_subvolume(report.name, strlen(report.name));
-    struct part *part = scrub->parts[subvolume];
-    if (!part && present) {
-        part = scrub->parts[subvolume] = calloc(1, sizeof *part);
-        if (part)
-            part->subvolume = subvolume;
+    struct scrub_disk *disk = scrub->disks[subvolume];
+    if (!disk && present) {
+        disk = scrub->disks[subvolume] = calloc(1, sizeof *disk);
+        if (disk)
+            disk->subvolume = subvolume;
     }
-    if (!part)
+    if (!disk)
         return;
-    part->used = report.used;
-    part->files = report.files;
-    if (present && (!part->present || part->device != report.device || !part->lane->running)) {
-        part->device = report.device;
-        part->lane = lane_of(scrub, part->device);
-        part->loaded = false;
-        part->lane->tend_at = 0;
+    disk->used = report.used;
+    disk->files = report.files;
+    if (present && (!disk->present || disk->device != report.device || !disk->lane->running)) {
+        disk->device = report.device;
+        disk->lane = lane_of(scrub, disk->device);
+        disk->loaded = false;
+        disk->lane->refresh_at = 0;
         (void)pthread_cond_broadcast(&scrub->changed);
     }
-    part->present = present;
+    disk->present = present;
 }
 
 void scrub_look(struct scrub *scrub)
 {
     (void)pthread_mutex_lock(&scrub->lock);
-    subvolumes_each(scrub->options.all, look_at, scrub);
+    subvolumes_each(scrub->options.all, update_disk, scrub);
     (void)pthread_mutex_unlock(&scrub->lock);
 }
 
@@ -207,70 +208,71 @@ void scrub_look(struct scrub *scrub)
 
 static void append(struct scrub *scrub, struct finding *finding)
 {
-    struct finding **at = &scrub->findings;
-    while (*at)
-        at = &(*at)->next;
-    *at = finding;
+    struct finding **link = &scrub->findings;
+    while (*link)
+        link = &(*link)->next;
+    *link = finding;
     finding->next = NULL;
     (void)pthread_cond_broadcast(&scrub->changed);
 }
 
-static struct finding *take_out(struct finding **at)
+static struct finding *unlink_finding(struct finding **link)
 {
-    struct finding *finding = *at;
-    *at = finding->next;
+    struct finding *finding = *link;
+    *link = finding->next;
     return finding;
 }
 
-/* The first that the lane's thread has to do something for; *at is NULL without one. */
+/* The first that the lane's thread has to do something for; *link is NULL without one. */
 static struct finding **find_for(struct lane *lane)
 {
-    struct finding **at = &lane->scrub->findings;
-    while (*at && ((*at)->part->lane != lane || ((*at)->state != SUSPECT && (*at)->state != TOLD)))
-        at = &(*at)->next;
-    return at;
+    struct finding **link = &lane->scrub->findings;
+    while (*link && ((*link)->disk->lane != lane ||
+                     ((*link)->state != SUSPECT && (*link)->state != REPORTED)))
+        link = &(*link)->next;
+    return link;
 }
 
 /* A SUSPECT, or one that is UNTOLD. The same is not noted twice. Where there are too many, one that
  * is only KNOWN makes room: never one that waits, which would be lost if it is in no quarantine. */
-static void add_finding(struct scrub *scrub, struct part *part, const char *path, const char *id,
-                        enum state state)
+static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char *path,
+                        const char *id, enum state state)
 {
     struct finding **known = NULL;
     unsigned count = 0;
-    for (struct finding **at = &scrub->findings; *at; at = &(*at)->next) {
-        struct finding *f = *at;
+    for (struct finding **link = &scrub->findings; *link; link = &(*link)->next) {
+        struct finding *f = *link;
         if ((f->state == SUSPECT) != (state == SUSPECT))
             continue;
-        if (f->part == part && !strcmp(f->id, id) && !strcmp(f->path, path)) {
-            if (f->state == KNOWN && loop_now_ms() - f->told_ms > TELL_AGAIN_MS)
-                f->state = UNTOLD;
+        if (f->disk == disk && !strcmp(f->id, id) && !strcmp(f->path, path)) {
+            if (f->state == REMEMBERED && loop_now_ms() - f->reported_ms > REPORT_AGAIN_MS)
+                f->state = UNREPORTED;
             (void)pthread_cond_broadcast(&scrub->changed);
             return;
         }
-        known = f->state == KNOWN && !known ? at : known;
+        known = f->state == REMEMBERED && !known ? link : known;
         count++;
     }
     if (count >= FINDINGS && known)
-        free(take_out(known));
+        free(unlink_finding(known));
     size_t size = strlen(path) + 1;
     struct finding *finding = count < FINDINGS || known ? malloc(sizeof *finding + size) : NULL;
     if (finding) {
-        *finding = (struct finding){.part = part, .state = state};
+        *finding = (struct finding){.disk = disk, .state = state};
         (void)snprintf(finding->id, sizeof finding->id, "%s", id);
         memcpy(finding->path, path, size);
         append(scrub, finding);
-    } else if (state == UNTOLD) {
+    } else if (state == UNREPORTED) {
         log_event(LOG_WARN, "scrub",
                   "subvolume=%u path=\"%s\" error=\"too many damaged values wait to be told\" "
                   "advice=\"is a master up?\"",
-                  part->subvolume, path);
+                  disk->subvolume, path);
     }
 }
 
 /* --- The teller --- */
 
-static bool knows_master(const struct scrub *scrub)
+static bool has_master(const struct scrub *scrub)
 {
     char master[ACCESS_LIST_ADDRESS];
     return access_list_count(scrub->options.masters) > 0 ||
@@ -278,35 +280,35 @@ static bool knows_master(const struct scrub *scrub)
 }
 
 /* The first whose pause is over; else NULL, and how long to wait. None before `earliest`. */
-static struct finding *next_to_tell(struct scrub *scrub, uint64_t earliest, unsigned *wait_ms)
+static struct finding *next_to_report(struct scrub *scrub, uint64_t earliest, unsigned *wait_ms)
 {
     uint64_t now = loop_now_ms();
-    *wait_ms = TELL_LONGEST_MS;
-    if (!knows_master(scrub)) {
-        *wait_ms = TELL_FIRST_MS; /* One may introduce itself at any time. */
+    *wait_ms = REPORT_LONGEST_MS;
+    if (!has_master(scrub)) {
+        *wait_ms = REPORT_FIRST_MS; /* One may introduce itself at any time. */
         return NULL;
     }
     for (struct finding *f = scrub->findings; f; f = f->next) {
-        uint64_t due = f->told_ms + f->pause_ms;
+        uint64_t due = f->reported_ms + f->pause_ms;
         due = due > earliest ? due : earliest;
-        if (f->state == UNTOLD && due <= now)
+        if (f->state == UNREPORTED && due <= now)
             return f;
-        if (f->state == UNTOLD && due - now < *wait_ms)
+        if (f->state == UNREPORTED && due - now < *wait_ms)
             *wait_ms = (unsigned)(due - now);
     }
     return NULL;
 }
 
-static unsigned longer(unsigned pause_ms)
+static unsigned next_backoff(unsigned pause_ms)
 {
-    pause_ms = pause_ms ? pause_ms * 2 : TELL_FIRST_MS;
-    return pause_ms < TELL_LONGEST_MS ? pause_ms : TELL_LONGEST_MS;
+    pause_ms = pause_ms ? pause_ms * 2 : REPORT_FIRST_MS;
+    return pause_ms < REPORT_LONGEST_MS ? pause_ms : REPORT_LONGEST_MS;
 }
 
 /* What a master cannot take goes to the end, and pauses alone: the others may be of other shards.
  * Where no master answers, all pause. Without masters everything waits, and /admin/scrub shows how
  * much. */
-static void *run_teller(void *arg)
+static void *run_reporter(void *arg)
 {
     struct scrub *scrub = arg;
     unsigned all_pause_ms = 0;
@@ -314,24 +316,24 @@ static void *run_teller(void *arg)
     (void)pthread_mutex_lock(&scrub->lock);
     while (!scrub->stopping) {
         unsigned wait_ms;
-        struct finding *finding = next_to_tell(scrub, earliest, &wait_ms);
+        struct finding *finding = next_to_report(scrub, earliest, &wait_ms);
         if (!finding) {
             wait_until(scrub, now_us() + wait_ms * 1000ULL);
             continue;
         }
-        finding->state = TELLING; /* nobody else changes or frees it now */
+        finding->state = REPORTING; /* nobody else changes or frees it now */
         (void)pthread_mutex_unlock(&scrub->lock);
-        bool done = report_damage(&scrub->report, finding->part->subvolume, finding->path);
+        bool done = report_damage(&scrub->report, finding->disk->subvolume, finding->path);
         (void)pthread_mutex_lock(&scrub->lock);
-        finding->told_ms = loop_now_ms();
-        finding->state = !done ? UNTOLD : finding->id[0] ? TOLD : KNOWN;
-        struct finding **at = &scrub->findings;
-        while (*at != finding)
-            at = &(*at)->next;
-        append(scrub, take_out(at));
-        finding->pause_ms = done ? 0 : longer(finding->pause_ms);
-        all_pause_ms = done || scrub->report.of_shard ? 0 : longer(all_pause_ms);
-        earliest = finding->told_ms + all_pause_ms;
+        finding->reported_ms = loop_now_ms();
+        finding->state = !done ? UNREPORTED : finding->id[0] ? REPORTED : REMEMBERED;
+        struct finding **link = &scrub->findings;
+        while (*link != finding)
+            link = &(*link)->next;
+        append(scrub, unlink_finding(link));
+        finding->pause_ms = done ? 0 : next_backoff(finding->pause_ms);
+        all_pause_ms = done || scrub->report.of_shard ? 0 : next_backoff(all_pause_ms);
+        earliest = finding->reported_ms + all_pause_ms;
     }
     (void)pthread_mutex_unlock(&scrub->lock);
     return NULL;
@@ -341,20 +343,20 @@ static void *run_teller(void *arg)
 
 /* Examines a value, and sets a damaged one aside: before the disk is noted to have failed, after
  * which it takes no more writes. EXAMINE_GONE also where another value has taken its place. */
-static enum examine_result check(struct lane *lane, struct part *part, const char *path,
+static enum examine_result check(struct lane *lane, struct scrub_disk *disk, const char *path,
                                  bool (*pause)(void *arg, uint64_t bytes), uint64_t *bytes)
 {
     struct scrub *scrub = lane->scrub;
-    const struct store_at at = at_of(scrub, part, path);
-    struct subvolume *sub = subvolumes_find(at.all, at.subvolume);
-    struct examine examine = {.at = &at,
+    const struct store_at op = op_for(scrub, disk, path);
+    struct subvolume *sub = subvolumes_find(op.all, op.subvolume);
+    struct examine examine = {.at = &op,
                               .lookups = scrub->options.lookups,
                               .buffer = lane->buffer,
                               .pause = pause,
                               .arg = lane};
     char id[QUARANTINE_ID] = "";
     enum examine_result result = examine_value(&examine);
-    enum status st = result == EXAMINE_DAMAGED ? quarantine_take(&at, &examine, id) : ST_NOT_FOUND;
+    enum status st = result == EXAMINE_DAMAGED ? quarantine_take(&op, &examine, id) : ST_NOT_FOUND;
     *bytes = examine.bytes;
     if (result == EXAMINE_DAMAGED && st == ST_NOT_FOUND)
         result = EXAMINE_GONE;
@@ -366,7 +368,7 @@ static enum examine_result check(struct lane *lane, struct part *part, const cha
                   st ? status_text(st) : "set aside");
         (void)pthread_mutex_lock(&scrub->lock);
         scrub->damaged_ever++;
-        add_finding(scrub, part, path, st ? "" : id, UNTOLD);
+        add_finding(scrub, disk, path, st ? "" : id, UNREPORTED);
         (void)pthread_mutex_unlock(&scrub->lock);
     }
     if (examine.err)
@@ -375,7 +377,7 @@ static enum examine_result check(struct lane *lane, struct part *part, const cha
 }
 
 /* A suspect is read as fast as it goes, since a reader has asked for it. */
-static bool go_on(void *arg, uint64_t bytes UNUSED)
+static bool is_running(void *arg, uint64_t bytes UNUSED)
 {
     struct scrub *scrub = ((struct lane *)arg)->scrub;
     (void)pthread_mutex_lock(&scrub->lock);
@@ -385,21 +387,21 @@ static bool go_on(void *arg, uint64_t bytes UNUSED)
 }
 
 /* True where nothing is left to do for it. */
-static bool see_to(struct lane *lane, struct finding *finding)
+static bool handle_finding(struct lane *lane, struct finding *finding)
 {
-    struct part *part = finding->part;
+    struct scrub_disk *disk = finding->disk;
     uint64_t bytes;
-    if (finding->state == TOLD) {
-        const struct store_at at = at_of(lane->scrub, part, finding->path);
-        enum status st = quarantine_told(&at, finding->id);
-        finding->state = KNOWN;
+    if (finding->state == REPORTED) {
+        const struct store_at op = op_for(lane->scrub, disk, finding->path);
+        enum status st = quarantine_told(&op, finding->id);
+        finding->state = REMEMBERED;
         return st == ST_OK || st == ST_NOT_FOUND;
     }
-    if (check(lane, part, finding->path, go_on, &bytes) == EXAMINE_LATER)
+    if (check(lane, disk, finding->path, is_running, &bytes) == EXAMINE_LATER)
         log_event(LOG_WARN, "scrub",
                   "subvolume=%u path=\"%s\" error=\"it could not be examined now\" advice=\"the "
                   "next round will\"",
-                  part->subvolume, finding->path);
+                  disk->subvolume, finding->path);
     return true;
 }
 
@@ -407,78 +409,78 @@ static void found_in_quarantine(void *arg, const char *id, const char *path)
 {
     struct lane *lane = arg;
     (void)pthread_mutex_lock(&lane->scrub->lock);
-    add_finding(lane->scrub, lane->part, path, id, id[0] ? UNTOLD : SUSPECT);
+    add_finding(lane->scrub, lane->disk, path, id, id[0] ? UNREPORTED : SUSPECT);
     (void)pthread_mutex_unlock(&lane->scrub->lock);
 }
 
 /* Reads the position where that is to be done, and takes up what a restart or a crash left in the
  * quarantine. False: the disk is away. */
-static bool tend(struct lane *lane, struct part *part, bool loaded)
+static bool refresh(struct lane *lane, struct scrub_disk *disk, bool loaded)
 {
     struct scrub *scrub = lane->scrub;
-    const struct store_at at = at_of(scrub, part, "");
+    const struct store_at op = op_for(scrub, disk, "");
     struct scrub_position position;
     if (!loaded) {
-        if (scrub_position_load(&position, &at))
+        if (scrub_position_load(&position, &op))
             return false;
-        part->saved_at = loop_now_ms();
+        disk->saved_at = loop_now_ms();
         (void)pthread_mutex_lock(&scrub->lock);
-        part->position = position;
-        part->loaded = true;
+        disk->position = position;
+        disk->loaded = true;
         (void)pthread_mutex_unlock(&scrub->lock);
     }
-    struct part *reading = lane->part;
-    lane->part = part;
-    if (knows_master(scrub))
-        quarantine_scan(&at, found_in_quarantine, lane);
-    lane->part = reading;
-    quarantine_recount(&at);
+    struct scrub_disk *reading = lane->disk;
+    lane->disk = disk;
+    if (has_master(scrub))
+        quarantine_scan(&op, found_in_quarantine, lane);
+    lane->disk = reading;
+    quarantine_recount(&op);
     return true;
 }
 
-static void tend_all(struct lane *lane)
+static void refresh_all(struct lane *lane)
 {
     struct scrub *scrub = lane->scrub;
     (void)pthread_mutex_lock(&scrub->lock);
-    lane->tend_at = loop_now_ms() + TEND_EVERY_MS;
+    lane->refresh_at = loop_now_ms() + REFRESH_EVERY_MS;
     for (unsigned i = 0; i < PATH_SUBVOLUMES && !scrub->stopping; i++) {
-        struct part *part = scrub->parts[i];
-        if (!part || !part->present || part->lane != lane)
+        struct scrub_disk *disk = scrub->disks[i];
+        if (!disk || !disk->present || disk->lane != lane)
             continue;
-        bool loaded = part->loaded, busy = part->busy, done = false;
+        bool loaded = disk->loaded, busy = disk->busy, done = false;
         /* First whoever reads a round has to let go of it: this thread, where the disk was away, or
          * that of another disk. */
-        if (!busy || (loaded && part == lane->part)) {
-            part->busy = true;
+        if (!busy || (loaded && disk == lane->disk)) {
+            disk->busy = true;
             (void)pthread_mutex_unlock(&scrub->lock);
-            done = tend(lane, part, loaded);
+            done = refresh(lane, disk, loaded);
             (void)pthread_mutex_lock(&scrub->lock);
-            part->busy = busy;
+            disk->busy = busy;
         }
         if (!done)
-            lane->tend_at = loop_now_ms() + RETRY_MS;
+            lane->refresh_at = loop_now_ms() + RETRY_MS;
     }
     (void)pthread_mutex_unlock(&scrub->lock);
 }
 
 /* With the lock held. */
-static bool has_come(struct lane *lane)
+static bool has_chores(struct lane *lane)
 {
-    return !lane->scrub->stopping && (*find_for(lane) || loop_now_ms() >= lane->tend_at);
+    return !lane->scrub->stopping && (*find_for(lane) || loop_now_ms() >= lane->refresh_at);
 }
 
 /* With the lock held, which it lets go of meanwhile. */
-static void attend(struct lane *lane)
+static void do_chores(struct lane *lane)
 {
     struct scrub *scrub = lane->scrub;
-    while (has_come(lane)) {
-        struct finding **at = find_for(lane);
-        struct finding *finding = *at ? take_out(at) : NULL;
+    while (has_chores(lane)) {
+        struct finding **link = find_for(lane);
+        struct finding *finding = *link ? unlink_finding(link) : NULL;
         lane->examining = finding && finding->state == SUSPECT ? finding : NULL;
         (void)pthread_mutex_unlock(&scrub->lock);
-        bool done = finding && see_to(lane, finding);
+        bool done = finding && handle_finding(lane, finding);
         if (!finding)
-            tend_all(lane);
+            refresh_all(lane);
         (void)pthread_mutex_lock(&scrub->lock);
         lane->examining = NULL;
         if (done)
@@ -491,83 +493,84 @@ static void attend(struct lane *lane)
 /* --- Rounds --- */
 
 /* With the lock held. Whether there is no reason to leave the round. */
-static bool may_read(const struct lane *lane, const struct part *part)
+static bool may_read(const struct lane *lane, const struct scrub_disk *disk)
 {
-    return !lane->scrub->stopping && part->present && part->loaded && !part->wanted &&
-           part->lane == lane;
+    return !lane->scrub->stopping && disk->present && disk->loaded && !disk->requested &&
+           disk->lane == lane;
 }
 
 /* After each step of a round: the rate and the requests each say until when to rest, and the later
  * counts. Where requests came during the step, as long as it took belongs to them. */
-static bool rest(void *arg, uint64_t bytes)
+static bool throttle(void *arg, uint64_t bytes)
 {
     struct lane *lane = arg;
     struct scrub *scrub = lane->scrub;
-    const struct part *part = lane->part;
+    const struct scrub_disk *disk = lane->disk;
     const struct service_counters *counters = scrub->options.counters;
     uint64_t requests = atomic_load(&counters->gets) + atomic_load(&counters->puts);
-    uint64_t now = now_us(), polite = requests == lane->requests ? 0 : now - lane->step_us;
-    polite = polite < POLITE_MOST_US ? polite : POLITE_MOST_US;
+    uint64_t now = now_us(), yield = requests == lane->requests ? 0 : now - lane->step_us;
+    yield = yield < YIELD_MAX_US ? yield : YIELD_MAX_US;
     lane->requests = requests;
     (void)pthread_mutex_lock(&scrub->lock);
-    uint64_t rate = part->position.forced
-                        ? part->position.rate
-                        : scrub_pace_rate(part->used, part->files, scrub->options.period_ms);
+    uint64_t rate = disk->position.forced
+                        ? disk->position.rate
+                        : scrub_pace_rate(disk->used, disk->files, scrub->options.period_ms);
     uint64_t paid = scrub_pace_spend(&lane->pace, now, bytes + lane->cost, rate);
-    uint64_t until = now + (paid > polite ? paid : polite);
+    uint64_t until = now + (paid > yield ? paid : yield);
     lane->cost = 0;
-    attend(lane);
-    const uint64_t asked = part->position.rate;
-    while (may_read(lane, part) && part->position.rate == asked && now_us() < until) {
+    do_chores(lane);
+    const uint64_t asked = disk->position.rate;
+    while (may_read(lane, disk) && disk->position.rate == asked && now_us() < until) {
         wait_until(scrub, until);
-        attend(lane);
+        do_chores(lane);
     }
-    if (part->position.rate != asked) /* what was read at another rate is forgotten */
+    if (disk->position.rate != asked) /* what was read at another rate is forgotten */
         lane->pace = (struct scrub_pace){.free_at_us = 0};
-    bool good = may_read(lane, part);
+    bool good = may_read(lane, disk);
     (void)pthread_mutex_unlock(&scrub->lock);
     lane->step_us = now_us();
     return good;
 }
 
-static void save(struct scrub *scrub, struct part *part, const struct scrub_position *position)
+static void save(struct scrub *scrub, struct scrub_disk *disk,
+                 const struct scrub_position *position)
 {
-    const struct store_at at = at_of(scrub, part, "");
-    part->saved_at = loop_now_ms();
-    scrub_position_save(position, &at);
+    const struct store_at op = op_for(scrub, disk, "");
+    disk->saved_at = loop_now_ms();
+    scrub_position_save(position, &op);
 }
 
 /* False: the round cannot go on now, and does so from here. The position is behind a value that was
  * done, whatever it was. */
-static bool read_value(struct lane *lane, struct part *part, const char *path)
+static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *path)
 {
     struct scrub *scrub = lane->scrub;
-    struct scrub_position *position = &part->position;
+    struct scrub_position *position = &disk->position;
     uint64_t bytes;
     lane->cost = SCRUB_PACE_VALUE;
     lane->step_us = now_us();
-    enum examine_result result = check(lane, part, path, rest, &bytes);
-    if (result == EXAMINE_STOPPED || (result == EXAMINE_LATER && ++part->tries < TRIES))
+    enum examine_result result = check(lane, disk, path, throttle, &bytes);
+    if (result == EXAMINE_STOPPED || (result == EXAMINE_LATER && ++disk->tries < TRIES))
         return false;
     bool read = result == EXAMINE_GOOD || result == EXAMINE_DAMAGED;
-    part->tries = 0;
+    disk->tries = 0;
     if (result == EXAMINE_LATER)
         log_event(LOG_WARN, "scrub",
                   "subvolume=%u path=\"%s\" error=\"the file could not be verified, and is skipped "
                   "in this round\" advice=\"check that the master and the disk are available\"",
-                  part->subvolume, path);
+                  disk->subvolume, path);
     (void)pthread_mutex_lock(&scrub->lock);
-    part->skipped += result == EXAMINE_LATER;
+    disk->skipped += result == EXAMINE_LATER;
     position->values += read;
     position->bytes += read ? bytes : 0;
     position->damaged += result == EXAMINE_DAMAGED;
     (void)snprintf(position->after, sizeof position->after, "%s", path);
-    attend(lane);
-    bool good = may_read(lane, part);
-    if (good && loop_now_ms() - part->saved_at > SAVE_EVERY_MS) {
+    do_chores(lane);
+    bool good = may_read(lane, disk);
+    if (good && loop_now_ms() - disk->saved_at > SAVE_EVERY_MS) {
         const struct scrub_position now = *position;
         (void)pthread_mutex_unlock(&scrub->lock);
-        save(scrub, part, &now);
+        save(scrub, disk, &now);
         return true;
     }
     (void)pthread_mutex_unlock(&scrub->lock);
@@ -590,14 +593,14 @@ static int by_name(const struct dirent **a, const struct dirent **b)
 
 /* The names in a directory, sorted; nothing of the disk is open afterwards. -1: the disk is away,
  * or something is short. One that cannot be read is noted, and passed over. */
-static int list(const struct scrub *scrub, const struct part *part, const char *path,
+static int list(const struct scrub *scrub, const struct scrub_disk *disk, const char *path,
                 struct dirent ***names)
 {
-    const struct store_at at = at_of(scrub, part, path);
+    const struct store_at op = op_for(scrub, disk, path);
     struct subvolume *sub;
-    struct stat is;
+    struct stat info;
     enum status st;
-    int root = store_enter(&at, SUBVOLUME_READ, &sub, &st);
+    int root = store_enter(&op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return -1;
     int fd = openat(root, path[0] ? path : ".", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -605,8 +608,8 @@ static int list(const struct scrub *scrub, const struct part *part, const char *
     int err = count < 0 ? errno : 0;
     for (int i = 0; i < count; i++) /* where the file system does not tell */
         if ((*names)[i]->d_type == DT_UNKNOWN &&
-            !fstatat(fd, (*names)[i]->d_name, &is, AT_SYMLINK_NOFOLLOW))
-            (*names)[i]->d_type = (unsigned char)IFTODT(is.st_mode);
+            !fstatat(fd, (*names)[i]->d_name, &info, AT_SYMLINK_NOFOLLOW))
+            (*names)[i]->d_type = (unsigned char)IFTODT(info.st_mode);
     if (fd >= 0)
         (void)close(fd);
     (void)subvolume_disk(sub)->close(root);
@@ -619,12 +622,12 @@ static int list(const struct scrub *scrub, const struct part *part, const char *
 
 /* Reads all values in and below the directory `path` ("", or with a '/' at its end) that come after
  * the path `after` in it (NULL: all). False: the round cannot go on now. */
-static bool read_directory(struct lane *lane, struct part *part, struct buf *path,
+static bool read_directory(struct lane *lane, struct scrub_disk *disk, struct buf *path,
                            const char *after, unsigned depth)
 {
     struct dirent **names = NULL;
     size_t len = path->len, first = after ? strcspn(after, "/") : 0;
-    int count = list(lane->scrub, part, buf_text(path), &names);
+    int count = list(lane->scrub, disk, buf_text(path), &names);
     bool good = count >= 0;
     for (int i = 0; i < count; i++) {
         const char *name = names[i]->d_name, *rest_of = NULL;
@@ -632,13 +635,13 @@ static bool read_directory(struct lane *lane, struct part *part, struct buf *pat
         if (order == 0 && !name[first] && after[first])
             rest_of = after + first + 1; /* it is on the way to where the round was left */
         bool done = order < 0 || (order == 0 && !name[first] && !rest_of) ||
-                    (part->subvolume == 0 && depth == 0 && path_subvolume(name, strlen(name)));
+                    (disk->subvolume == 0 && depth == 0 && path_subvolume(name, strlen(name)));
         buf_adds(path, name);
         if (good && !done && names[i]->d_type == DT_DIR && depth < DEPTH) {
             buf_addc(path, '/');
-            good = buf_ok(path) && read_directory(lane, part, path, rest_of, depth + 1);
+            good = buf_ok(path) && read_directory(lane, disk, path, rest_of, depth + 1);
         } else if (good && !done && names[i]->d_type == DT_REG && path->len < PATH_LIMIT) {
-            good = buf_ok(path) && read_value(lane, part, buf_text(path));
+            good = buf_ok(path) && read_object(lane, disk, buf_text(path));
         }
         buf_truncate(path, len);
         free(names[i]);
@@ -647,10 +650,10 @@ static bool read_directory(struct lane *lane, struct part *part, struct buf *pat
     return good;
 }
 
-static void log_round(const struct part *part, const struct scrub_position *p)
+static void log_round(const struct scrub_disk *disk, const struct scrub_position *p)
 {
     char name[PATH_SUBVOLUME_NAME];
-    path_subvolume_name(part->subvolume, name);
+    path_subvolume_name(disk->subvolume, name);
     log_event(
         p->damaged ? LOG_WARN : LOG_INFO, "scrub",
         "subvolume=\"%s\" round=%s forced=%d values=%" PRIu64 " bytes=%" PRIu64 " damaged=%" PRIu64,
@@ -658,24 +661,24 @@ static void log_round(const struct part *part, const struct scrub_position *p)
 }
 
 /* With the lock held. */
-static void start_round(struct part *part)
+static void start_round(struct scrub_disk *disk)
 {
-    part->position = (struct scrub_position){.running = 1,
-                                             .forced = part->wanted,
-                                             .rate = part->wanted ? part->wanted_rate : 0,
+    disk->position = (struct scrub_position){.running = 1,
+                                             .forced = disk->requested,
+                                             .rate = disk->requested ? disk->requested_rate : 0,
                                              .started = loop_wall_ms(),
-                                             .finished = part->position.finished,
-                                             .total = part->position.total};
-    part->skipped = 0;
-    part->wanted = false;
+                                             .finished = disk->position.finished,
+                                             .total = disk->position.total};
+    disk->skipped = 0;
+    disk->requested = false;
 }
 
 static bool may_clean_up(void *arg)
 {
     struct lane *lane = arg;
     (void)pthread_mutex_lock(&lane->scrub->lock);
-    attend(lane);
-    bool may = may_read(lane, lane->part);
+    do_chores(lane);
+    bool may = may_read(lane, lane->disk);
     (void)pthread_mutex_unlock(&lane->scrub->lock);
     return may;
 }
@@ -683,50 +686,51 @@ static bool may_clean_up(void *arg)
 /* A complete round has rewritten the checksum file of every large object. Older files belong to
  * objects that were removed by hand, by an earlier release, or just before a crash. The margin
  * allows for coarse file timestamps. */
-static void remove_stale_checksums(struct lane *lane, const struct part *part, uint64_t started_ms)
+static void remove_stale_checksums(struct lane *lane, const struct scrub_disk *disk,
+                                   uint64_t started_ms)
 {
     enum { MARGIN_MS = 2000 };
-    const struct store_at at = at_of(lane->scrub, part, "");
+    const struct store_at op = op_for(lane->scrub, disk, "");
     if (started_ms > MARGIN_MS)
-        checksum_files_remove_older(&at, started_ms - MARGIN_MS, may_clean_up, lane);
+        checksum_files_remove_older(&op, started_ms - MARGIN_MS, may_clean_up, lane);
 }
 
 /* Goes on with the round, or begins one, until it is over or something else is to be done. */
-static void read_round(struct lane *lane, struct part *part)
+static void read_round(struct lane *lane, struct scrub_disk *disk)
 {
     struct scrub *scrub = lane->scrub;
     struct buf path = BUF_INIT;
     (void)pthread_mutex_lock(&scrub->lock);
-    bool begins = part->wanted || !part->position.running;
+    bool begins = disk->requested || !disk->position.running;
     if (begins)
-        start_round(part);
-    struct scrub_position p = part->position;
+        start_round(disk);
+    struct scrub_position p = disk->position;
     (void)pthread_mutex_unlock(&scrub->lock);
     if (begins) {
-        log_round(part, &p);
-        save(scrub, part, &p);
+        log_round(disk, &p);
+        save(scrub, disk, &p);
     }
-    bool over = read_directory(lane, part, &path, p.after[0] ? p.after : NULL, 0);
+    bool finished = read_directory(lane, disk, &path, p.after[0] ? p.after : NULL, 0);
     buf_free(&path);
-    if (over)
-        remove_stale_checksums(lane, part, p.started);
+    if (finished)
+        remove_stale_checksums(lane, disk, p.started);
     (void)pthread_mutex_lock(&scrub->lock);
-    p = part->position;
-    bool same_disk = part->present && part->loaded;
-    part->retry_at = over || !may_read(lane, part) ? 0 : loop_now_ms() + RETRY_MS;
+    p = disk->position;
+    bool same_disk = disk->present && disk->loaded;
+    disk->retry_at = finished || !may_read(lane, disk) ? 0 : loop_now_ms() + RETRY_MS;
     (void)pthread_mutex_unlock(&scrub->lock);
-    if (over) {
+    if (finished) {
         p.running = p.forced = 0;
         p.after[0] = '\0';
         p.finished = loop_wall_ms();
         p.total = p.bytes;
-        log_round(part, &p);
+        log_round(disk, &p);
     }
     if (same_disk) /* first: who sees that it is over sees it after a restart, too */
-        save(scrub, part, &p);
-    if (over) {
+        save(scrub, disk, &p);
+    if (finished) {
         (void)pthread_mutex_lock(&scrub->lock);
-        part->position = p;
+        disk->position = p;
         (void)pthread_mutex_unlock(&scrub->lock);
     }
 }
@@ -735,29 +739,29 @@ static void read_round(struct lane *lane, struct part *part)
 
 /* With the lock held. What there is to do for the part, from 3 to 0 (nothing): what was asked for
  * comes first, then the rounds that run, one after the other rather than all a little. */
-static int urgency(const struct lane *lane, const struct part *part)
+static int urgency(const struct lane *lane, const struct scrub_disk *disk)
 {
     uint64_t period = lane->scrub->options.period_ms;
-    if (!part->present || !part->loaded || part->busy || part->lane != lane ||
-        part->retry_at > loop_now_ms())
+    if (!disk->present || !disk->loaded || disk->busy || disk->lane != lane ||
+        disk->retry_at > loop_now_ms())
         return 0;
-    if (part->wanted || (part->position.running && part->position.forced))
+    if (disk->requested || (disk->position.running && disk->position.forced))
         return 3;
-    if (part->position.running)
+    if (disk->position.running)
         return period ? 2 : 0;
-    return scrub_position_due(&part->position, period, loop_wall_ms());
+    return scrub_position_due(&disk->position, period, loop_wall_ms());
 }
 
 /* With the lock held. */
-static struct part *choose(const struct lane *lane)
+static struct scrub_disk *choose(const struct lane *lane)
 {
-    struct part *best = NULL;
-    int most = 0;
+    struct scrub_disk *best = NULL;
+    int highest = 0;
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
-        struct part *part = lane->scrub->parts[i];
-        int urgent = part ? urgency(lane, part) : 0;
-        best = urgent > most ? part : best;
-        most = urgent > most ? urgent : most;
+        struct scrub_disk *disk = lane->scrub->disks[i];
+        int urgent = disk ? urgency(lane, disk) : 0;
+        best = urgent > highest ? disk : best;
+        highest = urgent > highest ? urgent : highest;
     }
     return best;
 }
@@ -772,19 +776,19 @@ static void *run_lane(void *arg)
                   3 << 13); /* IOPRIO_CLASS_IDLE, for schedulers that know it */
     (void)pthread_mutex_lock(&scrub->lock);
     while (!scrub->stopping) {
-        attend(lane);
-        struct part *part = choose(lane);
-        if (!part) {
+        do_chores(lane);
+        struct scrub_disk *disk = choose(lane);
+        if (!disk) {
             wait_until(scrub, now_us() + RETRY_MS * 1000ULL);
             continue;
         }
-        part->busy = true;
+        disk->busy = true;
         (void)pthread_mutex_unlock(&scrub->lock);
-        lane->part = part;
-        read_round(lane, part);
-        lane->part = NULL;
+        lane->disk = disk;
+        read_round(lane, disk);
+        lane->disk = NULL;
         (void)pthread_mutex_lock(&scrub->lock);
-        part->busy = false;
+        disk->busy = false;
     }
     (void)pthread_mutex_unlock(&scrub->lock);
     return NULL;
@@ -795,26 +799,26 @@ static void *run_lane(void *arg)
 void scrub_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
 {
     (void)pthread_mutex_lock(&scrub->lock);
-    if (!scrub->parts[subvolume]) /* it was made a moment ago */
-        subvolumes_each(scrub->options.all, look_at, scrub);
-    if (scrub->parts[subvolume])
-        add_finding(scrub, scrub->parts[subvolume], path, "", SUSPECT);
+    if (!scrub->disks[subvolume]) /* it was made a moment ago */
+        subvolumes_each(scrub->options.all, update_disk, scrub);
+    if (scrub->disks[subvolume])
+        add_finding(scrub, scrub->disks[subvolume], path, "", SUSPECT);
     (void)pthread_mutex_unlock(&scrub->lock);
 }
 
-static bool suspects(const struct finding *finding, const struct part *part, const char *path)
+static bool suspects(const struct finding *finding, const struct scrub_disk *disk, const char *path)
 {
-    return finding && finding->state == SUSPECT && finding->part == part &&
+    return finding && finding->state == SUSPECT && finding->disk == disk &&
            !strcmp(finding->path, path);
 }
 
 bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
 {
     (void)pthread_mutex_lock(&scrub->lock);
-    const struct part *part = scrub->parts[subvolume];
-    bool found = part && part->lane && suspects(part->lane->examining, part, path);
+    const struct scrub_disk *disk = scrub->disks[subvolume];
+    bool found = disk && disk->lane && suspects(disk->lane->examining, disk, path);
     for (const struct finding *f = scrub->findings; f && !found; f = f->next)
-        found = suspects(f, part, path);
+        found = suspects(f, disk, path);
     (void)pthread_mutex_unlock(&scrub->lock);
     return found;
 }
@@ -824,19 +828,19 @@ bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
 void scrub_force(struct scrub *scrub, uint64_t rate)
 {
     (void)pthread_mutex_lock(&scrub->lock);
-    subvolumes_each(scrub->options.all, look_at, scrub);
+    subvolumes_each(scrub->options.all, update_disk, scrub);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
-        struct part *part = scrub->parts[i];
-        if (!part || !part->present)
+        struct scrub_disk *disk = scrub->disks[i];
+        if (!disk || !disk->present)
             continue;
-        part->retry_at = 0;
-        part->lane->tend_at = 0; /* The quarantine is counted again. */
-        if (part->loaded && part->position.running && part->position.forced) {
-            part->position.rate = rate;
+        disk->retry_at = 0;
+        disk->lane->refresh_at = 0; /* The quarantine is counted again. */
+        if (disk->loaded && disk->position.running && disk->position.forced) {
+            disk->position.rate = rate;
             continue;
         }
-        part->wanted = true;
-        part->wanted_rate = rate;
+        disk->requested = true;
+        disk->requested_rate = rate;
     }
     (void)pthread_cond_broadcast(&scrub->changed);
     (void)pthread_mutex_unlock(&scrub->lock);
@@ -851,27 +855,27 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
     *report = (struct scrub_report){.running = false};
     (void)pthread_mutex_lock(&scrub->lock);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
-        const struct part *part = scrub->parts[i];
-        if (!part || !part->present)
+        const struct scrub_disk *disk = scrub->disks[i];
+        if (!disk || !disk->present)
             continue;
-        const struct scrub_position *p = &part->position;
-        uint64_t lane = 1ULL << (part->lane - scrub->lanes);
-        report->running |= part->wanted || p->running;
-        report->forced |= part->wanted || (p->running && p->forced);
-        report->values += part->wanted ? 0 : p->values;
-        report->bytes += part->wanted ? 0 : p->bytes;
-        report->damaged += part->wanted ? 0 : p->damaged;
-        report->skipped += part->wanted ? 0 : part->skipped;
+        const struct scrub_position *p = &disk->position;
+        uint64_t lane = 1ULL << (disk->lane - scrub->lanes);
+        report->running |= disk->requested || p->running;
+        report->forced |= disk->requested || (p->running && p->forced);
+        report->values += disk->requested ? 0 : p->values;
+        report->bytes += disk->requested ? 0 : p->bytes;
+        report->damaged += disk->requested ? 0 : p->damaged;
+        report->skipped += disk->requested ? 0 : disk->skipped;
         if (p->finished)
             report->total += p->total > p->bytes ? p->total : p->bytes;
         else
-            report->total += counted & lane ? 0 : part->used;
+            report->total += counted & lane ? 0 : disk->used;
         counted |= p->finished ? 0 : lane;
         report->started = p->started > report->started ? p->started : report->started;
         report->finished = p->finished > report->finished ? p->finished : report->finished;
     }
     for (const struct finding *f = scrub->findings; f; f = f->next)
-        report->waiting += f->state == UNTOLD || f->state == TELLING;
+        report->waiting += f->state == UNREPORTED || f->state == REPORTING;
     report->damaged_ever = scrub->damaged_ever;
     (void)pthread_mutex_unlock(&scrub->lock);
 }
@@ -888,8 +892,8 @@ struct scrub *scrub_new(const struct scrub_options *options)
         goto no_lock;
     if (!thread_condition_init(&scrub->changed))
         goto no_condition;
-    scrub->telling = thread_start(&scrub->teller, run_teller, scrub);
-    if (scrub->telling) {
+    scrub->has_reporter = thread_start(&scrub->reporter, run_reporter, scrub);
+    if (scrub->has_reporter) {
         scrub_look(scrub);
         return scrub;
     }
@@ -916,8 +920,9 @@ bool scrub_stop(struct scrub *scrub, unsigned timeout_ms)
     http_fetcher_interrupt(scrub->report.fetcher);
     (void)clock_gettime(CLOCK_REALTIME, &until); /* the clock of pthread_timedjoin_np() */
     until.tv_sec += timeout_ms / 1000 + 1;
-    scrub->telling = scrub->telling && pthread_timedjoin_np(scrub->teller, NULL, &until) != 0;
-    bool ended = !scrub->telling;
+    scrub->has_reporter =
+        scrub->has_reporter && pthread_timedjoin_np(scrub->reporter, NULL, &until) != 0;
+    bool ended = !scrub->has_reporter;
     for (unsigned i = 0; i < LANES; i++) {
         struct lane *lane = &scrub->lanes[i];
         lane->running = lane->running && pthread_timedjoin_np(lane->thread, NULL, &until) != 0;
@@ -931,11 +936,11 @@ void scrub_free(struct scrub *scrub)
     if (!scrub)
         return;
     while (scrub->findings)
-        free(take_out(&scrub->findings));
+        free(unlink_finding(&scrub->findings));
     for (unsigned i = 0; i < LANES; i++)
         free(scrub->lanes[i].buffer);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++)
-        free(scrub->parts[i]);
+        free(scrub->disks[i]);
     http_fetcher_free(scrub->report.fetcher);
     free(scrub->options.base);
     (void)pthread_cond_destroy(&scrub->changed);

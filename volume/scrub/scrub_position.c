@@ -29,7 +29,7 @@ bool scrub_position_due(const struct scrub_position *position, uint64_t period_m
 /* The lines between the first and the last. */
 static const struct {
     const char *name;
-    size_t at;
+    size_t offset;
 } fields[] = {FIELD(running), FIELD(forced), FIELD(rate),    FIELD(started), FIELD(finished),
               FIELD(values),  FIELD(bytes),  FIELD(damaged), FIELD(total)};
 enum { FIELDS = sizeof fields / sizeof fields[0] };
@@ -39,7 +39,7 @@ void scrub_position_format(const struct scrub_position *position, struct buf *ou
     buf_adds(out, "scrub 1\n");
     for (int i = 0; i < FIELDS; i++)
         buf_addf(out, "%s%" PRIu64 "\n", fields[i].name,
-                 *(const uint64_t *)((const char *)position + fields[i].at));
+                 *(const uint64_t *)((const char *)position + fields[i].offset));
     buf_addf(out, "after %s\n", position->after); /* the last byte of all: a path may have others */
 }
 
@@ -56,7 +56,7 @@ static bool parse(struct scrub_position *position, const char *text)
 {
     bool good = skip(&text, "scrub 1\n");
     for (int i = 0; i < FIELDS && good; i++) {
-        uint64_t *number = (uint64_t *)((char *)position + fields[i].at);
+        uint64_t *number = (uint64_t *)((char *)position + fields[i].offset);
         good = skip(&text, fields[i].name) && decimal_next(&text, number) && skip(&text, "\n");
     }
     good = good && skip(&text, "after ") && position->running <= 1 && position->forced <= 1;
@@ -79,12 +79,12 @@ bool scrub_position_parse(struct scrub_position *position, const char *text)
 /* --- The disk --- */
 
 /* By durable_read and not by the subvolume's disk: what fails here is only this text. */
-enum status scrub_position_load(struct scrub_position *position, const struct store_at *at)
+enum status scrub_position_load(struct scrub_position *position, const struct store_at *op)
 {
     struct subvolume *sub;
     struct buf text = BUF_INIT;
     enum status st;
-    int root = store_enter(at, SUBVOLUME_READ, &sub, &st);
+    int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return st;
     st = durable_read(root, ".larder/scrub", &text);
@@ -98,12 +98,12 @@ enum status scrub_position_load(struct scrub_position *position, const struct st
     return st == ST_NO_MEMORY || st == ST_BUSY ? st : ST_OK;
 }
 
-void scrub_position_save(const struct scrub_position *position, const struct store_at *at)
+void scrub_position_save(const struct scrub_position *position, const struct store_at *op)
 {
     struct subvolume *sub;
     struct buf text = BUF_INIT;
     enum status st;
-    int root = store_enter(at, SUBVOLUME_DELETE, &sub, &st);
+    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return;
     scrub_position_format(position, &text);

@@ -41,8 +41,8 @@ bool scrub_position_parse(struct scrub_position *position, const char *text) MUS
 /* From and to the disk of `at`; both block. Without a text that is whole the position is all zeros.
  * Other results than ST_OK: the disk is away, or something is short. */
 enum status scrub_position_load(struct scrub_position *position,
-                                const struct store_at *at) MUST_CHECK;
+                                const struct store_at *op) MUST_CHECK;
 /* What fails is logged: it costs a little reading after a restart. One thread at a time. */
-void scrub_position_save(const struct scrub_position *position, const struct store_at *at);
+void scrub_position_save(const struct scrub_position *position, const struct store_at *op);
 
 #endif
