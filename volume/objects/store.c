@@ -166,7 +166,7 @@ static bool has_right_size(const struct store_at *op, const struct store_value *
         return true;
     log_event(LOG_ERROR, "store",
               "request=%s subvolume=%u path=\"%s\" size=%" PRIu64 " expected=%" PRIu64
-              " error=\"the value is damaged, and treated as missing\"",
+              " error=\"the file has the wrong size and is treated as missing\"",
               op->request, op->subvolume, op->file, object->size, attributes->size);
     return false;
 }

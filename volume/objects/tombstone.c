@@ -74,7 +74,7 @@ static enum status write_temp(struct update *update)
     int fd = subvolume_make_temp(update->sub, update->root, update->temp);
     if (fd < 0) {
         update->temp[0] = '\0';
-        return failed(update, "make a temp file", errno);
+        return failed(update, "create a temp file", errno);
     }
     for (size_t done = 0; done < len && !st;) {
         ssize_t n = disk->write(fd, line + done, len - done);
@@ -252,8 +252,8 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
     enum status st = read_generation(walk->root, buf_text(&walk->path), &generation);
     if (st == ST_CORRUPT) {
         /* That something was deleted is all that it says: the first version, at least. */
-        log_event(LOG_ERROR, "tombstone", "path=\"%s\" error=\"no number in it, taken as 0\"",
-                  path);
+        log_event(LOG_ERROR, "tombstone",
+                  "path=\"%s\" error=\"the tombstone is corrupt; assuming generation 0\"", path);
         generation = 0;
     } else if (st) {
         return st == ST_NOT_FOUND ? ST_OK : st;

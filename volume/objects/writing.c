@@ -86,7 +86,7 @@ enum status writing_begin(struct writing **writing, const struct store_at *op)
         w->sums_file.root = &w->root;
         w->fd = subvolume_make_temp(w->sub, w->root, w->temp);
         w->has_temp = w->fd >= 0;
-        st = w->has_temp ? ST_OK : failed(w, "make a temp file", errno);
+        st = w->has_temp ? ST_OK : failed(w, "create a temp file", errno);
     }
     if (w->has_temp)
         *writing = w;

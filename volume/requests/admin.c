@@ -66,7 +66,7 @@ void admin_scrub_start(struct service *service, struct http_request *req)
     if (http_request_method(req) == HTTP_POST) {
         if (!read_rate(req, &rate)) {
             http_reply_status(req, ST_BAD_REQUEST,
-                              "rate must be a number of bytes a second, above 0");
+                              "rate must be a positive number of bytes per second");
             return;
         }
         scrub_force(service->scrub, rate);

@@ -174,8 +174,8 @@ static enum status follow_link(const struct listing *l, int dir, const char *nam
     if (!err || err == ENOENT || err == ENOTDIR || err == ELOOP || err == ENAMETOOLONG)
         return ST_OK;
     log_event(LOG_WARN, "listing",
-              "request=%s path=\"%s\" error=\"%s\" advice=\"a link in this directory cannot be "
-              "followed: is its disk mounted, and readable?\"",
+              "request=%s path=\"%s\" error=\"%s\" advice=\"cannot follow a link in this "
+              "directory; check that its disk is mounted and readable\"",
               l->op->request, l->op->file, strerror(err));
     return ST_IO;
 }
@@ -266,8 +266,8 @@ static enum status read_attributes(struct listing *l, int dir, const char *name,
         return subvolume_error(l->sub, l->op->request, "open", name, errno);
     if (!l->warned)
         log_event(LOG_WARN, "listing",
-                  "request=%s subvolume=%u path=\"%s\" file=\"%s\" error=\"may not be read\" "
-                  "advice=\"give it to the user that this volume runs as\"",
+                  "request=%s subvolume=%u path=\"%s\" file=\"%s\" error=\"permission denied\" "
+                  "advice=\"make the file readable by the user that runs larder-volume\"",
                   l->op->request, l->op->subvolume, l->op->file, name);
     l->warned = details->unreadable = true;
     return ST_OK;

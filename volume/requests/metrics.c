@@ -52,17 +52,18 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                  {"delete", counters->deletes},
                  {"unlink", counters->unlinks},
                  {"list", counters->lists}};
-    add_head(text, "operations_total", "counter", "Operations on values that began.");
+    add_head(text, "operations_total", "counter", "Operations started, by kind.");
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
         buf_addf(text, "larder_volume_operations_total{kind=\"%s\"} %" PRIu64 "\n", kinds[i].kind,
                  kinds[i].count);
-    add_metric(text, "value_bytes_written_total", "counter", "Bytes of values acknowledged.",
-               counters->bytes_written);
+    add_metric(text, "value_bytes_written_total", "counter",
+               "Bytes of objects that were stored and acknowledged.", counters->bytes_written);
     add_metric(text, "batches_total", "counter", "Batches of small requests that were accepted.",
                counters->batches);
     add_metric(text, "batched_requests_total", "counter", "Requests that arrived inside a batch.",
                counters->batched_requests);
-    add_metric(text, "holes_total", "counter", "Readers sent to a master for another copy.",
+    add_metric(text, "holes_total", "counter",
+               "Reads redirected to a master because the replica was missing or corrupt.",
                counters->holes);
     add_metric(text, "reads_verified_total", "counter",
                "Reads that were compared with an MD5 or with block checksums.",
@@ -71,8 +72,7 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                "Reads that were served unverified, because no master could be asked for the MD5.",
                counters->lookups_failed);
     add_metric(text, "reads_damaged_total", "counter",
-               "Values that a reader wanted, and that were damaged or unreadable.",
-               counters->reads_damaged);
+               "Reads that found a corrupt or unreadable replica.", counters->reads_damaged);
 }
 
 static void add_http(struct buf *text, const struct service_lane *lanes)
@@ -80,12 +80,12 @@ static void add_http(struct buf *text, const struct service_lane *lanes)
     struct http_server_stats sum = {0};
     for (const struct service_lane *lane = lanes; lane; lane = lane->next)
         http_stats_add(&sum, http_server_stats(lane->http));
-    add_head(text, "answers_total", "counter", "Answers by class of their status.");
+    add_head(text, "answers_total", "counter", "Responses by status class.");
     for (unsigned i = 2; i < sizeof sum.answers / sizeof *sum.answers; i++)
         buf_addf(text, "larder_volume_answers_total{class=\"%uxx\"} %" PRIu64 "\n", i,
                  (uint64_t)sum.answers[i]);
-    add_metric(text, "requests_total", "counter", "Requests.", sum.requests);
-    add_metric(text, "connections", "gauge", "Connections that are open.", sum.connections);
+    add_metric(text, "requests_total", "counter", "HTTP requests received.", sum.requests);
+    add_metric(text, "connections", "gauge", "Open connections.", sum.connections);
     add_metric(text, "connections_total", "counter", "Connections accepted.", sum.accepted);
     add_metric(text, "connections_refused_total", "counter", "Connections refused.", sum.refused);
     add_metric(text, "received_bytes_total", "counter", "Bytes received.", sum.bytes_in);
@@ -107,17 +107,17 @@ static const struct {
     const char *name, *type, *help;
     size_t offset; /* where it is in the report; 0: the state */
 } disk_metrics[] = {
-    {"subvolume_free_bytes", "gauge", "Room for new values.",
+    {"subvolume_free_bytes", "gauge", "Free space for new objects.",
      offsetof(struct subvolume_report, free)},
     {"subvolume_total_bytes", "gauge", "Size of the file system.",
      offsetof(struct subvolume_report, total)},
-    {"subvolume_errors_total", "counter", "Errors of the disk.",
+    {"subvolume_errors_total", "counter", "Disk errors since startup.",
      offsetof(struct subvolume_report, errors)},
-    {"subvolume_quarantined", "gauge", "Damaged values that were set aside.",
+    {"subvolume_quarantined", "gauge", "Corrupt replicas in the quarantine.",
      offsetof(struct subvolume_report, quarantined)},
-    {"subvolume_stalled_seconds", "gauge", "How long its syncs have been stalled, or 0.",
+    {"subvolume_stalled_seconds", "gauge", "How long the disk's syncs have been stalled, or 0.",
      offsetof(struct subvolume_report, stalled_ms)},
-    {"subvolume_state", "gauge", "1 for the state that the subvolume is in.", 0},
+    {"subvolume_state", "gauge", "1 for the disk's current state, 0 for the others.", 0},
 };
 
 struct pass {
@@ -152,7 +152,7 @@ void admin_metrics_start(struct service *service, struct http_request *req)
     struct buf text = BUF_INIT;
     struct scrub_report scrub;
     scrub_report(service->scrub, &scrub);
-    add_head(&text, "build_info", "gauge", "1, with the version as a label.");
+    add_head(&text, "build_info", "gauge", "Always 1; the label gives the version.");
     buf_adds(&text, "larder_volume_build_info{version=\"" LARDER_VERSION "\"} 1\n");
     add_requests(&text, &service->counters);
     add_http(&text, service->lanes);
@@ -162,23 +162,23 @@ void admin_metrics_start(struct service *service, struct http_request *req)
         add_head(&text, disk_metrics[i].name, disk_metrics[i].type, disk_metrics[i].help);
         subvolumes_each(service->all, add_subvolume, &pass);
     }
-    add_metric(&text, "scrub_running", "gauge", "1 while values are read to be compared.",
+    add_metric(&text, "scrub_running", "gauge", "1 while a scrub round is in progress.",
                scrub.running);
-    add_metric(&text, "scrub_values", "gauge", "Values read in this round, or the last.",
+    add_metric(&text, "scrub_values", "gauge", "Objects read in the current or last round.",
                scrub.values);
-    add_metric(&text, "scrub_bytes", "gauge", "Bytes read in this round, or the last.",
+    add_metric(&text, "scrub_bytes", "gauge", "Bytes read in the current or last round.",
                scrub.bytes);
-    add_metric(&text, "scrub_finished_seconds", "gauge", "When the last round ended, unix time.",
+    add_metric(&text, "scrub_finished_seconds", "gauge", "Unix time at which the last round ended.",
                scrub.finished / 1000);
-    add_metric(&text, "damaged_values_total", "counter", "Values that turned out to be damaged.",
+    add_metric(&text, "damaged_values_total", "counter", "Corrupt replicas found.",
                scrub.damaged_ever);
-    add_metric(&text, "damaged_values_untold", "gauge", "Damaged values that no master knows of.",
-               scrub.waiting);
-    add_metric(&text, "pool_queued", "gauge", "Jobs that wait for a disk.",
+    add_metric(&text, "damaged_values_untold", "gauge",
+               "Corrupt replicas not yet reported to a master.", scrub.waiting);
+    add_metric(&text, "pool_queued", "gauge", "Jobs waiting for a disk.",
                disk_queues_waiting(service->queues));
     add_metric(&text, "log_lines_lost_total", "counter",
-               "Lines of the log that standard error did not take.", log_lost());
-    add_metric(&text, "start_time_seconds", "gauge", "When it was started, unix time.",
+               "Log lines that could not be written to standard error.", log_lost());
+    add_metric(&text, "start_time_seconds", "gauge", "Unix time at which the process started.",
                service->started_ms / 1000);
     http_text_reply(req, 200, HTTP_TEXT_METRICS, &text);
     buf_free(&text);

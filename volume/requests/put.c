@@ -340,16 +340,16 @@ static void put_refuse(const struct put *put)
 {
     struct http_request *req = put->flow.req;
     if (put->failure == ST_NOT_IMPLEMENTED)
-        http_reply_status(req, put->failure,
-                          is_framed(req) ? "the body has a framing of its own (aws-chunked), which "
-                                           "is not known here: send the value as it is"
-                                         : "the file system of this volume has no extended "
-                                           "attributes, so it cannot keep Content-Encoding, "
-                                           "Cache-Control and the like with a value");
+        http_reply_status(
+            req, put->failure,
+            is_framed(req)
+                ? "aws-chunked encoding is not supported here; send the object without it"
+                : "cannot store the Content-Encoding header: this volume's file system has no "
+                  "extended attributes");
     else if (put->failure == ST_METADATA_TOO_LARGE && put->end.fields)
         http_reply_status(req, put->failure,
-                          "the file system of this volume has no room for so many bytes of header "
-                          "fields with a value");
+                          "the stored headers are too large for the extended attributes of this "
+                          "volume's file system");
     else
         flow_refuse(req, put->failure);
 }

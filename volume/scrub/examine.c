@@ -78,7 +78,7 @@ static enum examine_result open_failed(struct examine *examine, struct subvolume
         examine->inode = object->inode;
         examine->bytes = object->size;
         (void)snprintf(examine->reason, sizeof examine->reason,
-                       "it has %" PRIu64 " bytes, and should have %" PRIu64, object->size,
+                       "it has %" PRIu64 " bytes but should have %" PRIu64, object->size,
                        object->attributes.size);
         return EXAMINE_DAMAGED;
     }
@@ -119,13 +119,13 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
     md5_hex(digest, hex);
     if (attributes->broken) {
         (void)snprintf(examine->reason, sizeof examine->reason,
-                       "an attribute that says what it should be is damaged itself");
+                       "its MD5 or size attribute is malformed");
         return EXAMINE_DAMAGED;
     }
     /* Without an MD5 to compare with, that it could be read is all there is to know. */
     if (!attributes->md5[0] || !strcmp(attributes->md5, hex))
         return EXAMINE_GOOD;
-    (void)snprintf(examine->reason, sizeof examine->reason, "its MD5 is %s, and should be %s", hex,
+    (void)snprintf(examine->reason, sizeof examine->reason, "its MD5 is %s but should be %s", hex,
                    attributes->md5);
     return EXAMINE_DAMAGED;
 }
@@ -202,7 +202,8 @@ enum examine_result examine_value(struct examine *examine)
     }
     if (result == EXAMINE_GOOD && examine->reason[0])
         log_event(LOG_WARN, "scrub",
-                  "subvolume=\"%s\" path=\"%s\" error=\"read wrongly once, and rightly then: %s\" "
+                  "subvolume=\"%s\" path=\"%s\" error=\"the first read failed verification but the "
+                  "second passed: %s\" "
                   "advice=\"check the disk, its cable, and the memory\"",
                   subvolume_name(sub), examine->at->file, examine->reason);
     return result;

@@ -89,7 +89,8 @@ static enum status write_note(const struct store_at *op, struct subvolume *sub, 
     if (!st) {
         st = durable_write(p.fd, parents_name(note), text.data, text.len);
         if (st == ST_IO) /* also a failed fsync, after which nothing is believed */
-            st = subvolume_sync_error(sub, op->request, "note the damage of", op->file, EIO);
+            st = subvolume_sync_error(sub, op->request, "write the quarantine note for", op->file,
+                                      EIO);
         enum status closed = parents_close(&p, false);
         st = st ? st : closed;
     }
@@ -146,7 +147,7 @@ static enum status move_with_note(const struct store_at *op, struct subvolume *s
     if (moved)
         subvolume_add_quarantined(sub);
     else if (subvolume_disk(sub)->unlink(to.fd, parents_name(note)))
-        (void)subvolume_error(sub, op->request, "remove the note on", op->file, errno);
+        (void)subvolume_error(sub, op->request, "remove the quarantine note for", op->file, errno);
     enum status closed = parents_close(&to, true);
     return st ? st : closed;
 }
@@ -188,8 +189,9 @@ enum status quarantine_told(const struct store_at *op, const char *id)
     st = parents_open(&p, sub, root, path, false, op->request);
     if (!st) {
         if (subvolume_disk(sub)->rename(p.fd, parents_name(path), p.fd, reported))
-            st = errno == ENOENT ? ST_NOT_FOUND
-                                 : subvolume_error(sub, op->request, "mark as told", path, errno);
+            st = errno == ENOENT
+                     ? ST_NOT_FOUND
+                     : subvolume_error(sub, op->request, "mark as reported", path, errno);
         enum status closed = parents_close(&p, !st);
         st = st ? st : closed;
     }
@@ -227,7 +229,8 @@ static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, s
     if (found)
         buf_adds(path, found);
     else if (st != ST_NOT_FOUND)
-        log_event(LOG_ERROR, "quarantine", "subvolume=\"%s\" note=\"%s\" error=\"cannot be read\"",
+        log_event(LOG_ERROR, "quarantine",
+                  "subvolume=\"%s\" note=\"%s\" error=\"cannot read the note\"",
                   subvolume_name(sub), note);
     json_free(json);
     buf_free(&text);

@@ -264,8 +264,9 @@ static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char
         append(scrub, finding);
     } else if (state == UNREPORTED) {
         log_event(LOG_WARN, "scrub",
-                  "subvolume=%u path=\"%s\" error=\"too many damaged values wait to be told\" "
-                  "advice=\"is a master up?\"",
+                  "subvolume=%u path=\"%s\" error=\"too many corrupt replicas are waiting to be "
+                  "reported\" "
+                  "advice=\"check that a master is running\"",
                   disk->subvolume, path);
     }
 }
@@ -362,7 +363,7 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
         result = EXAMINE_GONE;
     if (result == EXAMINE_DAMAGED) {
         log_event(LOG_ERROR, "scrub",
-                  "subvolume=\"%s\" path=\"%s\" error=\"the value is damaged: %s\" "
+                  "subvolume=\"%s\" path=\"%s\" error=\"the replica is corrupt: %s\" "
                   "quarantine=\"%s\" result=\"%s\"",
                   subvolume_name(sub), path, examine.reason, st ? "" : id,
                   st ? status_text(st) : "set aside");
@@ -399,8 +400,8 @@ static bool handle_finding(struct lane *lane, struct finding *finding)
     }
     if (check(lane, disk, finding->path, is_running, &bytes) == EXAMINE_LATER)
         log_event(LOG_WARN, "scrub",
-                  "subvolume=%u path=\"%s\" error=\"it could not be examined now\" advice=\"the "
-                  "next round will\"",
+                  "subvolume=%u path=\"%s\" error=\"the file could not be verified\" advice=\"the "
+                  "next round tries again\"",
                   disk->subvolume, finding->path);
     return true;
 }

@@ -92,7 +92,7 @@ enum status scrub_position_load(struct scrub_position *position, const struct st
     if (!scrub_position_parse(position, buf_text(&text)) && st != ST_NOT_FOUND)
         log_event(LOG_WARN, "scrub",
                   "subvolume=\"%s\" doing=\"read .larder/scrub\" error=\"%s\" advice=\"the round "
-                  "begins anew\"",
+                  "starts over\"",
                   subvolume_name(sub), status_text(st ? st : ST_CORRUPT));
     buf_free(&text);
     return st == ST_NO_MEMORY || st == ST_BUSY ? st : ST_OK;
@@ -115,7 +115,7 @@ void scrub_position_save(const struct scrub_position *position, const struct sto
     else if (st)
         log_event(LOG_WARN, "scrub",
                   "subvolume=\"%s\" doing=\"write .larder/scrub\" error=\"%s\" "
-                  "advice=\"after a restart the round goes on from an earlier place\"",
+                  "advice=\"after a restart, the round resumes from an earlier position\"",
                   subvolume_name(sub), status_text(st));
     (void)subvolume_disk(sub)->close(root);
     buf_free(&text);
